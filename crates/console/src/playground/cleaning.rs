@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use ticketrail_client::{Client, Code, Error, Reason, Result};
 use tokio::time::sleep;
 
-use super::names::NAMESPACE;
+use super::names::is_of_a_session;
 
 const TRIES: u32 = 10;
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ pub(super) async fn sweep(client: &Client) {
     let now = prost_types::Timestamp::from(now).seconds;
     for namespace in namespaces {
         let created = namespace.created_at.map_or(now, |created| created.seconds);
-        if !namespace.name.starts_with(NAMESPACE) || now - created < LEFT_BEHIND_S {
+        if !may_be_left_behind(&namespace.name, now - created) {
             continue;
         }
         let left = client.with_namespace(&namespace.name);
@@ -66,6 +66,35 @@ pub(super) async fn sweep(client: &Client) {
             .is_ok_and(|queues| queues.is_empty())
         {
             clean(client, &namespace.name).await;
+        }
+    }
+}
+
+fn may_be_left_behind(namespace: &str, age_s: i64) -> bool {
+    is_of_a_session(namespace) && age_s >= LEFT_BEHIND_S
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::playground::names::namespace_of;
+
+    #[test]
+    fn only_old_namespaces_of_sessions_are_swept() {
+        for id in [1, u64::from(u32::MAX)] {
+            assert!(may_be_left_behind(&namespace_of(id), 180));
+            assert!(!may_be_left_behind(&namespace_of(id), 179));
+        }
+        for of_somebody in [
+            "default",
+            "playground",
+            "playground-1",
+            "playground-payments",
+            "playground-0000002A",
+            "playground-0000002a0",
+            "my-playground-0000002a",
+        ] {
+            assert!(!may_be_left_behind(of_somebody, 86_400), "{of_somebody}");
         }
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
 
 use super::actors::{look, send, work};
 use super::cleaning::{clean, delete_all, sweep};
-use super::names::NAMESPACE;
+use super::names::namespace_of;
 use super::plan::Plan;
 use super::settings::Settings;
 use super::tally::Tally;
@@ -63,7 +63,7 @@ impl Session {
         let (tally, stop) = (Arc::clone(&session.tally), session.stop.clone());
         let (client, gone) = (client.clone(), session.gone.clone());
         tokio::spawn(async move {
-            let namespace = format!("{NAMESPACE}{id:08x}");
+            let namespace = namespace_of(id);
             let wishes = Arc::new(Mutex::new(wishes));
             let playing = async {
                 loop {
