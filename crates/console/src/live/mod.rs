@@ -2,6 +2,8 @@
 
 mod history;
 mod look;
+#[cfg(test)]
+mod tests;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

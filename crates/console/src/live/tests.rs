@@ -1,0 +1,112 @@
+//! What shows only after many looks: rates between samples, the end of the hour, more events than are kept.
+
+use serde_json::{Value, json};
+use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
+
+use super::history::History;
+use super::look::Table;
+
+/// A console whose clock the test sets.
+#[derive(Default)]
+struct Watching {
+    table: Table,
+    history: History,
+}
+
+impl Watching {
+    fn look(&mut self, second: u64, seen: Overview) {
+        let mut look = self.table.note(seen);
+        look.at = 1_000 * second;
+        self.history.note(&look);
+    }
+
+    /// When the samples were taken.
+    fn seconds(&self, queue: Option<u64>) -> Vec<u64> {
+        let samples = self.history.samples(queue);
+        samples.iter().map(|sample| sample.0 / 1_000).collect()
+    }
+}
+
+/// All have one name, as in several namespaces, and one message in flight.
+fn queue(incarnation: u64, published: u64, acknowledged: u64) -> QueueRow {
+    let mut row = QueueRow::default();
+    (row.name, row.incarnation) = ("orders".to_owned(), incarnation);
+    (row.stats.published, row.stats.acknowledged) = (published, acknowledged);
+    (row.ready, row.in_flight) = (published - acknowledged - 1, 1);
+    row
+}
+
+fn seen(queues: Vec<QueueRow>) -> Overview {
+    let mut node = NodeRow::default();
+    (node.node_id, node.state) = (1, NodeState::Up);
+    let mut seen = Overview::default();
+    (seen.leader_node_id, seen.nodes, seen.queues) = (Some(1), vec![node], queues);
+    seen
+}
+
+#[test]
+fn each_queue_has_its_own_rates_since_its_last_sample() {
+    let mut console = Watching::default();
+    console.look(100, seen(vec![queue(1, 10, 0), queue(2, 500, 400)]));
+    console.look(105, seen(vec![queue(1, 90, 0), queue(2, 500, 400)]));
+    console.look(110, seen(vec![queue(1, 110, 20), queue(2, 530, 410)]));
+    let second = |queue| console.history.samples(queue)[1];
+    assert_eq!(second(Some(1)), (110_000, 89, 1, 10.0, 2.0, 0));
+    assert_eq!(second(Some(2)), (110_000, 119, 1, 3.0, 1.0, 0));
+    assert_eq!(second(None), (110_000, 208, 2, 13.0, 3.0, 0));
+
+    // One is made anew: it has no past.
+    console.look(130, seen(vec![queue(1, 130, 20), queue(3, 900, 0)]));
+    assert_eq!(console.history.samples(Some(1))[2].3, 1.0);
+    assert!(console.seconds(Some(2)).is_empty());
+    let new = console.history.samples(Some(3));
+    assert_eq!(new, [(130_000, 899, 1, 0.0, 0.0, 0)]);
+}
+
+#[test]
+fn the_last_hour_is_kept_also_while_no_node_is_known() {
+    let mut console = Watching::default();
+    for second in (10..=7_200).step_by(5) {
+        console.look(second, seen(vec![queue(1, second, 0)]));
+    }
+    console.look(7_300, Overview::default());
+    let hour: Vec<u64> = (3_600..=7_200).step_by(10).collect();
+    assert_eq!(console.seconds(Some(1)), hour);
+    assert_eq!(console.seconds(None), hour);
+}
+
+#[test]
+fn thousands_of_queues_have_fewer_samples() {
+    let mut console = Watching::default();
+    for second in [10, 20, 30] {
+        let queues = (1..=2_000).map(|id| queue(id, second, 0));
+        console.look(second, seen(queues.collect()));
+    }
+    assert_eq!(console.seconds(Some(2_000)), [10, 30]);
+}
+
+#[test]
+fn of_many_events_the_newest_are_kept() {
+    let mut console = Watching::default();
+    for term in 1..=600 {
+        let mut elected = seen(Vec::new());
+        elected.term = term;
+        console.look(term, elected);
+    }
+    let events = json!(console.history.events());
+    assert_eq!(events[0]["text"], "node 1 leads, in term 101");
+    assert_eq!(events[499]["text"], "node 1 leads, in term 600");
+    assert_eq!(events[500], Value::Null);
+}
+
+#[test]
+fn who_missed_a_look_is_told_the_queues_that_did_not_change_too() {
+    let mut table = Table::default();
+    let mut look = |published| table.note(seen(vec![queue(1, published, 0), queue(2, 1, 0)]));
+    let (first, second, third) = (look(1), look(2), look(3));
+    let queues = |since| {
+        let told: Value = serde_json::from_str(&third.since(Some(since))).unwrap();
+        told["queues"].as_array().unwrap().len()
+    };
+    assert_eq!((queues(second.version), queues(first.version)), (1, 2));
+}
