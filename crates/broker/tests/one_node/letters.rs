@@ -18,10 +18,10 @@ use tokio::time::Instant;
 
 use crate::{Node, ack, eventually, messages, receive_one, soon};
 
-const ALL: JobTask = JobTask::Redrive { to: None };
+pub(crate) const ALL: JobTask = JobTask::Redrive { to: None };
 
 /// A message with the header `half`, which is 0 or 1.
-fn halved(exchange: &str, key: &str, number: usize) -> NewMessage {
+pub(crate) fn halved(exchange: &str, key: &str, number: usize) -> NewMessage {
     let value = Some(Value::Integer(number as i64 % 2).into());
     let message = v1::Message {
         body: format!("number {number}").into(),
@@ -35,7 +35,7 @@ fn halved(exchange: &str, key: &str, number: usize) -> NewMessage {
     NewMessage::new(exchange, key, true, &message, &Trace::default(), 100).unwrap()
 }
 
-fn header(half: &str) -> MessageFilter {
+pub(crate) fn header(half: &str) -> MessageFilter {
     let value = Some(Value::Text(half.to_owned()).into());
     let header = v1::Header {
         key: "half".to_owned(),
@@ -50,7 +50,7 @@ fn header(half: &str) -> MessageFilter {
 
 impl Node {
     /// With a queue `dead`, and so many messages there that consumers of `q` rejected.
-    async fn with_letters(count: usize) -> Self {
+    pub(crate) async fn with_letters(count: usize) -> Self {
         let node = Self::start().await;
         node.create("dead", QueueSettings::default()).await;
         node.change(QueueChanges {
@@ -64,18 +64,18 @@ impl Node {
         node
     }
 
-    async fn create(&self, queue: &str, settings: QueueSettings) {
+    pub(crate) async fn create(&self, queue: &str, settings: QueueSettings) {
         let created = self.broker.create_queue("", queue, settings, soon()).await;
         created.unwrap();
     }
 
-    async fn change(&self, changes: QueueChanges) {
+    pub(crate) async fn change(&self, changes: QueueChanges) {
         let changed = self.broker.update_queue("", "q", changes, None, soon());
         changed.await.unwrap();
     }
 
     /// Has a consumer of `q` reject these messages.
-    async fn reject(&self, messages: Vec<NewMessage>) {
+    pub(crate) async fn reject(&self, messages: Vec<NewMessage>) {
         for some in messages.chunks(1_000) {
             let published = self.broker.publish("", None, some.to_vec(), soon()).await;
             assert!(published.unwrap().refused.is_empty());
@@ -95,20 +95,20 @@ impl Node {
         }
     }
 
-    fn see(&self, queue: &str, count: impl Fn(&QueueView<'_>) -> u64) -> u64 {
+    pub(crate) fn see(&self, queue: &str, count: impl Fn(&QueueView<'_>) -> u64) -> u64 {
         let replica = self.broker.replica();
         replica.with_state(|state| count(&state.queue("default", queue).unwrap()))
     }
 
     /// Waits until a queue has so many messages ready.
-    async fn until_ready(&self, queue: &str, count: u64) {
+    pub(crate) async fn until_ready(&self, queue: &str, count: u64) {
         eventually("messages", async || {
             (self.see(queue, |queue| queue.ready) == count).then_some(())
         })
         .await;
     }
 
-    async fn start_job(&self, task: JobTask, filter: &MessageFilter) -> JobId {
+    pub(crate) async fn start_job(&self, task: JobTask, filter: &MessageFilter) -> JobId {
         let started = self
             .broker
             .start_job("", "dead", task, filter, None, soon())
@@ -117,7 +117,7 @@ impl Node {
     }
 
     /// Waits until a job is done.
-    async fn done(&self, job: JobId) -> JobRow {
+    pub(crate) async fn done(&self, job: JobId) -> JobRow {
         eventually("the end of a job", async || {
             let job = self.broker.job("", job, soon()).await.unwrap();
             (job.state == JobState::Done).then_some(job)
@@ -214,7 +214,7 @@ async fn a_job_waits_for_room_and_can_be_ended_meanwhile() {
     node.broker.shutdown().await;
 }
 
-fn bind(exchange: &str, key: &str, queue: &str) -> Binding {
+pub(crate) fn bind(exchange: &str, key: &str, queue: &str) -> Binding {
     Binding {
         exchange: exchange.to_owned(),
         to: Destination::Queue(queue.to_owned()),

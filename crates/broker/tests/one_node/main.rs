@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod letters;
+mod many;
+mod mended;
 mod routing;
 
 use std::collections::BTreeMap;
@@ -65,6 +67,8 @@ struct Ear {
     is_deaf: AtomicBool,
     /// Each version of the state machine that an entry left behind.
     versions: Mutex<Vec<u32>>,
+    /// The session that each settlement in the log names.
+    settled_by: Mutex<Vec<Option<SessionId>>>,
 }
 
 impl AppliedSink for Ear {
@@ -73,6 +77,11 @@ impl AppliedSink for Ear {
         versions.push(state.version());
         versions.dedup();
         drop(versions);
+        for command in &applied.entry.commands {
+            if let Command::Settle(settle) = command {
+                self.settled_by.lock().unwrap().push(settle.session);
+            }
+        }
         if !self.is_deaf.load(Ordering::Relaxed) {
             self.broker.applied(state, applied);
         }
@@ -131,6 +140,7 @@ impl Node {
                 broker,
                 is_deaf,
                 versions,
+                settled_by: Mutex::default(),
             };
             let sink = ear.insert(Arc::new(sink)).clone();
             let config = ReplicaConfig::new(CLUSTER, NODE, BOOT);

@@ -1,0 +1,176 @@
+//! What once went wrong, each in the smallest situation that shows it.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::FutureExt;
+use ticketrail_broker::{
+    ApplyOptions, ConsumeRequest, Consumer, ConsumerEvent, DeclaredTopology, Delivery, KnownBy,
+    ReceiveRequest, Urgency,
+};
+use ticketrail_core::{NodeId, QueueSettings, STATE_VERSION, SessionId};
+use ticketrail_proto::error::Reason;
+use ticketrail_raft::{MemberChange, PeerAddress};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::{Node, ack, consume, delivered, eventually, messages, receive_one, soon};
+
+const APPLY: ApplyOptions = ApplyOptions {
+    delete_others: false,
+    validate_only: false,
+};
+
+/// One whose leases outlast the test.
+async fn consumer(node: &Node, session: Option<SessionId>) -> Consumer {
+    let request = ConsumeRequest {
+        lease: Some(Duration::from_secs(600)),
+        ..consume(session, false)
+    };
+    node.broker.consume(request, soon()).await.unwrap()
+}
+
+async fn batch(consumer: &mut Consumer) -> Vec<Delivery> {
+    match timeout_at(soon(), consumer.next()).await {
+        Ok(ConsumerEvent::Deliveries(batch)) => batch,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn one_queue(name: &str, settings: QueueSettings) -> DeclaredTopology {
+    DeclaredTopology {
+        queues: vec![(name.to_owned(), settings)],
+        exchanges: Vec::new(),
+        bindings: Vec::new(),
+    }
+}
+
+#[tokio::test]
+async fn a_publish_that_a_snapshot_hides_is_never_told_that_nothing_was_done() {
+    let node = Node::start().await;
+    let publish = |deadline| {
+        let known_by = Some(KnownBy::Request("order 17"));
+        node.broker.publish("", known_by, messages(1), deadline)
+    };
+    node.ear.is_deaf.store(true, Ordering::Relaxed);
+    let deadline = Instant::now() + Duration::from_millis(300);
+    let mut publishing = Box::pin(publish(deadline));
+    assert!(
+        (&mut publishing).now_or_never().is_none(),
+        "it asks the log"
+    );
+    node.until_ready("q", 1).await;
+    node.install();
+    // No time is left to ask again.
+    sleep_until(deadline).await;
+    let told = publishing.await.unwrap_err();
+    assert_eq!(told.reason(), Reason::OutcomeUnknown);
+    assert!(publish(soon()).await.unwrap().accepted[0].duplicate);
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn what_is_settled_behind_a_reconnect_is_not_delivered_again() {
+    let node = Node::start().await;
+    node.publish(3).await;
+    let mut first = consumer(&node, None).await;
+    let held = batch(&mut first).await;
+    let mut second = consumer(&node, Some(first.handle.session())).await;
+    let settled = node
+        .broker
+        .settle(vec![ack(&held[1])], Urgency::Now, soon());
+    assert!(settled.await.unwrap().exceptions.is_empty());
+    assert_eq!(delivered(&mut second, 2).await, [0, 2]);
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_node_that_stood_still_hands_out_no_lease_that_ended_meanwhile() {
+    let node = Node::start().await;
+    let (began, lease) = (Instant::now(), Duration::from_millis(500));
+    node.publish(1).await;
+    let request = ReceiveRequest {
+        lease: Some(lease),
+        attempt: b"once".to_vec(),
+        ..receive_one()
+    };
+    let mut receiving = Box::pin(node.broker.receive(request, soon()));
+    assert!((&mut receiving).now_or_never().is_none(), "it asks the log");
+    let is_granted = async || (node.see("q", |queue| queue.counters.granted) > 0).then_some(());
+    eventually("the grant", is_granted).await;
+    // It hears of the grant and of one more entry, but of none that tells how late it is.
+    node.create("other", QueueSettings::default()).await;
+    node.ear.is_deaf.store(true, Ordering::Relaxed);
+    sleep(lease + began.elapsed()).await;
+    let (_, received) = receiving.await.unwrap();
+    assert!(received.is_empty(), "{received:?}");
+    node.install();
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_settlement_on_a_stream_names_its_session_where_all_nodes_understand_that() {
+    for version in [1, STATE_VERSION] {
+        let node = Node::start_knowing(version).await;
+        node.publish(2).await;
+        let mut consumer = consumer(&node, None).await;
+        let held = batch(&mut consumer).await;
+        let acks = |place: usize| vec![ack(&held[place])];
+        let on_stream = consumer.handle.settle(acks(0), Urgency::Now, soon());
+        on_stream.await.unwrap();
+        let by_receipt = node.broker.settle(acks(1), Urgency::Now, soon());
+        by_receipt.await.unwrap();
+        let session = (version > 1).then_some(consumer.handle.session());
+        assert_eq!(*node.ear.settled_by.lock().unwrap(), [session, None]);
+        node.broker.shutdown().await;
+    }
+}
+
+#[tokio::test]
+async fn who_applies_a_topology_uses_its_queues() {
+    let node = Node::start().await;
+    let settings = QueueSettings {
+        idle_expiry_ms: Some(8_000),
+        ..QueueSettings::default()
+    };
+    node.create("answers", settings.clone()).await;
+    let declared = one_queue("answers", settings);
+    let ends = || node.see("answers", |queue| queue.unused_at.unwrap().0);
+    let before = ends();
+    eventually("a use", async || {
+        let changes = node.broker.apply_topology("", &declared, APPLY, soon());
+        assert_eq!(changes.await, Ok(vec![]), "the queue has not ended");
+        (ends() > before).then_some(())
+    })
+    .await;
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_topology_cannot_declare_the_queue_of_a_consumer() {
+    let node = Node::start().await;
+    let request = ConsumeRequest {
+        queue: "mine".to_owned(),
+        exclusive: true,
+        ..consume(None, false)
+    };
+    let _owner = node.broker.consume(request, soon()).await.unwrap();
+    let declared = one_queue("mine", QueueSettings::default());
+    let refused = node.broker.apply_topology("", &declared, APPLY, soon());
+    let refused = refused.await.unwrap_err();
+    assert!(refused.message().contains("has for itself"), "{refused}");
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn the_number_of_a_member_that_was_never_up_is_not_given_again() {
+    let node = Node::start().await;
+    assert_eq!(node.broker.cluster().next_node, NodeId(2));
+    let learner = MemberChange::AddLearner {
+        node: NodeId(2),
+        address: PeerAddress::default(),
+    };
+    node.broker.replica().change_members(learner).await.unwrap();
+    let with_it = async || Some(node.broker.cluster()).filter(|seen| seen.nodes.len() == 2);
+    assert_eq!(eventually("the member", with_it).await.next_node, NodeId(3));
+    node.broker.shutdown().await;
+}
