@@ -24,9 +24,14 @@ pub(crate) struct Dev {
 
 impl Dev {
     pub(crate) fn start(data_dir: &Path, base_port: u16) -> Self {
+        Self::with_nodes(data_dir, base_port, 3)
+    }
+
+    pub(crate) fn with_nodes(data_dir: &Path, base_port: u16, nodes: u16) -> Self {
         let mut process = Command::new(PROGRAM)
             .args(["dev", "--base-port", &base_port.to_string(), "--data-dir"])
             .arg(data_dir)
+            .args(["--nodes", &nodes.to_string()])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -41,7 +46,7 @@ impl Dev {
                 }
             }
         });
-        let ports: Vec<_> = (0..3).map(|n| (base_port + n).to_string()).collect();
+        let ports: Vec<_> = (0..nodes).map(|n| (base_port + n).to_string()).collect();
         let endpoints = format!("http://127.0.0.1:{}", ports.join(","));
         let dev = Self {
             process,

@@ -2,9 +2,11 @@
 #![allow(clippy::unwrap_used)]
 
 mod client;
+mod console;
 mod consume;
 mod dead_letters;
 mod dev;
+mod mended;
 mod mistakes;
 mod names;
 mod publishing;

@@ -1,0 +1,130 @@
+//! A console in this process, and as much HTTP as it takes to ask it: 1.0, whose answers end with their connections.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::time::Instant;
+
+use serde_json::Value;
+use ticketrail_client::{CancellationToken, Client};
+use ticketrail_console::{Console, NodeOrder, Options};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+use super::PATIENCE;
+
+pub(super) const HOST: &str = "host: localhost";
+pub(super) const JSON: &str = "content-type: application/json";
+
+pub(super) struct Served {
+    port: u16,
+    /// Empty where it needs none.
+    pub(super) token: String,
+    stop: CancellationToken,
+    task: JoinHandle<()>,
+}
+
+pub(super) struct Answer {
+    pub(super) code: u16,
+    /// The first line of the request.
+    asked: String,
+    head: String,
+    body: BufReader<TcpStream>,
+}
+
+impl Served {
+    pub(super) async fn start(
+        client: &Client,
+        listen: &str,
+        nodes: Option<mpsc::Sender<NodeOrder>>,
+    ) -> Self {
+        let listen = listen.parse().unwrap();
+        let console = Console::bind(client.clone(), Options { listen, nodes });
+        let console = console.await.unwrap();
+        let address = console.address();
+        let (address, token) = address.split_once("/?token=").unwrap_or((&address, ""));
+        let stop = CancellationToken::new();
+        let serving = console.serve(stop.clone().cancelled_owned());
+        Self {
+            port: address.rsplit(':').next().unwrap().parse().unwrap(),
+            token: token.to_owned(),
+            stop,
+            task: tokio::spawn(async { serving.await.unwrap() }),
+        }
+    }
+
+    pub(super) async fn stop(self) {
+        self.stop.cancel();
+        self.task.await.unwrap();
+    }
+
+    pub(super) fn get(&self, path: &str, query: &Value) -> Answer {
+        let pairs = query.as_object().unwrap().iter().map(|(name, value)| {
+            let text = value.as_str().map_or(value.to_string(), str::to_owned);
+            let bytes: Vec<_> = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
+            format!("{name}={}", bytes.concat())
+        });
+        let query = Vec::from_iter(pairs).join("&");
+        self.ask(&format!("GET /api/{path}?{query}"), &[HOST], "")
+    }
+
+    pub(super) fn post(&self, path: &str, body: &Value) -> Answer {
+        self.ask(
+            &format!("POST /api/{path}"),
+            &[HOST, JSON],
+            &body.to_string(),
+        )
+    }
+
+    pub(super) fn ask(&self, line: &str, headers: &[&str], body: &str) -> Answer {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        let (headers, length) = (headers.join("\r\n"), body.len());
+        let request =
+            format!("{line} HTTP/1.0\r\n{headers}\r\ncontent-length: {length}\r\n\r\n{body}");
+        stream.write_all(request.as_bytes()).unwrap();
+        let (mut head, mut body) = (String::new(), BufReader::new(stream));
+        while !head.ends_with("\r\n\r\n") {
+            assert!(body.read_line(&mut head).unwrap() > 0, "{line}: {head}");
+        }
+        let code = head.split(' ').nth(1).unwrap().parse().unwrap();
+        Answer {
+            code,
+            asked: line.to_owned(),
+            head,
+            body,
+        }
+    }
+}
+
+impl Answer {
+    pub(super) fn header(&self, name: &str) -> &str {
+        let mut lines = self.head.lines();
+        let found = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+        found.unwrap_or_default()
+    }
+
+    /// The body of an answer that must have this code.
+    pub(super) fn json(mut self, code: u16) -> Value {
+        let mut text = String::new();
+        self.body.read_to_string(&mut text).unwrap();
+        assert_eq!(self.code, code, "{}: {text}", self.asked);
+        serde_json::from_str(&text).unwrap()
+    }
+
+    /// Reads events until something is found in one.
+    #[track_caller]
+    pub(super) fn event<T>(&mut self, mut find: impl FnMut(Value) -> Option<T>) -> T {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let mut line = String::new();
+            assert!(self.body.read_line(&mut line).unwrap() > 0, "{}", self.head);
+            let Some(data) = line.strip_prefix("data: ") else {
+                assert!(Instant::now() < deadline, "no such event came");
+                continue;
+            };
+            if let Some(found) = find(serde_json::from_str(data).unwrap()) {
+                return found;
+            }
+        }
+    }
+}

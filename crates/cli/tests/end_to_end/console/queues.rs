@@ -1,0 +1,207 @@
+//! Queues, their messages and settings, and the exchanges that lead to them.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, Message, QueueSettings, Wanted};
+
+use super::letters::parking;
+use super::{Shop, each, has};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+pub(super) async fn all(shop: &Shop) {
+    messages_are_listed_by_pages_states_and_text(shop).await;
+    a_message_is_found_by_its_id_wherever_it_was_thought_to_be(shop);
+    a_form_is_published_as_it_was_filled_in(shop).await;
+    a_button_is_for_one_queue(shop).await;
+    a_setting_changes_alone_and_not_in_a_preview(shop).await;
+    exchanges_and_queues_show_their_own_bindings(shop).await;
+}
+
+async fn messages_are_listed_by_pages_states_and_text(shop: &Shop) {
+    shop.create("orders", parking()).await;
+    let bodies: Vec<String> = (0..120).map(|n| format!("order {n}")).collect();
+    shop.publish("orders", bodies.iter().cloned().map(Message::new))
+        .await;
+    shop.reject("orders", 3).await;
+    let held = shop.client.receive("orders", Wanted::up_to(2).lease(HOUR));
+    held.await.unwrap();
+    shop.publish("orders", [Message::new("later").delay(HOUR)])
+        .await;
+    let listed = |state: &str, text: &str| {
+        let query = json!({ "queue": "orders", "state": state, "text": text });
+        each(&shop.pages("messages", query), "body")
+    };
+    assert_eq!(listed("", "").len(), 121);
+    assert_eq!(listed("", "order"), bodies);
+    assert_eq!(listed("parked", ""), bodies[..3]);
+    assert_eq!(listed("in flight", ""), bodies[3..5]);
+    assert_eq!(listed("ready", ""), bodies[5..]);
+    assert_eq!(listed("delayed", ""), ["later"]);
+    assert_eq!(listed("ready", "order 4"), bodies[40..50]);
+    let letters = shop.pages("letters", json!({ "queue": "orders" }));
+    assert_eq!(each(&letters, "body"), bodies[..3]);
+
+    let shown = shop.get("queue", json!({ "queue": "orders" }));
+    let counts = json!({ "ready": 115, "parked": 3, "in_flight": 2, "delayed": 1 });
+    has(&shown["queue"]["stats"], counts);
+    assert_eq!(each(&shown["holders"], "messages"), [2]);
+}
+
+fn a_message_is_found_by_its_id_wherever_it_was_thought_to_be(shop: &Shop) {
+    let id = &shop.pages("messages", json!({ "queue": "orders" }))[70]["message_id"];
+    for offset in [70, 69, 71, 9_999] {
+        let shown = shop.get(
+            "message",
+            json!({ "queue": "orders", "id": id, "offset": offset }),
+        );
+        assert_eq!(shown["message"]["body"], "order 70", "at {offset}");
+        assert_eq!(shown["route"]["queues"], json!(["orders"]));
+    }
+    let twin = json!({ "namespace": "default", "queue": "orders", "id": id, "offset": 0 });
+    let missing = shop.console.get("message", &twin).json(404);
+    assert_eq!(missing["reason"], "MESSAGE_NOT_FOUND");
+}
+
+async fn a_form_is_published_as_it_was_filled_in(shop: &Shop) {
+    shop.create("order", QueueSettings::default()).await;
+    let headers = json!({ "text": "7", "whole": -7, "real": 0.5, "truth": true });
+    let form = json!({
+        "routing_key": "order", "body": { "base64": "/wD+" },
+        "headers": headers, "content_type": "image/png", "priority": 0,
+    });
+    let id = &shop.post("publish", form)["message_id"];
+    let plain = |body: Value| json!({ "routing_key": "order", "body": body });
+    let long = format!(" {}\n", "€".repeat(300));
+    let long_id = &shop.post("publish", plain(json!({ "text": long })))["message_id"];
+    let wrong = shop.answered(400, "publish", plain(json!({ "base64": "?" })));
+    assert_eq!(wrong["field"], "body");
+
+    let listed = shop.pages("messages", json!({ "queue": "order" }));
+    let expected = json!({
+        "message_id": id, "body": "/wD+", "body_encoding": "base64", "body_bytes": 3,
+        "headers": headers, "content_type": "image/png", "priority": 0,
+    });
+    has(&listed[0], expected);
+    assert_eq!(listed[1]["body"], format!(" {}", "€".repeat(199)));
+    let whole = shop.get("message", json!({ "queue": "order", "id": long_id }));
+    assert_eq!(whole["message"]["body"], long);
+}
+
+async fn a_button_is_for_one_queue(shop: &Shop) {
+    let order = || json!({ "queue": "order" });
+    for (button, is_paused) in [("queue/pause", true), ("queue/resume", false)] {
+        shop.post(button, order());
+        assert_eq!(shop.get("queue", order())["queue"]["paused"], is_paused);
+    }
+    // A purge leaves what waits for its time.
+    shop.publish("order", [Message::new("later").delay(HOUR)])
+        .await;
+    assert_eq!(shop.post("queue/purge", order())["purged"], 2);
+    assert_eq!(shop.post("queue/delete", order())["deleted_messages"], 1);
+    let gone = shop.answered(404, "queue/purge", order());
+    has(
+        &gone,
+        json!({ "reason": "QUEUE_NOT_FOUND", "outcome_unknown": false }),
+    );
+    shop.post("queue/create", order());
+    assert_eq!(shop.ready("order").await, 0);
+    assert_eq!(shop.ready("orders").await, 115);
+    shop.answered(409, "queue/create", json!({ "queue": "orders" }));
+}
+
+async fn a_setting_changes_alone_and_not_in_a_preview(shop: &Shop) {
+    shop.create("tuned", QueueSettings::default()).await;
+    let now = || shop.get("queue", json!({ "queue": "tuned" }))["queue"]["settings"].take();
+    let backoff = json!({
+        "base_seconds": 2.0, "factor": 3.0, "max_seconds": 50.0, "jitter_percent": 10,
+        "first_at_once": false,
+    });
+    let mut expected = now();
+    for (name, value) in [
+        ("lease_seconds", json!(1.5)),
+        ("max_deliveries", json!(3)),
+        ("on_reject", json!("park")),
+        (
+            "dead_letter",
+            json!({ "exchange": "", "routing_key": "order" }),
+        ),
+        ("message_ttl_seconds", json!(600.0)),
+        ("max_messages", json!(10)),
+        ("max_bytes", json!(5_000_000)),
+        ("overflow", json!("dead_letter_head")),
+        ("overflow", json!("drop_head")),
+        ("overflow", json!("reject_publish")),
+        ("messages_per_second", json!(0.5)),
+        ("idle_expiry_seconds", json!(7_200.0)),
+        ("retry_backoff", backoff),
+        ("single_active_consumer", json!(true)),
+        ("on_reject", json!("drop")),
+        ("message_ttl_seconds", Value::Null),
+        ("max_messages", Value::Null),
+    ] {
+        let change = |preview: bool| {
+            let wanted =
+                json!({ "queue": "tuned", "settings": { name: value }, "preview": preview });
+            shop.post("queue/settings", wanted)
+        };
+        let told = change(true);
+        assert_eq!(each(&told["changes"], "queue"), ["tuned"], "{name}");
+        assert_eq!(
+            each(&told["changes"][0]["settings"], "name").len(),
+            1,
+            "{told}"
+        );
+        assert_eq!(now(), expected, "{name}");
+        assert_eq!(change(false), told);
+        expected[name] = value;
+        assert_eq!(now(), expected, "{name}");
+    }
+    let half_wrong = json!({ "max_messages": 5, "overflow": "burst" });
+    let wanted = json!({ "queue": "tuned", "settings": half_wrong });
+    assert_eq!(
+        shop.answered(400, "queue/settings", wanted)["field"],
+        "overflow"
+    );
+    assert_eq!(now(), expected);
+}
+
+async fn exchanges_and_queues_show_their_own_bindings(shop: &Shop) {
+    for (client, name, kind) in [
+        (&shop.client, "log", ExchangeType::Headers),
+        (&shop.client, "logs", ExchangeType::Topic),
+        (&shop.twins, "logs", ExchangeType::Fanout),
+    ] {
+        let mut settings = ExchangeSettings::default();
+        settings.set_type(kind);
+        client.create_exchange(name, settings).await.unwrap();
+    }
+    let either = Binding::to_queue("log", "order").any_header();
+    let either = either.header("level", 3).header("paid", true);
+    for binding in [either, Binding::to_queue("logs", "orders").key("*.error")] {
+        shop.client.create_binding(binding).await.unwrap();
+    }
+    let topology = shop.get("topology", json!({}));
+    assert_eq!(each(&topology["exchanges"], "type"), ["headers", "topic"]);
+    assert_eq!(each(&topology["bindings"], "match"), ["any", "all"]);
+    let logs = shop.get("exchange", json!({ "exchange": "logs" }));
+    assert_eq!(each(&logs["bindings"], "queue"), ["orders"]);
+    let order = shop.get("queue", json!({ "queue": "order" }));
+    assert_eq!(each(&order["bindings"], "exchange"), ["log"]);
+
+    let way = shop.post(
+        "route",
+        json!({ "exchange": "logs", "routing_key": "kern.error" }),
+    );
+    assert_eq!(way["queues"], json!(["orders"]));
+    // A binding that fits twice is one step.
+    let message = json!({
+        "exchange": "log", "routing_key": "", "headers": { "level": 3, "paid": true },
+        "body": { "text": "x" },
+    });
+    let way = shop.post("route", message.clone());
+    has(&way, json!({ "queues": ["order"], "step_count": 1 }));
+    assert_eq!(shop.post("publish", message)["queues"], 1);
+    assert_eq!(shop.ready("order").await, 1);
+}

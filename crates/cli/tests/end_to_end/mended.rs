@@ -1,0 +1,90 @@
+//! What once went wrong at the command line, each in the smallest situation that shows it.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use crate::dev::{Dev, PROGRAM, base_port};
+use crate::queues::says;
+
+#[test]
+fn what_was_mended_stays_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::with_nodes(folder.path(), base_port(), 1);
+    a_topology_deletes_only_what_was_agreed_to(&dev, folder.path());
+    one_raw_message_is_its_bytes_and_nothing_else(&dev);
+    under_nohup_the_end_of_a_terminal_stops_nothing(&dev);
+    a_backoff_that_would_shrink_is_told_what_goes_together(&dev);
+}
+
+fn a_topology_deletes_only_what_was_agreed_to(dev: &Dev, folder: &Path) {
+    says(dev, "queue create declared");
+    let file = folder.join("topology.toml");
+    std::fs::write(&file, dev.ok(&["topology", "export"])).unwrap();
+    says(dev, "queue create old");
+    let line = format!(
+        "{PROGRAM} topology apply {} --delete-others",
+        file.display()
+    );
+    let mut terminal = Command::new("script")
+        .args(["-qec", &line, "/dev/null"])
+        .env("TICKETRAIL_ENDPOINTS", &dev.endpoints)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut screen = BufReader::new(terminal.stdout.take().unwrap());
+    let mut question = Vec::new();
+    while !question.ends_with(b"[y/N]") {
+        let read = screen.read_until(b']', &mut question).unwrap();
+        assert!(read > 0, "{}", String::from_utf8_lossy(&question));
+    }
+    // As many would be deleted as were asked about, but not the same.
+    says(dev, "queue delete old");
+    says(dev, "queue create new");
+    writeln!(terminal.stdin.as_mut().unwrap(), "y").unwrap();
+    let mut told = String::new();
+    screen.read_to_string(&mut told).unwrap();
+    assert_eq!(terminal.wait().unwrap().code(), Some(1), "{told}");
+    assert!(told.contains("changed the namespace meanwhile"), "{told}");
+    says(dev, "queue show new");
+}
+
+fn one_raw_message_is_its_bytes_and_nothing_else(dev: &Dev) {
+    says(dev, "queue create raw");
+    for body in ["a", "b", "c", "d"] {
+        dev.ok(&["publish", "raw", body]);
+    }
+    assert_eq!(dev.ok(&["consume", "raw", "--raw", "-n", "1"]), "a");
+    assert_eq!(dev.ok(&["receive", "raw", "--raw", "--ack"]), "a");
+    assert_eq!(dev.ok(&["receive", "raw", "--raw"]), "b");
+    assert_eq!(dev.ok(&["receive", "raw", "--raw", "-n", "2"]), "c\nd\n");
+}
+
+fn under_nohup_the_end_of_a_terminal_stops_nothing(dev: &Dev) {
+    says(dev, "queue create nightly");
+    says(dev, "publish nightly first");
+    let mut worker = Command::new("nohup")
+        .args([PROGRAM, "consume", "nightly", "--ack", "--raw", "-n", "2"])
+        .env("TICKETRAIL_ENDPOINTS", &dev.endpoints)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(worker.stdout.take().unwrap()).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "first");
+    let pid = worker.id().try_into().unwrap();
+    // SAFETY: it touches no memory, and the process is a child that nobody has waited for.
+    assert_eq!(unsafe { libc::kill(pid, libc::SIGHUP) }, 0);
+    says(dev, "publish nightly second");
+    assert_eq!(lines.next().expect("it goes on").unwrap(), "second");
+    assert!(worker.wait().unwrap().success());
+}
+
+fn a_backoff_that_would_shrink_is_told_what_goes_together(dev: &Dev) {
+    says(dev, "queue create patient --retry-backoff 10s");
+    let (_, told) = dev.refused(&["queue", "update", "patient", "--retry-backoff-max", "2s"]);
+    let advice = "--retry-backoff and --retry-backoff-max together";
+    assert!(told.contains(advice), "{told}");
+}
