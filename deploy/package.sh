@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes a Debian package of the program, its service with the user and the folders that it needs, manual pages and completions:
 #
-#     deploy/package.sh                                  # ticketrail_0.2.0_amd64.deb, say; builds the program first
+#     deploy/package.sh                                  # ticketrail_0.3.0_amd64.deb, say; builds the program first
 #     deploy/package.sh --program FILE --to FOLDER       # around a program that is there
 #
 # It runs on the Debian that it was made on, and on newer ones. Prints the name of the file.
@@ -63,7 +63,6 @@ Depends: libc6 (>= ${libc#GLIBC_})
 Recommends: systemd
 Section: net
 Priority: optional
-Homepage: https://github.com/ticketrail/ticketrail
 Description: replicated message broker
  Every confirmed message is on the disks of a majority of the nodes. This package has the
  program, which is server and command line, and a service that runs one node with the

@@ -1,38 +1,47 @@
 //! The versions of the state machine, and what each one changed.
 //!
 //! All replicas must decide alike while a cluster is upgraded node by node, so whatever changes an answer, an event or a row
-//! asks [`State::has`] for its version, and until the log raises the state to it everything stays as the release before decided.
+//! asks `State::has` for its version, and until the log raises the state to it everything stays as the release before decided.
 
 use crate::state::State;
 
-/// The newest version of the state machine that this program knows. Release 0.1.0 knew 1.
-pub const STATE_VERSION: u32 = 2;
+/// The newest version of the state machine that this program knows. No release has it, so whatever is new asks for this number.
+pub const STATE_VERSION: u32 = 3;
+
+/// The version of release 0.1.0. Nothing is added to the version of a release: its nodes would not know it.
+pub const RELEASE_0_1_0: u32 = 1;
+
+/// The version of release 0.2.0.
+pub const RELEASE_0_2_0: u32 = 2;
 
 /// Queues and namespaces remember when they were created.
-pub(crate) const CREATION_TIMES: u32 = 2;
+pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
 
 /// No message is lost to a default, a slow worker or a crash: leases last while their consumer speaks, what is given up without
 /// a target is parked, late settlements count, and a message that may have broken consumers is granted alone.
-pub(crate) const CAREFUL_DELIVERY: u32 = 2;
+pub const CAREFUL_DELIVERY: u32 = RELEASE_0_2_0;
 
 /// Messages and consumers have priorities, a consumer may bound the bytes that it holds, and a queue may have a single active
 /// consumer. Before, all of these are as if nobody had asked for them. The size of a message does not change when others come
 /// behind it.
-pub(crate) const PRIORITIES: u32 = 2;
+pub const PRIORITIES: u32 = RELEASE_0_2_0;
+
+/// Messages go through exchanges (direct, fanout, topic, headers) and their bindings.
+pub const EXCHANGES: u32 = RELEASE_0_2_0;
 
 /// Messages may wait for their time and expire, and queues have limits: of messages, bytes and speed.
-pub(crate) const TIMES_AND_LIMITS: u32 = 2;
+pub const TIMES_AND_LIMITS: u32 = RELEASE_0_2_0;
 
 /// Dead letters go to exchanges, too, and know which of their deaths was the last; somebody sends them back or ends leases that
 /// nobody will settle.
-pub(crate) const DEAD_LETTERS: u32 = 2;
+pub const DEAD_LETTERS: u32 = RELEASE_0_2_0;
 
 /// Names of producers stay until somebody deletes them, publishes are known again by the id of their request, a message that is given
 /// back may wait, and who says goodbye is not blamed for what it had not begun.
-pub(crate) const LASTING_NAMES: u32 = 2;
+pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 
 /// Queues end by themselves: with their only consumer, or when nobody uses them.
-pub(crate) const ENDING_QUEUES: u32 = 2;
+pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
 impl State {
     /// Whether the cluster decides by this version already.
