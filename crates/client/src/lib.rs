@@ -209,7 +209,7 @@
 //! # Examples
 //!
 //! Programs of one page each, in the folder
-//! [`examples`](https://github.com/ticketrail/ticketrail/tree/main/crates/client/examples): `publish`, `work`, `receive`,
+//! `crates/client/examples` of the repository: `publish`, `work`, `receive`,
 //! `dead_letters`.
 #![deny(missing_docs, rustdoc::broken_intra_doc_links)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

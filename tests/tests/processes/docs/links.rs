@@ -106,3 +106,16 @@ fn headings_become_places() {
         ["c.md#d", "e.svg"]
     );
 }
+
+/// Whoever registered such an address could hand out a program under our name.
+#[test]
+fn no_file_names_an_address_that_only_looks_like_ours() {
+    let at_a_host = r"[a-z]\.(com|org|io|rs|dev)[/:]([a-z]+/)?ticketrail";
+    let as_a_host = r"(//|@)(www\.)?ticketrail\.(com|org|net|io|rs|dev)";
+    let mut grep = std::process::Command::new("grep");
+    grep.args(["-rnIiE", "--exclude-dir=target", "--exclude-dir=.?*"]);
+    grep.args(["-e", at_a_host, "-e", as_a_host, "."]);
+    let found = grep.current_dir(root()).output().unwrap();
+    let lines = String::from_utf8_lossy(&found.stdout);
+    assert_eq!(found.status.code(), Some(1), "{lines}");
+}
