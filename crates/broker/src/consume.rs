@@ -16,6 +16,7 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits::{EXCLUSIVE_PREFIX, PREFETCH_MAX};
+use ticketrail_core::version::LASTING_NAMES;
 use ticketrail_core::{
     Command, Fence, Grant, Offset, Outcome, Owner, Position, QueueId, SessionId, State,
 };
@@ -27,7 +28,6 @@ use crate::broker::{Broker, Inner};
 use crate::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use crate::farewell::Detaching;
 use crate::hub::{Now, Resynced, SessionEvent};
-use crate::needed_version::PROGRAMS;
 use crate::publish::unexpected;
 use crate::route::Urgency;
 use crate::settle::Settled;
@@ -583,7 +583,7 @@ fn detach_in_background(inner: &Arc<Inner>, session: SessionId, owner: Owner, ho
             owner,
             release: how == Detach::Release,
             // A program that does not know it would decide otherwise than the others.
-            in_order: how == Detach::InOrder && detaching.inner().state_version() >= PROGRAMS,
+            in_order: how == Detach::InOrder && detaching.inner().state_version() >= LASTING_NAMES,
         });
         let result = detaching
             .inner()

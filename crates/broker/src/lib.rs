@@ -79,6 +79,7 @@ pub use leases::LeaseHolders;
 pub use lost_nodes::PeerProcess;
 pub use members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
 pub use message::{NewMessage, check_headers, read_message};
+pub use needed_version::needed_version;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,

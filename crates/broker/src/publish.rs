@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::command::{MessageAt, ProducerSequence, Publish, PublishRequest, PublishRun};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
+use ticketrail_core::version::LASTING_NAMES;
 use ticketrail_core::{Command, Outcome, Position, ProducerId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::encode_message;
@@ -14,7 +15,6 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::broker::{Broker, Inner};
 use crate::message::NewMessage;
-use crate::needed_version::ESSENTIAL_DIGESTS;
 use crate::topology::namespace_or_default;
 
 /// An open idempotent producer.
@@ -214,7 +214,7 @@ fn claim(
     let mut former_digests = Vec::new();
     if messages.iter().any(|message| message.essence.is_some()) {
         former_digests = messages.iter().map(essential_digest).collect();
-        if state_version >= ESSENTIAL_DIGESTS {
+        if state_version >= LASTING_NAMES {
             mem::swap(&mut digests, &mut former_digests);
         }
     }
@@ -305,7 +305,7 @@ mod tests {
             known_by: None,
             atomic: true,
             takes: None,
-            state_version: ESSENTIAL_DIGESTS,
+            state_version: LASTING_NAMES,
         }
     }
 
@@ -345,12 +345,12 @@ mod tests {
             (claim.digests, claim.former_digests)
         };
         let all = [message("", 4, true), traced];
-        let (before, after) = (both(&all, 1), both(&all, ESSENTIAL_DIGESTS));
+        let (before, after) = (both(&all, 1), both(&all, LASTING_NAMES));
         assert_eq!((&before.0, &before.1), (&after.1, &after.0));
         assert_eq!(before.0[0], before.1[0]);
         assert_ne!(before.0[1], before.1[1]);
         let plain = &all[..1];
-        assert_eq!(both(plain, 1), both(plain, ESSENTIAL_DIGESTS));
+        assert_eq!(both(plain, 1), both(plain, LASTING_NAMES));
         assert!(both(plain, 1).1.is_empty());
     }
 

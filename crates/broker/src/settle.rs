@@ -3,12 +3,12 @@
 use ticketrail_core::command::{Settle, SettleRange};
 use ticketrail_core::limits::PREFETCH_MAX;
 use ticketrail_core::outcome::SettleException;
+use ticketrail_core::version::CAREFUL_DELIVERY;
 use ticketrail_core::{Command, Outcome, Position, SessionId};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::{Broker, Inner};
-use crate::needed_version::CAREFUL_DELIVERY;
 use crate::publish::unexpected;
 use crate::route::Urgency;
 

@@ -1,20 +1,25 @@
 use ticketrail_core::command::{
-    CancelDelayed, CreateQueue, MessageAt, Publish, PublishRun, UpdateQueue,
+    CancelDelayed, CreateQueue, MessageAt, Publish, PublishRun, Timing, UpdateQueue,
 };
-use ticketrail_core::{MessageId, Offset, QueueId, Rate, WallTime};
+use ticketrail_core::{
+    DeadLetter, MessageId, Offset, OnReject, Overflow, QueueChanges, QueueId, QueueSettings, Rate,
+    RetryBackoff, WallTime,
+};
 
+use super::commands::of_command;
+use super::needs::since;
 use super::*;
 
-fn create(settings: QueueSettings) -> Option<Needed> {
-    needed(&Command::CreateQueue(CreateQueue {
+fn create(settings: QueueSettings) -> Needs {
+    of_command(&Command::CreateQueue(CreateQueue {
         namespace: "default".to_owned(),
         queue: "q".to_owned(),
         settings,
     }))
 }
 
-fn update(changes: QueueChanges) -> Option<Needed> {
-    needed(&Command::UpdateQueue(UpdateQueue {
+fn update(changes: QueueChanges) -> Needs {
+    of_command(&Command::UpdateQueue(UpdateQueue {
         namespace: "default".to_owned(),
         queue: "q".to_owned(),
         changes,
@@ -22,8 +27,9 @@ fn update(changes: QueueChanges) -> Option<Needed> {
     }))
 }
 
-fn word(needed: Option<Needed>) -> Option<&'static str> {
-    needed.expect("a version").refused
+fn word(needed: Needs) -> Option<&'static str> {
+    assert_ne!(needed, Needs::NOTHING);
+    needed.check(1).err().map(|_| needed.what)
 }
 
 #[test]
@@ -33,13 +39,13 @@ fn what_release_0_1_0_knows_needs_nothing() {
         retry_backoff: Some(RetryBackoff::NO_WAIT),
         ..QueueSettings::default()
     };
-    assert_eq!(create(known), None);
+    assert_eq!(create(known), Needs::NOTHING);
     let known = QueueChanges {
         paused: Some(true),
         on_reject: Some(OnReject::Drop),
         ..QueueChanges::default()
     };
-    assert_eq!(update(known), None);
+    assert_eq!(update(known), Needs::NOTHING);
 }
 
 #[test]
@@ -55,7 +61,7 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
     };
     let none = Timing::default();
     let publish = |last, takes| {
-        needed(&Command::Publish(Publish {
+        of_command(&Command::Publish(Publish {
             namespace: "default".to_owned(),
             producer: None,
             atomic: false,
@@ -64,7 +70,7 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
             request: None,
         }))
     };
-    assert_eq!(publish(run("", 4, none), None), None);
+    assert_eq!(publish(run("", 4, none), None), Needs::NOTHING);
     let ttl = Timing {
         ttl_ms: Some(1),
         ..none
@@ -143,7 +149,7 @@ fn each_newer_setting_is_named_where_it_is_set_and_where_it_is_changed() {
         overflow: Some(Overflow::RejectPublish),
         ..QueueChanges::default()
     };
-    assert_eq!(update(taken_back), None);
+    assert_eq!(update(taken_back), Needs::NOTHING);
 }
 
 #[test]
@@ -170,7 +176,7 @@ fn what_it_does_not_know_is_named() {
         queue: None,
         messages: vec![MessageId(1)],
     });
-    assert_eq!(word(needed(&cancel)), Some("the end of a delay"));
+    assert_eq!(word(of_command(&cancel)), Some("the end of a delay"));
 }
 
 #[test]
@@ -189,4 +195,15 @@ fn what_is_left_open_waits_a_moment_and_is_never_refused() {
         ..QueueChanges::default()
     };
     assert_eq!(word(update(to_default)), None);
+}
+
+#[test]
+fn the_newest_part_decides_wherever_it_stands() {
+    let (old, new) = (since(2, "`old`"), since(3, "`new`"));
+    for both in [old.and(new), new.and(old)] {
+        assert_eq!(both, new);
+        assert!(both.check(2).is_err() && both.check(3).is_ok());
+    }
+    let waits = old.and(Needs::prefers(3));
+    assert_eq!((waits.required, waits.preferred), (2, 3));
 }

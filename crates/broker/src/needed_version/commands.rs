@@ -1,0 +1,220 @@
+//! From which version on each command, and each of its fields, is known. A field that stands here as `_` is as old as its command,
+//! unless a comment says why older nodes may overlook it.
+
+use prost::Message as _;
+use ticketrail_core::command::*;
+use ticketrail_core::limits::PRIORITY_DEFAULT;
+use ticketrail_core::version::{
+    ENDING_QUEUES, EXCHANGES, LASTING_NAMES, PRIORITIES, TIMES_AND_LIMITS,
+};
+use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch};
+use ticketrail_proto::stored::header_value_of;
+use ticketrail_proto::v1;
+
+use super::kinds::{self, A_JOB, AN_EXCHANGE, ENDING_LEASES};
+use super::needs::{Needs, each, since};
+use super::settings::{of_changes, of_settings};
+
+const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
+
+/// A table: one command a line.
+#[rustfmt::skip]
+pub(super) fn of_command(command: &Command) -> Needs {
+    match command {
+        Command::Bootstrap(Bootstrap { cluster_id: _, hash_seed: _ })
+        | Command::SetVersion(SetVersion { version: _ })
+        | Command::CreateNamespace(CreateNamespace { namespace: _ })
+        | Command::DeleteNamespace(DeleteNamespace { namespace: _ })
+        | Command::DeleteQueue(DeleteQueue { namespace: _, queue: _, if_empty: _ })
+        // Version 1 leaves parked messages where they are.
+        | Command::PurgeQueue(PurgeQueue { namespace: _, queue: _, include_delayed: _, include_parked: _, rest: _ })
+        // Version 1 does not remember the `client`.
+        | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _ })
+        // `crate::consume` sets `in_order` from version 2 on.
+        | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
+        | Command::NodeBooted(NodeBooted { node: _, boot: _ })
+        | Command::SessionsLost(SessionsLost { node: _, boot: _ })
+        | Command::AdmitNode(AdmitNode { node: _, disk: _ })
+        | Command::RetireNode(RetireNode { node: _ }) => Needs::NOTHING,
+
+        Command::CreateQueue(CreateQueue { namespace: _, queue: _, settings }) => of_settings(settings),
+        Command::UpdateQueue(UpdateQueue { namespace: _, queue: _, changes, revision: _ }) => of_changes(changes),
+        Command::CreateExchange(CreateExchange { namespace: _, exchange: _, settings }) => of_exchange(settings),
+        Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ })
+        | Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _ }) => AN_EXCHANGE,
+        Command::CreateBinding(CreateBinding { namespace: _, binding })
+        | Command::DeleteBinding(DeleteBinding { namespace: _, binding }) => of_binding(binding),
+
+        Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected }) => each(*expected, kinds::producer_past),
+        Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
+        Command::Publish(publish) => of_publish(publish),
+        Command::CancelDelayed(CancelDelayed { namespace: _, queue: _, messages: _ }) => since(TIMES_AND_LIMITS, "the end of a delay"),
+
+        Command::AttachConsumer(attach) => of_consumer(attach),
+        Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
+        // `crate::settle` names the `session` from version 2 on.
+        Command::Settle(Settle { session: _, ranges }) => each(ranges, of_range),
+        Command::EndLeases(EndLeases { namespace: _, queue: _, holder }) => ENDING_LEASES.and(each(holder, kinds::holder)),
+
+        Command::ForwardDeadLetters(ForwardDeadLetters { letters })
+        | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
+        Command::StartJob(StartJob { namespace: _, queue: _, task, filter, rate: _ }) => kinds::job_task(task).and(of_filter(filter)),
+        Command::ChangeJob(ChangeJob { namespace: _, job: _, change }) => kinds::job_change(*change),
+    }
+}
+
+fn of_publish(publish: &Publish) -> Needs {
+    let Publish {
+        namespace: _,
+        producer,
+        atomic: _,
+        runs,
+        takes,
+        request,
+    } = publish;
+    let of_request = |PublishRequest { id: _, digest: _ }| since(LASTING_NAMES, "`request_id`");
+    each(*request, of_request)
+        .and(each(takes, of_place))
+        .and(each(producer, of_producer))
+        .and(each(runs, of_run))
+}
+
+fn of_producer(producer: &ProducerSequence) -> Needs {
+    // Version 1 does not look at `former_digests`.
+    let ProducerSequence {
+        id: _,
+        epoch: _,
+        first_sequence: _,
+        digests: _,
+        former_digests: _,
+    } = producer;
+    Needs::NOTHING
+}
+
+fn of_run(run: &PublishRun) -> Needs {
+    let PublishRun {
+        exchange,
+        routing_key: _,
+        priority,
+        count: _,
+        bytes: _,
+        mandatory: _,
+        timing,
+    } = run;
+    of_message(exchange, *priority, timing)
+}
+
+pub(super) fn of_message(exchange: &str, priority: u8, timing: &Timing) -> Needs {
+    let Timing {
+        ttl_ms,
+        delay_ms,
+        deliver_at,
+    } = timing;
+    let time = |what, is_set| since(TIMES_AND_LIMITS, what).when(is_set);
+    Needs::NOTHING
+        .and(since(EXCHANGES, "`exchange`").when(!exchange.is_empty()))
+        .and(since(PRIORITIES, "`message.properties.priority`").when(priority != PRIORITY_DEFAULT))
+        .and(time("`message.properties.ttl`", ttl_ms.is_some()))
+        .and(time(
+            "`message.properties.deliver_at`",
+            deliver_at.is_some(),
+        ))
+        .and(time("`message.properties.delay`", *delay_ms > 0))
+}
+
+fn of_consumer(attach: &AttachConsumer) -> Needs {
+    // Version 1 does not remember the `client`.
+    let AttachConsumer {
+        namespace: _,
+        queue: _,
+        session: _,
+        owner: _,
+        prefetch: _,
+        prefetch_bytes,
+        lease_ms: _,
+        priority,
+        client: _,
+        exclusive,
+    } = attach;
+    Needs::NOTHING
+        .and(since(ENDING_QUEUES, "`exclusive`").when(*exclusive))
+        .and(since(PRIORITIES, "`consumer_priority`").when(*priority != 0))
+        .and(PREFETCH_BYTES.when(prefetch_bytes.is_some()))
+}
+
+fn of_range(range: &SettleRange) -> Needs {
+    let SettleRange {
+        queue: _,
+        first_offset: _,
+        count: _,
+        first_fence: _,
+        kind,
+    } = range;
+    kinds::settlement(*kind)
+}
+
+fn of_exchange(settings: &ExchangeSettings) -> Needs {
+    let ExchangeSettings {
+        kind,
+        alternate_exchange: _,
+    } = settings;
+    kinds::exchange_type(*kind)
+}
+
+fn of_binding(binding: &Binding) -> Needs {
+    let Binding {
+        exchange: _,
+        to,
+        rule,
+    } = binding;
+    let BindingRule {
+        key: _,
+        headers,
+        any: _,
+    } = rule;
+    let values = headers
+        .iter()
+        .filter_map(|HeaderMatch { name: _, value }| header_value_of(value.as_ref()?));
+    kinds::destination(to).and(each(values, of_value))
+}
+
+fn of_letter(letter: &Letter) -> Needs {
+    let Letter {
+        at,
+        routing_key: _,
+        headers: _,
+    } = letter;
+    of_place(at)
+}
+
+fn of_place(place: &MessageAt) -> Needs {
+    let MessageAt {
+        queue: _,
+        offset: _,
+        message: _,
+    } = place;
+    A_JOB
+}
+
+/// The state machine does not read a filter, but whoever leads does. One who overlooked a condition would delete too many letters.
+fn of_filter(stored: &[u8]) -> Needs {
+    let filter = v1::MessageFilter::decode(stored).unwrap_or_default();
+    let reasons = each(filter.reasons(), kinds::death_reason);
+    let v1::MessageFilter {
+        message_ids: _,
+        reasons: _,
+        source_queue: _,
+        died_after: _,
+        died_before: _,
+        headers,
+        body_text: _,
+    } = filter;
+    reasons.and(each(
+        headers.into_iter().filter_map(|header| header.value),
+        of_value,
+    ))
+}
+
+fn of_value(value: v1::HeaderValue) -> Needs {
+    each(&value.value, kinds::header_value)
+}

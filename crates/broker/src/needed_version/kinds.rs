@@ -1,0 +1,115 @@
+//! From which version on each kind of a list is known. A new kind gets an arm of its own, with a version that no release has and a
+//! name that tells it from the others: ``since(HASH_EXCHANGES, "`settings.type` HASH")``.
+
+use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
+use ticketrail_core::version::{
+    CAREFUL_DELIVERY, DEAD_LETTERS, EXCHANGES, LASTING_NAMES, TIMES_AND_LIMITS,
+};
+use ticketrail_core::{DeadLetter, Destination, ExchangeType, JobTask, OnReject, Overflow};
+use ticketrail_proto::v1::DeathReason;
+use ticketrail_proto::v1::header_value::Value;
+
+use super::needs::{Needs, each, since};
+
+pub(super) const AN_EXCHANGE: Needs = since(EXCHANGES, "an exchange");
+pub(super) const A_BINDING: Needs = since(EXCHANGES, "a binding");
+pub(super) const A_JOB: Needs = since(DEAD_LETTERS, "work on dead letters");
+pub(super) const ENDING_LEASES: Needs = since(DEAD_LETTERS, "the end of somebody's leases");
+
+pub(super) fn exchange_type(kind: ExchangeType) -> Needs {
+    match kind {
+        ExchangeType::Direct
+        | ExchangeType::Fanout
+        | ExchangeType::Topic
+        | ExchangeType::Headers => AN_EXCHANGE,
+    }
+}
+
+pub(super) fn destination(to: &Destination) -> Needs {
+    match to {
+        Destination::Queue(_) | Destination::Exchange(_) => A_BINDING,
+    }
+}
+
+pub(super) fn overflow(overflow: Overflow) -> Needs {
+    match overflow {
+        Overflow::RejectPublish => Needs::NOTHING,
+        Overflow::DropHead | Overflow::DeadLetterHead => {
+            since(TIMES_AND_LIMITS, "`settings.overflow`")
+        }
+    }
+}
+
+pub(super) fn on_reject(on_reject: OnReject) -> Needs {
+    match on_reject {
+        OnReject::Drop => Needs::NOTHING,
+        OnReject::Park => since(CAREFUL_DELIVERY, "`settings.on_reject`"),
+    }
+}
+
+pub(super) fn dead_letter_target(target: &DeadLetter) -> Needs {
+    let DeadLetter {
+        exchange: _,
+        routing_key: _,
+    } = target;
+    since(DEAD_LETTERS, "`settings.dead_letter.exchange`").when(target.to_queue().is_none())
+}
+
+pub(super) fn settlement(kind: SettleKind) -> Needs {
+    match kind {
+        SettleKind::Ack
+        | SettleKind::Nack { delay_ms: _ }
+        | SettleKind::Reject
+        | SettleKind::Release { delay_ms: 0 }
+        | SettleKind::Extend { lease_ms: _ } => Needs::NOTHING,
+        SettleKind::Release { delay_ms: 1.. } => since(LASTING_NAMES, "`delay` of a release"),
+    }
+}
+
+pub(super) fn job_task(task: &JobTask) -> Needs {
+    match task {
+        JobTask::Redrive { to } => A_JOB.and(each(to, dead_letter_target)),
+        JobTask::Delete | JobTask::Undo { job: _ } => A_JOB,
+    }
+}
+
+pub(super) fn job_change(change: JobChange) -> Needs {
+    match change {
+        JobChange::Pause | JobChange::Resume | JobChange::Cancel => A_JOB,
+    }
+}
+
+/// In the filter of a job.
+pub(super) fn death_reason(reason: DeathReason) -> Needs {
+    match reason {
+        DeathReason::Unspecified
+        | DeathReason::Rejected
+        | DeathReason::Expired
+        | DeathReason::MaxDeliveries
+        | DeathReason::MaxLength => A_JOB,
+    }
+}
+
+/// In a filter or a binding. Messages pass here as bytes, unread: whoever adds a kind must hold those back that have it, too.
+pub(super) fn header_value(value: &Value) -> Needs {
+    match value {
+        Value::Text(_)
+        | Value::Integer(_)
+        | Value::Real(_)
+        | Value::Boolean(_)
+        | Value::Bytes(_)
+        | Value::Time(_) => Needs::NOTHING,
+    }
+}
+
+pub(super) fn holder(holder: &Holder) -> Needs {
+    match holder {
+        Holder::Session(_) | Holder::Attempt(_) => ENDING_LEASES,
+    }
+}
+
+pub(super) fn producer_past(past: ProducerPast) -> Needs {
+    match past {
+        ProducerPast::New | ProducerPast::Known => since(LASTING_NAMES, "`expected`"),
+    }
+}
