@@ -50,6 +50,20 @@ impl PublisherService for Publisher {
         Err(Status::unimplemented("producers have no ids here"))
     }
 
+    async fn list_producers(
+        &self,
+        _: tonic::Request<v1::ListProducersRequest>,
+    ) -> Result<Response<v1::ListProducersResponse>, Status> {
+        Err(Status::unimplemented("producers have no names here"))
+    }
+
+    async fn delete_producer(
+        &self,
+        _: tonic::Request<v1::DeleteProducerRequest>,
+    ) -> Result<Response<v1::DeleteProducerResponse>, Status> {
+        Err(Status::unimplemented("producers have no names here"))
+    }
+
     async fn cancel_delayed(
         &self,
         _: tonic::Request<v1::CancelDelayedRequest>,
