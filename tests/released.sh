@@ -1,14 +1,29 @@
 #!/usr/bin/env bash
-# Prints the path of the program of release 0.1.0, from which nodes are upgraded in tests. Builds it from this repository's
-# history the first time, and keeps it outside of the checkout. `--find` only looks: it ends with 1 where there is none.
+# Prints the path of the program of a release, from which nodes are upgraded in tests. Builds it from this repository's
+# history the first time, and keeps it outside of the checkout.
+#
+#     tests/released.sh                # the newest release
+#     tests/released.sh 0.1.0
+#     tests/released.sh --find 0.1.0   # only looks: ends with 1 where there is none
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=4da2084
+only_find=false
+if [ "${1:-}" = --find ]; then
+    only_find=true
+    shift
+fi
+releases=$(ls tests/fixtures | sort -V)
+release=${1:-$(tail -n 1 <<<"$releases")}
+if [ ! -f "tests/fixtures/$release/commit" ]; then
+    echo "there is no release $release; choose one of:" $releases >&2
+    exit 2
+fi
+commit=$(cat "tests/fixtures/$release/commit")
 program="${XDG_CACHE_HOME:-$HOME/.cache}/ticketrail/released/$commit/ticketrail"
 
 if [ ! -x "$program" ]; then
-    [ "${1:-}" != --find ] || exit 1
+    ! $only_find || exit 1
     source="$(mktemp -d)"
     trap 'rm -rf "$source"' EXIT
     git archive "$commit" | tar -xm -C "$source"

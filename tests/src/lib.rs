@@ -6,4 +6,8 @@
 
 pub mod cluster;
 pub mod model;
+pub mod release;
+mod seed;
 pub mod sim;
+
+pub use seed::fresh_seed;

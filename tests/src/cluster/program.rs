@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
+use crate::release::Release;
+
 /// Which program a node runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Program {
@@ -14,8 +16,8 @@ pub enum Program {
     /// `faulty-node` of the package `ticketrail-jepsen-like`: the same server on a disk that loses at a
     /// kill what was not synced, with faults and a wall clock that can be set from outside.
     Faulty,
-    /// `ticketrail serve` of release 0.1.0, which `tests/released.sh` builds: see [`Program::released`].
-    Released,
+    /// `ticketrail serve` of a release, which `tests/released.sh` builds.
+    Released(Release),
 }
 
 /// Names a `ticketrail` program to test instead of the one that is built here.
@@ -30,7 +32,6 @@ impl Program {
     pub fn path(self) -> &'static Path {
         static PRODUCT: OnceLock<PathBuf> = OnceLock::new();
         static FAULTY: OnceLock<PathBuf> = OnceLock::new();
-        static RELEASED: OnceLock<PathBuf> = OnceLock::new();
         match self {
             Self::Product => PRODUCT.get_or_init(|| match env::var_os(PRODUCT_OVERRIDE) {
                 Some(path) => PathBuf::from(path),
@@ -39,33 +40,17 @@ impl Program {
             Self::Faulty => {
                 FAULTY.get_or_init(|| build("--bin", "faulty-node").join("faulty-node"))
             }
-            Self::Released => RELEASED.get_or_init(|| {
-                released().expect("`tests/released.sh` builds the program of release 0.1.0")
-            }),
+            Self::Released(release) => release.program().expect("`tests/released.sh` has built it"),
         }
-    }
-
-    /// Whether the released program is there already: building it takes minutes.
-    #[must_use]
-    pub fn is_released_there() -> bool {
-        released().is_some()
     }
 
     /// The arguments that come before the flags of `serve`.
     pub(super) fn arguments(self) -> &'static [&'static str] {
         match self {
-            Self::Product | Self::Released => &["serve"],
+            Self::Product | Self::Released(_) => &["serve"],
             Self::Faulty => &[],
         }
     }
-}
-
-/// Where `tests/released.sh` has put the program. It is not built here: that takes minutes, and the place of this one's.
-fn released() -> Option<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("released.sh");
-    let output = Command::new(script).arg("--find").output().ok()?;
-    let path = String::from_utf8(output.stdout).ok()?;
-    output.status.success().then(|| path.trim().into())
 }
 
 /// `target/<profile>`: where this very program was built.

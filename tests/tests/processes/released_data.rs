@@ -1,32 +1,33 @@
-//! What release 0.1.0 stored opens whole: a data folder whose node was killed, and a backup.
+//! What each release stored opens whole: a data folder whose node was killed, a backup, and the folder of a node whose cluster has a
+//! member that is away.
 //!
 //! `TICKETRAIL_WRITE_FIXTURES=1` makes the fixtures, by the program of that release, where there are none.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 use std::process::Command;
-use std::{env, fs};
 
 use prost::Message;
 use tempfile::TempDir;
+use ticketrail_core::STATE_VERSION;
 use ticketrail_proto::v1::{
-    PeekResponse, PeekedMessage, SettleItem, SettleKind, SettleOutcome, SettleRequest,
+    PeekResponse, PeekedMessage, RemoveNodeRequest, SettleItem, SettleKind, SettleOutcome,
+    SettleRequest,
 };
 use ticketrail_tests::cluster::checks::conserved;
 use ticketrail_tests::cluster::consumer::settle;
 use ticketrail_tests::cluster::producer::publish;
 use ticketrail_tests::cluster::program::profile_folder;
-use ticketrail_tests::cluster::{Cluster, Producer, Program, secs};
+use ticketrail_tests::cluster::{Cluster, Producer, Program, secs, until};
+use ticketrail_tests::release::Release;
 
 use crate::backup::{every_state, given_back, order, there};
+use crate::upgrade::features::ask_for_each;
+use crate::upgrade::old_program::OldProgram;
 
 const QUEUES: [&str; 2] = ["orders", "dead"];
 /// Messages that the producer `till` has stored, in batches of ten.
 const STORED: u64 = 210;
-
-fn fixture(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/0.1.0");
-    folder.join(name)
-}
 
 fn run(command: &mut Command) {
     let status = command.status().unwrap();
@@ -34,7 +35,7 @@ fn run(command: &mut Command) {
 }
 
 /// Packs what is in a folder. Log segments are mostly zeros, which become holes.
-fn pack(folder: &Path, name: &str) {
+fn pack(folder: &Path, archive: &Path) {
     let files = fs::read_dir(folder.join("log")).into_iter().flatten();
     for file in files.map(|file| file.unwrap().path()) {
         if fs::metadata(&file).unwrap().len() > 0 {
@@ -42,23 +43,32 @@ fn pack(folder: &Path, name: &str) {
         }
     }
     let mut tar = Command::new("tar");
-    tar.args(["--sparse", "-czf"]).arg(fixture(name));
+    tar.args(["--sparse", "-czf"]).arg(archive);
     run(tar.arg("-C").arg(folder).arg("."));
 }
 
-fn unpack(name: &str, folder: &Path) {
+pub(crate) fn unpack(archive: &Path, folder: &Path) {
     fs::create_dir_all(folder).unwrap();
     let mut tar = Command::new("tar");
-    run(tar.arg("-xzf").arg(fixture(name)).arg("-C").arg(folder));
+    run(tar.arg("-xzf").arg(archive).arg("-C").arg(folder));
 }
 
 /// A node of the release with messages in every state, some of them behind its last checkpoint.
-async fn make() {
-    fs::create_dir_all(fixture("")).unwrap();
-    let builder = Cluster::builder().nodes(1).program(Program::Released);
+async fn make(release: Release, program: Option<&OldProgram>) {
+    let builder = Cluster::builder()
+        .nodes(1)
+        .program(Program::Released(release));
     let cluster = builder.start().await;
     let mut producer = Producer::open(&cluster, "till").await;
     let (_, held) = every_state(&cluster, &mut producer).await;
+    if let Some(program) = program {
+        program.run(&cluster, "fill").await;
+        fs::write(
+            release.fixture("shop.json"),
+            program.run(&cluster, "show").await,
+        )
+        .unwrap();
+    }
     cluster.terminate(1);
     cluster.ended(1, secs(20)).await;
     cluster.restart(1).await;
@@ -71,7 +81,7 @@ async fn make() {
             messages,
             ..PeekResponse::default()
         };
-        fs::write(fixture(queue), response.encode_to_vec()).unwrap();
+        fs::write(release.fixture(queue), response.encode_to_vec()).unwrap();
     }
     let items = held.into_iter().map(|receipt| SettleItem {
         receipt,
@@ -81,21 +91,21 @@ async fn make() {
         items: items.collect(),
         ..SettleRequest::default()
     };
-    fs::write(fixture("held"), request.encode_to_vec()).unwrap();
+    fs::write(release.fixture("held"), request.encode_to_vec()).unwrap();
 
     let home = TempDir::new_in(profile_folder()).unwrap();
     let backup = home.path().join("backup");
-    let mut command = Command::new(Program::Released.path());
+    let mut command = Command::new(Program::Released(release).path());
     command.args(["--endpoints", cluster.address(1), "backup", "--to"]);
     run(command.arg(&backup));
-    pack(&backup, "backup.tar.gz");
+    pack(&backup, &release.fixture("backup.tar.gz"));
     cluster.kill(1);
-    pack(&cluster.data_dir(1), "data.tar.gz");
+    pack(&cluster.data_dir(1), &release.fixture("data.tar.gz"));
 }
 
-/// What release 0.1.0 showed of the queue, and the mark on the last death of a dead letter, which it did not know.
-fn stored(queue: &str) -> Vec<PeekedMessage> {
-    let bytes = fs::read(fixture(queue)).unwrap();
+/// What the release showed of the queue, and the mark on the last death of a dead letter, which 0.1.0 did not know.
+fn stored(release: Release, queue: &str) -> Vec<PeekedMessage> {
+    let bytes = fs::read(release.fixture(queue)).unwrap();
     let mut messages = PeekResponse::decode(&bytes[..]).unwrap().messages;
     for message in &mut messages {
         if let [death] = &mut message.deaths[..] {
@@ -106,19 +116,31 @@ fn stored(queue: &str) -> Vec<PeekedMessage> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_release_0_1_0_stored_opens_whole() {
-    if env::var_os("TICKETRAIL_WRITE_FIXTURES").is_some() && !fixture("data.tar.gz").exists() {
-        make().await;
+async fn what_each_release_stored_opens_whole() {
+    for release in Release::ALL {
+        println!("release {}", release.name);
+        opens_whole(release).await;
+    }
+}
+
+async fn opens_whole(release: Release) {
+    let program = OldProgram::of(release).await;
+    if release.wants_fixture("data.tar.gz") {
+        make(release, program.as_ref()).await;
     }
     let mut cluster = Cluster::builder().nodes(1).prepared().await;
-    unpack("data.tar.gz", &cluster.data_dir(1));
+    unpack(&release.fixture("data.tar.gz"), &cluster.data_dir(1));
     cluster.goes_on(1);
     cluster.restart(1).await;
     for queue in QUEUES {
-        assert_eq!(there(&cluster, queue).await, stored(queue), "{queue}");
+        assert_eq!(
+            there(&cluster, queue).await,
+            stored(release, queue),
+            "{queue}"
+        );
     }
     assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
-    let held = SettleRequest::decode(&fs::read(fixture("held")).unwrap()[..]).unwrap();
+    let held = SettleRequest::decode(&fs::read(release.fixture("held")).unwrap()[..]).unwrap();
     let held: Vec<_> = held.items.into_iter().map(|item| item.receipt).collect();
     let settled = settle(&cluster.on(1), "orders", &held, SettleKind::Ack).await;
     let is_ok = |outcome: &SettleOutcome| *outcome == SettleOutcome::Ok;
@@ -126,17 +148,86 @@ async fn what_release_0_1_0_stored_opens_whole() {
     for queue in QUEUES {
         conserved(queue, &cluster.stats(queue).await);
     }
+    shop_goes_on(&cluster, release, program.as_ref()).await;
 
     cluster.kill(1);
     let home = TempDir::new_in(profile_folder()).unwrap();
-    unpack("backup.tar.gz", home.path());
+    unpack(&release.fixture("backup.tar.gz"), home.path());
     cluster.restore(home.path()).await;
     for queue in QUEUES {
-        let stored = given_back(stored(queue));
+        let stored = given_back(stored(release, queue));
         assert_eq!(
             there(&cluster, queue).await,
             stored,
             "{queue} of the backup"
         );
+    }
+    shop_goes_on(&cluster, release, program.as_ref()).await;
+}
+
+/// The old program sees what it saw with its own release, and finishes its work.
+async fn shop_goes_on(cluster: &Cluster, release: Release, program: Option<&OldProgram>) {
+    let Some(program) = program else { return };
+    cluster.has_newest_version().await;
+    let shown = fs::read_to_string(release.fixture("shop.json")).unwrap();
+    assert_eq!(program.run(cluster, "show").await, shown);
+    program.run(cluster, "finish").await;
+}
+
+/// A node of the release, and a learner that does not come back.
+async fn make_waiting(release: Release) {
+    let builder = Cluster::builder()
+        .nodes(1)
+        .program(Program::Released(release));
+    let cluster = builder.start().await;
+    let home = TempDir::new_in(profile_folder()).unwrap();
+    let mut learner = tokio::process::Command::new(Program::Released(release).path());
+    learner.args([
+        "serve",
+        "--node-id",
+        "2",
+        "--learner",
+        "--join",
+        cluster.address(1),
+    ]);
+    // It is looked for there in each later run: no node of a test has this host.
+    learner.args([
+        "--listen",
+        "127.0.36.2:7400",
+        "--peer-listen",
+        "127.0.36.2:7500",
+    ]);
+    let _learner = learner
+        .arg("--data-dir")
+        .arg(home.path())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    let has_joined = async || cluster.members().await.remove(&2).ok_or("no learner");
+    until("the learner", secs(20), has_joined).await;
+    cluster
+        .queue("behind the entry that added it")
+        .create()
+        .await;
+    cluster.kill(1);
+    pack(&cluster.data_dir(1), &release.fixture("waiting.tar.gz"));
+}
+
+/// The member that is away may come back with its old program. So this is a mixed cluster that needs no old program to be built.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_a_release_does_not_know_is_refused_until_its_last_member_is_gone() {
+    for release in Release::ALL {
+        if release.wants_fixture("waiting.tar.gz") {
+            make_waiting(release).await;
+        }
+        let cluster = Cluster::builder().nodes(1).prepared().await;
+        unpack(&release.fixture("waiting.tar.gz"), &cluster.data_dir(1));
+        cluster.goes_on(1);
+        cluster.restart(1).await;
+        ask_for_each(&cluster, 1, release.state_version).await;
+        let learner = RemoveNodeRequest { node_id: 2 };
+        cluster.on(1).cluster.remove_node(learner).await.unwrap();
+        cluster.has_newest_version().await;
+        ask_for_each(&cluster, 1, STATE_VERSION).await;
     }
 }

@@ -1,15 +1,20 @@
-//! A cluster of release 0.1.0 is upgraded node by node while it works; nobody who uses it notices.
+//! A cluster of a release is upgraded node by node while it works; nobody who uses it notices.
+
+pub(crate) mod features;
+pub(crate) mod old_program;
 
 use std::time::Duration;
 
-use ticketrail_core::STATE_VERSION;
+use ticketrail_core::version::{CREATION_TIMES, STATE_VERSION};
 use ticketrail_proto::v1::{GetQueueRequest, SettleKind, SettleOutcome};
 use ticketrail_tests::cluster::checks::{agreed, all_acknowledged};
 use ticketrail_tests::cluster::consumer::{receive, settle};
 use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{batch, item, publish};
 use ticketrail_tests::cluster::{Cluster, NodeId, Program, secs, until, within};
+use ticketrail_tests::release::Release;
 
+use self::old_program::OldProgram;
 use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
 use crate::{number, skipped};
 
@@ -42,9 +47,9 @@ async fn has_creation_time(cluster: &Cluster, queue: &str) -> bool {
     queue.created_at.is_some()
 }
 
-/// Starts a node of release 0.1.0, which the state of the cluster is too new for: it ends, and says so.
-async fn is_refused(cluster: &Cluster, id: NodeId, because: &[&str]) {
-    cluster.set_program(id, Program::Released);
+/// Starts a node of a release, which the state of the cluster is too new for: it ends, and says so.
+async fn is_refused(cluster: &Cluster, id: NodeId, release: Release, because: &[&str]) {
+    cluster.set_program(id, Program::Released(release));
     let before = cluster.log_text(id).len();
     cluster.spawn(id);
     let status = cluster.ended(id, secs(30)).await;
@@ -56,13 +61,34 @@ async fn is_refused(cluster: &Cluster, id: NodeId, because: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_of_release_0_1_0_is_upgraded_while_it_works() {
-    if !Program::is_released_there() {
-        let why = "run tests/released.sh first, which builds the program of release 0.1.0";
-        return skipped("the upgrade of a cluster", why);
+async fn a_cluster_of_the_newest_release_is_upgraded_while_it_works() {
+    upgrade_from(Release::NEWEST).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long form: the program of each release takes minutes to build"]
+async fn a_cluster_of_each_older_release_is_upgraded_straight_to_this_one() {
+    for release in Release::ALL
+        .into_iter()
+        .filter(|one| *one != Release::NEWEST)
+    {
+        upgrade_from(release).await;
     }
+}
+
+async fn upgrade_from(release: Release) {
+    if release.program().is_none() {
+        let why = format!(
+            "run `tests/released.sh {}` first, which builds that release",
+            release.name
+        );
+        return skipped("the upgrade of a cluster", &why);
+    }
+    let old_program = OldProgram::of(release).await;
     let rate = number("TICKETRAIL_ROLLING_RATE", 1_000);
-    let builder = Cluster::builder().alone().program(Program::Released);
+    let builder = Cluster::builder()
+        .alone()
+        .program(Program::Released(release));
     let mut cluster = builder.start().await;
     for queue in [QUEUE, QUIET_QUEUE] {
         cluster.queue(queue).create().await;
@@ -82,18 +108,27 @@ async fn a_cluster_of_release_0_1_0_is_upgraded_while_it_works() {
         load.flows(&cluster, "with a node upgraded").await;
         if done == 0 {
             // Somebody has second thoughts.
-            change_program(&cluster, *id, Program::Released).await;
+            change_program(&cluster, *id, Program::Released(release)).await;
             load.flows(&cluster, "with the old program again").await;
             change_program(&cluster, *id, Program::Product).await;
             load.flows(&cluster, "with the new program again").await;
+            // The one node that knows better leads two that do not.
+            cluster.ok(&["cluster", "transfer", &id.to_string()]).await;
+            features::ask_for_each(&cluster, *id, release.state_version).await;
+            if let Some(program) = &old_program {
+                program.run(&cluster, "fill").await;
+            }
         }
         load.nothing_failed();
         let waits_for = &ids[done + 1..];
         if !waits_for.is_empty() {
-            assert_eq!(state_version(&cluster, *id).await, 1);
+            assert_eq!(state_version(&cluster, *id).await, release.state_version);
             let said = cluster.ok(&["cluster", "status"]).await;
             for id in waits_for {
-                let line = format!("waits for node {id}: its program knows version 1");
+                let line = format!(
+                    "waits for node {id}: its program knows version {}",
+                    release.state_version
+                );
                 assert!(said.contains(&line), "`{line}` is missing in: {said}");
             }
         }
@@ -113,7 +148,13 @@ async fn a_cluster_of_release_0_1_0_is_upgraded_while_it_works() {
     assert!(!said.contains("waits for"), "{said}");
     cluster.queue("new").create().await;
     assert!(has_creation_time(&cluster, "new").await);
-    assert!(!has_creation_time(&cluster, QUEUE).await);
+    assert_eq!(
+        has_creation_time(&cluster, QUEUE).await,
+        release.state_version >= CREATION_TIMES
+    );
+    if let Some(program) = &old_program {
+        program.run(&cluster, "finish").await;
+    }
 
     // From now on there is no way back for a disk that has seen it...
     load.flows(&cluster, "at the new version").await;
@@ -122,7 +163,11 @@ async fn a_cluster_of_release_0_1_0_is_upgraded_while_it_works() {
     is_refused(
         &cluster,
         1,
-        &["`identity` has format version 2", "upgrade first"],
+        release,
+        &[
+            "`identity` has format",
+            &format!("up to {}", release.state_version),
+        ],
     )
     .await;
     cluster.set_program(1, Program::Product);
@@ -132,7 +177,11 @@ async fn a_cluster_of_release_0_1_0_is_upgraded_while_it_works() {
     is_refused(
         &cluster,
         4,
-        &["knows up to 1", "release of the other nodes"],
+        release,
+        &[
+            &format!("knows up to {}", release.state_version),
+            "release of the other nodes",
+        ],
     )
     .await;
     cluster.forget(4);

@@ -1,7 +1,7 @@
 //! The schema as a list: every field with its number and type, every enum value, every call. A line that was released and
 //! is gone or different breaks clients, peers or disks that exist.
 //!
-//! `fixtures/schema_of_release_0.1.0.txt` is the list of that release. It never changes, and no test writes it.
+//! `fixtures/schema_of_release_*.txt` is the list of a release. It never changes, and no test writes it.
 //! `fixtures/schema.txt` is today's, made by `TICKETRAIL_WRITE_FIXTURES=1 cargo test -p ticketrail-proto schema`: there `git diff`
 //! shows what a change does to what no release has yet.
 
@@ -17,7 +17,10 @@ use prost_types::{
 };
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/schema.txt");
-const RELEASED: &str = include_str!("../../fixtures/schema_of_release_0.1.0.txt");
+const RELEASED: [&str; 2] = [
+    include_str!("../../fixtures/schema_of_release_0.1.0.txt"),
+    include_str!("../../fixtures/schema_of_release_0.2.0.txt"),
+];
 
 /// Rows, and a part of one, that release 0.1.0 could read and never wrote. They are gone, and [`RESERVED`] in their place.
 const NEVER_WRITTEN: [&str; 6] = [
@@ -42,14 +45,15 @@ fn all_that_was_released_is_there_as_it_was() {
     let now = schema();
     let now: BTreeSet<&str> = now.lines().collect();
     let was_written = |line: &&str| !line.split(' ').any(|word| NEVER_WRITTEN.contains(&word));
-    let broken: Vec<_> = RELEASED
-        .lines()
+    let broken: BTreeSet<_> = RELEASED
+        .into_iter()
+        .flat_map(str::lines)
         .filter(|line| !now.contains(line))
         .filter(was_written)
         .collect();
     assert!(
         broken.is_empty(),
-        "release 0.1.0 has this, and the protos have it no more, or otherwise: {broken:#?}\n\
+        "a release has this, and the protos have it no more, or otherwise: {broken:#?}\n\
          Its clients, nodes and disks would be misunderstood. Put each line back as it was, and bring what you need beside it: \
          a new field, value, message or call, with a number that was never used. The list of the release stays as it is."
     );

@@ -1,0 +1,295 @@
+//! Each command and setting that came after the first release, as a client asks for it. A cluster that is being upgraded refuses by name
+//! what its oldest node does not know, and takes all the rest.
+
+use prost_types::{FieldMask, Timestamp};
+use ticketrail_proto::v1::*;
+use ticketrail_tests::cluster::consumer::{open, receive, settle_items};
+use ticketrail_tests::cluster::producer::{batch, item};
+use ticketrail_tests::cluster::{Clients, Cluster, Consumer, NodeId, Refused, duration, secs};
+use tonic::Status;
+
+/// Asks a node for everything, in a cluster whose state has this version.
+pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) {
+    let name = format!("node {node} at version {version}");
+    cluster.queue(&name).create().await;
+    let mut asking = Asking {
+        clients: cluster.on(node),
+        name,
+        version,
+    };
+    asking.exchanges().await;
+    asking.messages().await;
+    asking.consumers().await;
+    asking.operations().await;
+    asking.settings(cluster).await;
+}
+
+struct Asking {
+    clients: Clients,
+    /// Of a queue, and of whatever else is made.
+    name: String,
+    version: u32,
+}
+
+/// A request with these fields, and the others left out.
+macro_rules! with {
+    ($kind:ident { $($field:ident: $value:expr),* }) => { $kind { $($field: $value.into(),)* ..$kind::default() } };
+}
+
+impl Asking {
+    /// Holds the answer to something that came with version `since`, and is called `field`.
+    #[track_caller]
+    fn expect<T>(&self, since: u32, field: &str, answer: Result<T, Status>) {
+        let refused = answer.err().map(|status| Refused::from(&status));
+        if since <= self.version {
+            return assert_eq!(refused, None, "{field}, {}", self.name);
+        }
+        let refused = refused.unwrap_or_else(|| panic!("{} took {field}", self.name));
+        let named = refused
+            .metadata
+            .get("field")
+            .is_some_and(|said| said.ends_with(field));
+        assert!(refused.reason == "NOT_YET" && named, "{field}: {refused}");
+    }
+
+    async fn exchanges(&mut self) {
+        let mut topology = self.clients.topology.clone();
+        for kind in (1..).map_while(|number| ExchangeType::try_from(number).ok()) {
+            let (since, field) = match kind {
+                ExchangeType::Unspecified
+                | ExchangeType::Direct
+                | ExchangeType::Fanout
+                | ExchangeType::Topic
+                | ExchangeType::Headers => (2, "an exchange"),
+            };
+            let name = format!("{} {kind:?}", self.name);
+            let settings = with!(ExchangeSettings { r#type: kind });
+            let create = with!(CreateExchangeRequest {
+                name: &name,
+                settings: settings.clone()
+            });
+            self.expect(since, field, topology.create_exchange(create).await);
+            let exchanges = [DeclaredExchange {
+                name: name + " declared",
+                settings: Some(settings),
+            }];
+            let apply = with!(ApplyTopologyRequest {
+                topology: with!(Topology {
+                    exchanges: exchanges
+                })
+            });
+            self.expect(since, field, topology.apply_topology(apply).await);
+        }
+        let exchange = format!("{} Fanout", self.name);
+        let destination = binding::Destination::Queue(self.name.clone());
+        let binding = with!(Binding {
+            exchange: &exchange,
+            destination: destination
+        });
+        let create = with!(CreateBindingRequest {
+            binding: binding.clone()
+        });
+        self.expect(2, "a binding", topology.create_binding(create).await);
+        let routed = PublishItem {
+            exchange: exchange.clone(),
+            ..item("", "routed")
+        };
+        let answer = self.clients.publisher.publish(batch(vec![routed])).await;
+        self.expect(2, "exchange", answer);
+        let delete = with!(DeleteBindingRequest { binding: binding });
+        self.expect(2, "a binding", topology.delete_binding(delete).await);
+        let delete = with!(DeleteExchangeRequest { name: exchange });
+        self.expect(2, "an exchange", topology.delete_exchange(delete).await);
+    }
+
+    async fn messages(&mut self) {
+        let mut publisher = self.clients.publisher.clone();
+        let hour = duration(secs(3_600));
+        for (since, field, properties) in [
+            (
+                1,
+                "content_type",
+                with!(Properties {
+                    content_type: "text/plain"
+                }),
+            ),
+            (2, "priority", with!(Properties { priority: 9 })),
+            (2, "ttl", with!(Properties { ttl: hour })),
+            (2, "delay", with!(Properties { delay: hour })),
+            (
+                2,
+                "deliver_at",
+                with!(Properties {
+                    deliver_at: with!(Timestamp { seconds: 1 })
+                }),
+            ),
+        ] {
+            let mut last = item(&self.name, field);
+            last.message.as_mut().unwrap().properties = Some(properties);
+            let request = batch(vec![item(&self.name, "plain"), last]);
+            self.expect(since, field, publisher.publish(request).await);
+        }
+        let named = with!(PublishRequest {
+            request_id: &self.name,
+            items: [item(&self.name, "named")]
+        });
+        self.expect(2, "request_id", publisher.publish(named).await);
+        let open = with!(OpenProducerRequest {
+            name: &self.name,
+            expected: ProducerExpectation::New
+        });
+        self.expect(2, "expected", publisher.open_producer(open).await);
+        let delete = with!(DeleteProducerRequest { name: &self.name });
+        self.expect(
+            2,
+            "producer's name",
+            publisher.delete_producer(delete).await,
+        );
+        let cancel = with!(CancelDelayedRequest {
+            queue: &self.name,
+            message_ids: [1]
+        });
+        self.expect(
+            2,
+            "the end of a delay",
+            publisher.cancel_delayed(cancel).await,
+        );
+    }
+
+    async fn consumers(&mut self) {
+        let held = receive(&self.clients, &self.name, 1)
+            .await
+            .unwrap()
+            .remove(0);
+        let later = with!(SettleItem {
+            receipt: held.receipt,
+            kind: SettleKind::Release,
+            delay: duration(secs(60))
+        });
+        self.expect(
+            2,
+            "delay",
+            settle_items(&self.clients, &self.name, vec![later]).await,
+        );
+        for (since, field, open) in [
+            (
+                2,
+                "consumer_priority",
+                ConsumeOpen {
+                    consumer_priority: Some(1),
+                    ..open(&self.name)
+                },
+            ),
+            (
+                2,
+                "prefetch_bytes",
+                ConsumeOpen {
+                    prefetch_bytes: Some(9_000),
+                    ..open(&self.name)
+                },
+            ),
+            (2, "exclusive", with!(ConsumeOpen { exclusive: true })),
+        ] {
+            self.expect(since, field, Consumer::open(&self.clients, open).await);
+        }
+    }
+
+    async fn operations(&mut self) {
+        let Clients {
+            mut admin,
+            mut dead_letters,
+            ..
+        } = self.clients.clone();
+        let end = with!(EndLeasesRequest {
+            queue: &self.name,
+            holder: end_leases_request::Holder::Everybody(true)
+        });
+        self.expect(2, "leases", admin.end_leases(end).await);
+        let redrive = with!(RedriveDeadLettersRequest { queue: &self.name });
+        self.expect(
+            2,
+            "dead letters",
+            dead_letters.redrive_dead_letters(redrive).await,
+        );
+        let delete = with!(DeleteDeadLettersRequest { queue: &self.name });
+        self.expect(
+            2,
+            "dead letters",
+            dead_letters.delete_dead_letters(delete).await,
+        );
+    }
+
+    /// Each one in a new queue, and as a change of one that is there.
+    async fn settings(&mut self, cluster: &Cluster) {
+        let mut topology = self.clients.topology.clone();
+        let hour = duration(secs(3_600));
+        let at_once = with!(RetryBackoff {
+            base: duration(secs(1)),
+            first_at_once: true
+        });
+        let exchange = with!(DeadLetterTarget {
+            exchange: "failures"
+        });
+        for (since, field, settings) in [
+            (
+                1,
+                "max_deliveries",
+                with!(QueueSettings { max_deliveries: 3 }),
+            ),
+            (2, "idle_expiry", with!(QueueSettings { idle_expiry: hour })),
+            (
+                2,
+                "single_active_consumer",
+                with!(QueueSettings {
+                    single_active_consumer: true
+                }),
+            ),
+            (2, "message_ttl", with!(QueueSettings { message_ttl: hour })),
+            (2, "max_messages", with!(QueueSettings { max_messages: 5 })),
+            (2, "max_bytes", with!(QueueSettings { max_bytes: 5_000 })),
+            (
+                2,
+                "messages_per_second",
+                with!(QueueSettings {
+                    messages_per_second: 5.0
+                }),
+            ),
+            (
+                2,
+                "on_reject",
+                with!(QueueSettings {
+                    on_reject: RejectPolicy::Park
+                }),
+            ),
+            (
+                2,
+                "retry_backoff.first_at_once",
+                with!(QueueSettings {
+                    retry_backoff: at_once
+                }),
+            ),
+            (
+                2,
+                "dead_letter.exchange",
+                with!(QueueSettings {
+                    dead_letter: exchange
+                }),
+            ),
+        ] {
+            let name = format!("{} {field}", self.name);
+            let create = with!(CreateQueueRequest {
+                name: format!("{name} new"),
+                settings: settings.clone()
+            });
+            self.expect(since, field, topology.create_queue(create).await);
+            cluster.queue(&name).create().await;
+            let paths = field.split('.').take(1).map(str::to_owned).collect();
+            let update = with!(UpdateQueueRequest {
+                name: name,
+                settings: settings,
+                update_mask: FieldMask { paths }
+            });
+            self.expect(since, field, topology.update_queue(update).await);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The program in Python that was written against a release, with the stubs and the package of that release.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use tempfile::TempDir;
+use ticketrail_tests::cluster::program::profile_folder;
+use ticketrail_tests::cluster::{Cluster, secs};
+use ticketrail_tests::release::Release;
+
+use crate::examples::{prepared, run};
+use crate::python;
+use crate::released_data::unpack;
+
+/// `shop.py` among the fixtures of a release.
+pub(crate) struct OldProgram {
+    python: PathBuf,
+    source: PathBuf,
+    home: TempDir,
+}
+
+impl OldProgram {
+    /// None where the release has no such program, or this machine no Python.
+    pub(crate) async fn of(release: Release) -> Option<Self> {
+        let source = Some(release.fixture("shop.py")).filter(|source| source.exists())?;
+        let python = prepared("the old program in Python", python::prepare).await?;
+        let home = TempDir::new_in(profile_folder()).unwrap();
+        unpack(&release.fixture("python.tar.gz"), home.path());
+        let protos = fs::read_dir(home.path().join("proto/ticketrail/v1")).unwrap();
+        let mut protoc = Command::new(&python);
+        protoc.args([
+            "-m",
+            "grpc_tools.protoc",
+            "--python_out=.",
+            "--grpc_python_out=.",
+            "-I",
+        ]);
+        protoc
+            .arg(home.path().join("proto"))
+            .args(protos.map(|file| file.unwrap().path()));
+        run(protoc.current_dir(home.path().join("examples/python"))).unwrap();
+        Some(Self {
+            python,
+            source,
+            home,
+        })
+    }
+
+    /// Runs a part of it, which checks its own answers; what it printed.
+    pub(crate) async fn run(&self, cluster: &Cluster, part: &str) -> String {
+        let mut command = tokio::process::Command::new(&self.python);
+        command.arg(&self.source).arg(part).kill_on_drop(true);
+        command.env("PYTHONPATH", self.home.path().join("examples/python"));
+        command.env("TICKETRAIL_NODES", cluster.endpoints());
+        let output = tokio::time::timeout(secs(90), command.output())
+            .await
+            .unwrap()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "{part}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
