@@ -7,6 +7,8 @@
 
 #[path = "model/decisions.rs"]
 mod decisions;
+#[path = "model/versions.rs"]
+mod versions;
 
 use std::env;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -15,7 +17,8 @@ use std::time::Instant;
 
 use ticketrail_core::command::{Command, Entry, SetVersion, Stamps};
 use ticketrail_core::{STATE_VERSION, State};
-use ticketrail_tests::model::compare::{Difference, Pair, Script, shrink, words};
+use ticketrail_tests::fresh_seed;
+use ticketrail_tests::model::compare::{Difference, Life, Pair, Script, shrink, words};
 use ticketrail_tests::model::coverage::Coverage;
 use ticketrail_tests::model::dice::Dice;
 use ticketrail_tests::model::generate::{Generator, wild};
@@ -32,10 +35,10 @@ fn step<T>(step: impl FnOnce() -> Result<T, Difference>) -> Result<T, Difference
     catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|panic| Err(words(&*panic)))
 }
 
-fn fail(seed: u64, script: Script, difference: &str) -> ! {
+fn fail(seed: u64, life: Life, script: Script, difference: &str) -> ! {
     let steps = script.len();
     eprintln!("seed {seed}, step {steps}: {difference}\nshrinking ...");
-    let (short, now) = shrink(script);
+    let (short, now) = shrink(script, life);
     for (index, entry) in &short {
         eprintln!("{index}: {entry:?}");
     }
@@ -43,10 +46,10 @@ fn fail(seed: u64, script: Script, difference: &str) -> ! {
     panic!("seed {seed}, step {steps}: shrunk to {entries} entries: {now}");
 }
 
-/// Plays one episode; answers how many commands it had and what they reached.
-fn episode(seed: u64) -> (u64, Coverage) {
+/// Plays one episode; answers what it reached, and its entries.
+fn episode(seed: u64, life: Life) -> (Coverage, Script) {
     let mut generator = Generator::new(seed);
-    let mut pair = Pair::new();
+    let mut pair = Pair::living(life);
     let mut script = Script::new();
     let (mut index, mut commands) = (0, 0);
     while commands < generator.length() {
@@ -57,10 +60,10 @@ fn episode(seed: u64) -> (u64, Coverage) {
         let (_, entry) = script.last().unwrap();
         match step(|| pair.step(index, entry)) {
             Ok((outcomes, events)) => generator.observe(&outcomes, &events),
-            Err(difference) => fail(seed, script, &difference),
+            Err(difference) => fail(seed, life, script, &difference),
         }
     }
-    (commands, pair.coverage)
+    (pair.coverage, script)
 }
 
 /// Every `workers`-th episode from `seed` on, until there were so many commands.
@@ -68,9 +71,12 @@ fn episodes(mut seed: u64, workers: u64, wanted: u64) -> (u64, Coverage) {
     let mut coverage = Coverage::default();
     let mut done = 0;
     while done < wanted {
-        let (commands, reached) = episode(seed);
+        let (reached, script) = episode(seed, Life::of_seed(seed));
         coverage.join(reached);
-        done += commands;
+        done += script
+            .iter()
+            .map(|(_, entry)| entry.commands.len() as u64)
+            .sum::<u64>();
         seed += workers;
     }
     (done, coverage)
@@ -85,8 +91,8 @@ fn core_agrees_with_the_naive_model() {
     let began = Instant::now();
     let mut coverage = Coverage::default();
     for (name, play) in SCENES {
-        let played = play();
-        coverage.join(played.unwrap_or_else(|difference| panic!("{name}: {difference}")));
+        let (reached, _) = play().unwrap_or_else(|difference| panic!("{name}: {difference}"));
+        coverage.join(reached);
     }
     let mut done = 0;
     thread::scope(|scope| {
@@ -104,6 +110,11 @@ fn core_agrees_with_the_naive_model() {
     println!("{done} commands in {:.1?}", began.elapsed());
     let missing = coverage.missing();
     assert!(missing.is_empty(), "void, it never reached: {missing:#?}");
+}
+
+#[test]
+fn core_agrees_with_the_naive_model_on_seeds_that_are_new() {
+    episodes(fresh_seed(), 1, 20_000);
 }
 
 #[test]
@@ -126,7 +137,7 @@ fn no_field_values_make_the_core_panic_or_differ() {
             script.push((index, wild::entry(&mut dice, pair.model.version)));
             let (_, entry) = script.last().unwrap();
             if let Err(difference) = step(|| pair.step(index, entry)) {
-                fail(seed, script, &difference);
+                fail(seed, Life::Steady, script, &difference);
             }
         }
     }

@@ -5,6 +5,7 @@
 //! [`shrink`] makes a failing script short.
 
 mod letters;
+mod life;
 mod producers;
 mod routes;
 mod views;
@@ -20,6 +21,7 @@ use ticketrail_core::outcome::Outcome;
 use ticketrail_core::row::{Row, RowKey};
 use ticketrail_core::state::State;
 
+pub use self::life::Life;
 use super::coverage::Coverage;
 use super::headers::DrawnHeaders;
 use super::normal;
@@ -31,8 +33,6 @@ pub type Script = Vec<(u64, Entry)>;
 /// What one side said that the other did not.
 pub type Difference = String;
 
-/// The second core is restored anew after so many entries.
-const RESTORE_EVERY: usize = 97;
 /// See [`Pair::look_every`].
 const LOOK_EVERY: usize = 23;
 
@@ -42,6 +42,7 @@ pub struct Pair {
     pub model: Model,
     /// What was reached so far.
     pub coverage: Coverage,
+    life: Life,
     core: State,
     restored: State,
     rows: BTreeMap<RowKey, Row>,
@@ -64,6 +65,7 @@ impl Pair {
         Self {
             model: Model::new(),
             coverage: Coverage::default(),
+            life: Life::Steady,
             core: State::new(),
             restored: State::new(),
             rows: BTreeMap::new(),
@@ -109,9 +111,7 @@ impl Pair {
         if self.steps.is_multiple_of(self.look_every) {
             self.compare_rarely()?;
         }
-        if self.steps.is_multiple_of(RESTORE_EVERY) {
-            self.restore()?;
-        }
+        self.live_on()?;
         self.coverage.see(entry, &outcomes, &events);
         for (place, times) in self.model.take_places() {
             self.coverage.add("place", place, times);
@@ -127,44 +127,16 @@ impl Pair {
         let more = model.len().min(core.len());
         equal("further events", &model[more..], &core[more..])
     }
-
-    /// The net changes add up to the rows; a core made of them goes on as if nothing happened.
-    fn restore(&mut self) -> Result<(), Difference> {
-        let stored = &mut self.rows;
-        self.core.drain_changes(|key, row| match row {
-            Some(row) => drop(stored.insert(key, row)),
-            None => drop(stored.remove(&key)),
-        });
-        let rows: BTreeMap<RowKey, Row> = self.core.rows().into_iter().collect();
-        for (key, row) in &rows {
-            equal_in(|| format!("row {key:?}"), &Some(row), &self.rows.get(key))?;
-        }
-        for key in self.rows.keys() {
-            equal(
-                "stale row",
-                &None,
-                &(!rows.contains_key(key)).then_some(key),
-            )?;
-        }
-        self.coverage.add("check", "rows accumulated", 1);
-        let restored = State::restore(self.rows.clone());
-        self.restored = restored.map_err(|error| format!("not restored: {error:?}"))?;
-        equal("digest", &self.core.digest(), &self.restored.digest())?;
-        let again: BTreeMap<RowKey, Row> = self.restored.rows().into_iter().collect();
-        equal("rows of the restored core", &rows, &again)?;
-        self.coverage.add("check", "restored and went on", 1);
-        Ok(())
-    }
 }
 
 /// A short script is worth some waiting.
 const SHRINK_AT_MOST: Duration = Duration::from_secs(30);
 
 /// Feeds a whole script; a panic is a difference too. Answers with the place in the script and the difference, if there is one.
-fn play(script: &Script, look_every: usize) -> Option<(usize, Difference)> {
+fn play(script: &Script, life: Life, look_every: usize) -> Option<(usize, Difference)> {
     let mut pair = Pair {
         look_every,
-        ..Pair::new()
+        ..Pair::living(life)
     };
     for (place, (index, entry)) in script.iter().enumerate() {
         let step = catch_unwind(AssertUnwindSafe(|| pair.step(*index, entry)));
@@ -185,18 +157,18 @@ pub fn words(panic: &(dyn std::any::Any + Send)) -> String {
 }
 
 /// Leaves out entries, then commands, as long as the script still fails somehow.
-pub fn shrink(mut script: Script) -> (Script, Difference) {
+pub fn shrink(mut script: Script, life: Life) -> (Script, Difference) {
     // What is seen only by a look at everything is seen at once where each entry has one, which takes long.
-    let Some((mut place, mut difference)) = play(&script, LOOK_EVERY) else {
+    let Some((mut place, mut difference)) = play(&script, life, LOOK_EVERY) else {
         return (script, "did not fail again".to_owned());
     };
     let mut look_every = LOOK_EVERY;
-    if let Some((earlier, seen)) = play(&script, 1)
+    if let Some((earlier, seen)) = play(&script, life, 1)
         && earlier < place
     {
         (place, difference, look_every) = (earlier, seen, 1);
     }
-    let play = |script: &Script| play(script, look_every);
+    let play = |script: &Script| play(script, life, look_every);
     script.truncate(place + 1);
     // A panic is another failure than a difference, but one difference leads to others: whichever comes first will do.
     let sort = |difference: &Difference| difference.contains("differs");

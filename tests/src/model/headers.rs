@@ -10,9 +10,10 @@ pub(super) const NAMES: [&str; 3] = ["colour", "size", "urgent"];
 /// Their values.
 pub(super) const VALUES: [&[u8]; 3] = [b"", b"\x01red", b"\x02large"];
 
-/// Draws the headers of each message from its place in its entry: always the same ones.
+/// Draws the headers of each message from its place in its entry: always the same ones. The decisions in `tests/fixtures` were made
+/// with these, so they stay as they are.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct DrawnHeaders;
+pub struct DrawnHeaders;
 
 impl MessageHeaders for DrawnHeaders {
     fn headers(&self, place: u32, item: u32) -> Headers {

@@ -16,11 +16,11 @@ use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Offset, QueueChanges, QueueSettings, SessionId, limits};
 
 use self::stage::{Stage, attach, dead_letters_to, owner, publish, receive};
-use super::compare::Difference;
+use super::compare::{Difference, Script};
 use super::coverage::Coverage;
 
-/// What a scene comes to.
-pub type Played = Result<Coverage, Difference>;
+/// What a scene reached, and its entries.
+pub type Played = Result<(Coverage, Script), Difference>;
 
 /// Plays a scene from the first entry to the last.
 pub type Scene = fn() -> Played;
@@ -81,7 +81,7 @@ fn all_namespaces() -> Played {
     let what = "namespaces";
     let refused = Outcome::Rejected(Rejection::TooMany { what, limit });
     assert_eq!(last, Some(refused), "the default namespace counts");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn flood() -> Played {
@@ -95,7 +95,7 @@ fn flood() -> Played {
     stage.one(Command::AttachConsumer(attach("orders", 1, 1, 400)))?;
     stage.sleep(5_000)?;
     stage.settle_all(id, SettleKind::Ack)?;
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// Many messages, then many that have no neighbours, ready or delayed; what comes after the first command
@@ -117,7 +117,7 @@ fn large_purge() -> Played {
         })?;
         stage.purge("orders")?;
     }
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// A consumer with many leases is gone: they come back a thousand an entry, also to one who waits; the
@@ -155,7 +155,7 @@ fn long_grace() -> Played {
         !stage.pair.model.sessions.contains_key(&SessionId(1)),
         "it ends at last"
     );
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn parked_flood() -> Played {
@@ -184,7 +184,7 @@ fn parked_flood() -> Played {
         stage.pair.model.queues[&id].messages.is_empty(),
         "all moved"
     );
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn many_deaths() -> Played {
@@ -212,7 +212,7 @@ fn many_deaths() -> Played {
         .deaths
         .len();
     assert_eq!(deaths, limits::DEATHS_MAX, "history is full");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn many_attempts() -> Played {
@@ -233,7 +233,7 @@ fn many_attempts() -> Played {
     for attempt in [0, attempt - 1, attempt - limits::ATTEMPTS_MAX as u64 + 2] {
         stage.receive("orders", 1, attempt)?;
     }
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// A consumer that never is free has a job for an hour. All others are done in little more than a minute.
@@ -264,7 +264,7 @@ fn long_job() -> Played {
     }
     let left = stage.pair.model.queues[&id].messages.len();
     assert_eq!(left, 1, "all but the job are done");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn exact_ends() -> Played {
@@ -297,5 +297,5 @@ fn exact_ends() -> Played {
             stage.play(vec![receive("orders", 1, 1), ack.clone()])?;
         }
     }
-    Ok(stage.pair.coverage)
+    stage.end()
 }

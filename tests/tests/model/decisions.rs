@@ -1,23 +1,28 @@
-//! What a released version decided, it decides for ever: replicas of that version and of this one must agree.
+//! What a released version decided, it decides for ever: replicas of that release and of this program must agree.
 //!
-//! `tests/fixtures/0.1.0/decisions` holds random entries and the digest that release 0.1.0 had after each. The file is written
-//! once, by the release itself: `TICKETRAIL_WRITE_FIXTURES=1` makes one only where there is none.
+//! `tests/fixtures/RELEASE/decisions.gz` holds entries, and the digest that the release had after each. The digest covers answers and events.
+//! `rows` beside it has a checksum of the rows that each episode left on its way, and `limits` the constants that the release decided by.
+//! `TICKETRAIL_WRITE_FIXTURES=1` makes them for the newest release where they are missing: before anything else changes in the core.
 
-use std::path::PathBuf;
-use std::{env, fs};
+use std::fs;
+use std::process::Command as Process;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use ticketrail_core::{Command, State};
-use ticketrail_proto::stored::{decode_entry, encode_command, encode_entry};
-use ticketrail_tests::model::compare::Pair;
-use ticketrail_tests::model::generate::Generator;
+use ticketrail_core::{Command, Entry, State, digest};
+use ticketrail_proto::stored::{
+    decode_entry, encode_command, encode_entry, encode_row, encode_row_key,
+};
+use ticketrail_tests::model::compare::{Life, Script};
+use ticketrail_tests::model::coverage::Coverage;
+use ticketrail_tests::model::headers::DrawnHeaders;
+use ticketrail_tests::model::scenes::SCENES;
+use ticketrail_tests::release::Release;
 
-const EPISODES: u64 = 12;
-const COMMANDS: u64 = 400;
-
-fn file() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("fixtures/0.1.0/decisions")
-}
+/// So many random episodes are kept, and then those that reach something new.
+const EPISODES_MIN: u64 = 40;
+/// The rows are looked at after so many entries.
+const ROWS_EVERY: usize = 50;
+const ADVICE: &str = "give the change a version in crates/core/src/version.rs, and decide as before until the state has it";
 
 fn messages(command: &Command) -> usize {
     match command {
@@ -26,61 +31,160 @@ fn messages(command: &Command) -> usize {
     }
 }
 
-/// The command as the log holds it, with empty bodies.
-fn encoded(command: &Command) -> Bytes {
-    encode_command(command, None, &vec![Bytes::new(); messages(command)])
+/// The command as the log holds it, with empty bodies; none where it claims more messages than a log would hold.
+pub(crate) fn encoded(command: &Command) -> Option<Bytes> {
+    let messages = messages(command);
+    (messages < 5_000).then(|| encode_command(command, None, &vec![Bytes::new(); messages]))
 }
 
-/// Episodes one after the other; each begins with a lower index than the one before ended with.
-fn record() -> BytesMut {
+/// Scenes and random episodes that together reach each command, rejection and rare place.
+fn scripts() -> Vec<Script> {
+    let (mut coverage, mut scripts) = (Coverage::default(), Vec::new());
+    for (_, play) in SCENES {
+        let (reached, script) = play().unwrap();
+        coverage.join(reached);
+        scripts.push(script);
+    }
+    for seed in 1..1_000 {
+        let missing = coverage.missing().len();
+        if missing == 0 && seed > EPISODES_MIN {
+            return scripts;
+        }
+        let (reached, script) = crate::episode(seed, Life::Steady);
+        coverage.join(reached);
+        if seed <= EPISODES_MIN || coverage.missing().len() < missing {
+            scripts.push(script);
+        }
+    }
+    panic!("never reached: {:?}", coverage.missing());
+}
+
+/// Writes episodes one after the other; each begins with an index that is no higher than the last one before it.
+fn record(release: Release) {
     let mut recorded = BytesMut::new();
-    for seed in 1..=EPISODES {
-        let mut generator = Generator::new(seed);
-        let (mut pair, mut state) = (Pair::new(), State::new());
-        let (mut index, mut commands) = (0, 0);
-        while commands < COMMANDS {
-            index += generator.index_step();
-            let mut entry = generator.entry(&pair.model);
-            // The log holds a body for each message that a publish claims to have.
-            entry.commands.retain(|command| messages(command) < 5_000);
-            commands += entry.commands.len() as u64;
-            let (outcomes, events) = pair.step(index, &entry).unwrap();
-            generator.observe(&outcomes, &events);
-            state.apply(index, &entry, &()).unwrap();
-            let stored: Vec<Bytes> = entry.commands.iter().map(encoded).collect();
+    for script in scripts() {
+        let mut state = State::new();
+        for (index, mut entry) in script {
+            for command in &mut entry.commands {
+                if let Command::SetVersion(set) = command {
+                    set.version = set.version.min(release.state_version);
+                }
+            }
+            let stored: Vec<Bytes> = entry.commands.iter().filter_map(encoded).collect();
             let mut payload = BytesMut::new();
             encode_entry(entry.stamps, &stored, &mut payload);
+            let entry = decode_entry(payload.clone().freeze()).unwrap().entry;
+            state.apply(index, &entry, &DrawnHeaders).unwrap();
             recorded.put_u64(index);
             recorded.put_u64(state.digest());
             recorded.put_u32(payload.len() as u32);
             recorded.put(payload);
         }
     }
-    recorded
+    let file = release.fixture("decisions");
+    fs::write(&file, recorded).unwrap();
+    assert!(
+        Process::new("gzip")
+            .arg("-9n")
+            .arg(file)
+            .status()
+            .unwrap()
+            .success()
+    );
+    fs::write(release.fixture("rows"), replay(release).join("\n") + "\n").unwrap();
 }
 
-#[test]
-fn version_1_decides_as_release_0_1_0_did() {
-    if env::var_os("TICKETRAIL_WRITE_FIXTURES").is_some() && !file().exists() {
-        fs::write(file(), record()).unwrap();
-    }
-    let mut recorded = Bytes::from(fs::read(file()).unwrap());
-    let mut state = State::new();
-    let mut episodes = 0;
+/// Index, digest and entry, episode by episode.
+fn read(release: Release) -> Vec<Vec<(u64, u64, Entry)>> {
+    let file = release.fixture("decisions.gz");
+    let unpacked = Process::new("gzip").arg("-dc").arg(file).output().unwrap();
+    assert!(
+        unpacked.status.success(),
+        "no decisions of {}",
+        release.name
+    );
+    let mut recorded = Bytes::from(unpacked.stdout);
+    let (mut episodes, mut last) = (Vec::new(), u64::MAX);
     while recorded.has_remaining() {
         let (index, digest) = (recorded.get_u64(), recorded.get_u64());
         let length = recorded.get_u32() as usize;
         let entry = decode_entry(recorded.split_to(length)).unwrap().entry;
-        if index <= state.applied_index() || episodes == 0 {
-            state = State::new();
-            episodes += 1;
+        if index <= last {
+            episodes.push(Vec::new());
         }
-        state.apply(index, &entry, &()).unwrap();
-        assert_eq!(
-            state.digest(),
-            digest,
-            "episode {episodes}, entry {index}: {entry:#?}"
+        episodes.last_mut().unwrap().push((index, digest, entry));
+        last = index;
+    }
+    episodes
+}
+
+/// Holds each entry to its digest; answers the checksum of the rows of each episode.
+fn replay(release: Release) -> Vec<String> {
+    let mut checksums = Vec::new();
+    for (episode, entries) in read(release).iter().enumerate() {
+        let (mut state, mut checksum) = (State::new(), 0);
+        for some in entries.chunks(ROWS_EVERY) {
+            for (index, digest, entry) in some {
+                let effects = state.apply(*index, entry, &DrawnHeaders).unwrap();
+                assert!(
+                    state.digest() == *digest,
+                    "{entry:?}\n{effects:?}\nrelease {} decided entry {index} of episode {episode} otherwise: {ADVICE}",
+                    release.name
+                );
+            }
+            for (key, row) in state.rows() {
+                checksum = digest::bytes(checksum, &encode_row_key(&key));
+                checksum = digest::bytes(checksum, &encode_row(&row));
+            }
+        }
+        checksums.push(format!("episode {episode}: {checksum:016x}"));
+    }
+    checksums
+}
+
+#[test]
+fn each_version_decides_as_its_release_did() {
+    if Release::NEWEST.wants_fixture("decisions.gz") {
+        record(Release::NEWEST);
+    }
+    for release in Release::ALL {
+        let checksums = replay(release);
+        assert!(checksums.len() >= 12, "void");
+        // Release 0.1.0 left no checksums. Some episodes of 0.2.0 stay at its version.
+        if release.state_version > 1 {
+            let kept = fs::read_to_string(release.fixture("rows")).unwrap();
+            assert_eq!(kept.lines().count(), checksums.len());
+            for (now, then) in checksums.iter().zip(kept.lines()) {
+                assert_eq!(
+                    now, then,
+                    "release {} left other rows: {ADVICE}",
+                    release.name
+                );
+            }
+        }
+    }
+}
+
+/// The model shares these constants, and no episode has a million queues: nobody else would see one of them change.
+#[test]
+fn the_limits_of_the_core_are_those_of_the_release() {
+    let source = include_str!("../../../crates/core/src/limits.rs");
+    let now: Vec<&str> = source
+        .lines()
+        .filter(|line| line.starts_with("pub const"))
+        .collect();
+    let release = Release::NEWEST;
+    if release.wants_fixture("limits") {
+        fs::write(release.fixture("limits"), now.join("\n") + "\n").unwrap();
+    }
+    for line in fs::read_to_string(release.fixture("limits"))
+        .unwrap()
+        .lines()
+    {
+        assert!(
+            now.contains(&line),
+            "release {} has `{line}`: {ADVICE}",
+            release.name
         );
     }
-    assert_eq!(episodes, EPISODES, "void");
 }

@@ -42,7 +42,7 @@ pub(super) fn many_copies() -> Played {
     // Its headers may send each message elsewhere.
     let one_run = publish("some", vec![1_000]);
     assert!(refused(stage.one(one_run)?) > 0, "each message counts");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn exchange(name: &str, kind: ExchangeType) -> Command {

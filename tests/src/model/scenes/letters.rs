@@ -41,7 +41,7 @@ pub(super) fn many_letters() -> Played {
     stage.job("other", JobTask::Delete)?;
     let left = |id| stage.pair.model.queues[&id].messages.len();
     assert_eq!((left(orders), left(other)), (0, 0), "all is decided");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 pub(super) fn all_jobs() -> Played {
@@ -62,7 +62,7 @@ pub(super) fn all_jobs() -> Played {
     }))?;
     stage.one(start())?;
     assert!(!stage.pair.model.jobs.contains_key(&ended), "forgotten");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// Leases without neighbours, of many calls and of one consumer.
@@ -98,5 +98,5 @@ pub(super) fn many_holders() -> Played {
         })
     };
     while let Outcome::LeasesEnded { more: true, .. } = stage.one(end())? {}
-    Ok(stage.pair.coverage)
+    stage.end()
 }

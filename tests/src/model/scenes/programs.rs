@@ -54,7 +54,7 @@ pub(super) fn long_producer() -> Played {
         stage.sleep(1)?;
         stage.one(open(5 + u128::from(epoch), ProducerPast::Known))?;
     }
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// Deletes what nobody uses, as much as one entry may. Who comes in the middle of it keeps the rest, unless that was another one's.
@@ -108,7 +108,7 @@ pub(super) fn long_ends() -> Played {
     assert_eq!(left(&stage, unused), Some(3_000), "somebody came");
     stage.sleep(limits::LEASE_MS_DEFAULT + 1_000)?;
     assert_eq!(left(&stage, unused), None, "nobody came back");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// Whoever says goodbye has begun one message, however many it holds.
@@ -129,7 +129,7 @@ pub(super) fn long_goodbye() -> Played {
     let messages = stage.pair.model.queues[&id].messages.iter();
     let failed = messages.filter(|message| message.deliveries > 0);
     assert_eq!(failed.count(), 1, "the first one");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// Many messages that reach queues and none by turns are told again as they were, and later stored anew.
@@ -168,5 +168,5 @@ pub(super) fn long_request() -> Played {
     stage.sleep(1)?;
     stage.play(short)?;
     stage.one(asked(1, 2))?;
-    Ok(stage.pair.coverage)
+    stage.end()
 }

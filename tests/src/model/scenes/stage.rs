@@ -10,12 +10,13 @@ use ticketrail_core::{
     SessionId, WallTime, limits,
 };
 
-use super::super::compare::{Difference, Pair};
+use super::super::compare::{Difference, Life, Pair, Script};
+use super::Played;
 
 /// The cluster that a scene is about.
 pub(super) struct Stage {
     pub(super) pair: Pair,
-    index: u64,
+    script: Script,
     /// Lease time; wall time goes with it.
     pub(super) now: u64,
     /// Wall time that passed while no node ran.
@@ -24,10 +25,10 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) fn new() -> Result<Self, Difference> {
-        let pair = Pair::new();
+        let pair = Pair::living(Life::Scene);
         let mut stage = Self {
             pair,
-            index: 0,
+            script: Script::new(),
             now: 0,
             holidays: 0,
         };
@@ -46,13 +47,19 @@ impl Stage {
     }
 
     pub(super) fn play(&mut self, commands: Vec<Command>) -> Result<Vec<Outcome>, Difference> {
-        self.index += 1;
+        let index = self.script.len() as u64 + 1;
         let stamps = Stamps {
             lease_now: LeaseTime(self.now),
             wall_now: WallTime(self.now + self.holidays + 1_000_000),
         };
         let entry = Entry { stamps, commands };
-        Ok(self.pair.step(self.index, &entry)?.0)
+        let (outcomes, _) = self.pair.step(index, &entry)?;
+        self.script.push((index, entry));
+        Ok(outcomes)
+    }
+
+    pub(super) fn end(self) -> Played {
+        Ok((self.pair.coverage, self.script))
     }
 
     pub(super) fn one(&mut self, command: Command) -> Result<Outcome, Difference> {

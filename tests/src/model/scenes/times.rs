@@ -30,7 +30,7 @@ pub(super) fn many_ends() -> Played {
     stage.sleep(3_000)?;
     let left = stage.pair.model.queues[&id].messages.len();
     assert!(left <= 80, "only what somebody holds is there");
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 fn delayed(queue: &str, count: u32, timing: Timing) -> Command {
@@ -67,7 +67,7 @@ pub(super) fn much_too_much() -> Played {
     assert!(left(&stage) > 10, "some are left for the next entry");
     stage.play(Vec::new())?;
     assert_eq!(left(&stage), 10);
-    Ok(stage.pair.coverage)
+    stage.end()
 }
 
 /// A delayed message is searched for in so many queues and no more.
@@ -96,5 +96,5 @@ pub(super) fn many_queues() -> Played {
         Rejection::InvalidField { field, must: "" },
         invalid("queue")
     );
-    Ok(stage.pair.coverage)
+    stage.end()
 }
