@@ -1,5 +1,6 @@
 """Works on what comes to a queue, in threads, whatever becomes of the node at the other end of the stream."""
 
+import inspect
 import signal
 import threading
 import time
@@ -15,6 +16,7 @@ from ticketrail.cluster import Cluster, is_passing, log, reason
 from ticketrail.v1 import consumer_service_pb2 as consuming
 
 Handler = Callable[[consuming.Delivery], object]
+NOT_RUN = "a handler with `async def` or `yield` does nothing when it is called: run it in a plain function"
 
 
 class Reject(Exception):
@@ -34,7 +36,12 @@ def work(queue: str, handler: Handler, threads: int = 1, cluster: Cluster | None
 
     When the handler returns, however late, the message is done. When it raises, the message comes again, or see
     `Reject` and `NotNow`. Only the main thread can call this.
+
+    A handler with `async def` or `yield` is a TypeError: write `lambda delivery: asyncio.run(handler(delivery))`.
     """
+    kinds = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    if any(is_kind(handler) for is_kind in kinds):
+        raise TypeError(NOT_RUN)
     worker = Worker(queue, handler, threads, cluster or Cluster())
     before = {number: signal.signal(number, worker.stop) for number in (signal.SIGINT, signal.SIGTERM)}
     try:
@@ -127,7 +134,9 @@ class Worker:
         """Calls the handler, and settles the message by what comes of it."""
         item = consuming.SettleItem(kind=consuming.SETTLE_KIND_ACK)
         try:
-            self.handler(delivery)
+            result = self.handler(delivery)
+            if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+                raise TypeError(NOT_RUN)  # behind a decorator or a lambda, where `work` did not see it
         except Reject:
             item.kind = consuming.SETTLE_KIND_REJECT
         except NotNow as why:
