@@ -16,6 +16,7 @@ from ticketrail.cluster import Cluster, is_passing, log, reason
 from ticketrail.v1 import consumer_service_pb2 as consuming
 
 Handler = Callable[[consuming.Delivery], object]
+DELAY_MAX_S = 366 * 24 * 60 * 60  # a longer one is refused, and the message would stay leased
 NOT_RUN = "a handler with `async def` or `yield` does nothing when it is called: run it in a plain function"
 
 
@@ -24,11 +25,11 @@ class Reject(Exception):
 
 
 class NotNow(Exception):
-    """Raised by a handler: the message comes again after so many seconds, and that is no failure."""
+    """Raised by a handler: the message comes again after so many seconds, a year at most, and that is no failure."""
 
     def __init__(self, seconds: float = 0) -> None:
         super().__init__(f"again in {seconds} s")
-        self.delay = timedelta(seconds=seconds)
+        self.delay = timedelta(seconds=min(max(seconds, 0), DELAY_MAX_S))
 
 
 def work(queue: str, handler: Handler, threads: int = 1, cluster: Cluster | None = None) -> None:
