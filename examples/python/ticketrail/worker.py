@@ -64,7 +64,8 @@ class Worker:
         self.lock = threading.Lock()  # for what follows
         self.frames: SimpleQueue[consuming.ConsumeRequest | None] = SimpleQueue()  # to be sent
         self.is_drained = False
-        self.held: dict[int, bytes] = {}  # the receipts of what is worked on, by message id
+        # The receipts of what is worked on, by offset: dead letters of one message have the same id.
+        self.held: dict[int, bytes] = {}
         # The last settlements, by receipt. They may be lost with a stream, so they go again with the next one.
         self.settled: dict[bytes, consuming.SettleItem] = {}
         self.told = 0  # how many frames with settlements this stream was given
@@ -126,8 +127,8 @@ class Worker:
         with self.lock:
             if delivery.receipt in self.settled:
                 return
-            is_new = delivery.message_id not in self.held
-            self.held[delivery.message_id] = delivery.receipt
+            is_new = delivery.offset not in self.held
+            self.held[delivery.offset] = delivery.receipt
         if is_new:
             self.pool.submit(self.handle, delivery)
 
@@ -146,7 +147,7 @@ class Worker:
             log.exception("message %s comes again", delivery.message_id)
             item.kind = consuming.SETTLE_KIND_NACK
         with self.lock:
-            item.receipt = self.held.pop(delivery.message_id)
+            item.receipt = self.held.pop(delivery.offset)
             self.settled[item.receipt] = item
             if len(self.settled) > self.threads:
                 del self.settled[next(iter(self.settled))]
