@@ -17,6 +17,7 @@ mod programs;
 mod routing;
 mod routing_input;
 mod settle;
+mod side_by_side;
 mod stop;
 mod streams;
 mod support;
