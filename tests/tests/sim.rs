@@ -275,6 +275,8 @@ fn not_void(done: &Counts, seeds: u64) {
         ("messages granted alone", done.alone, 1),
         ("messages in many queues", done.fanouts, 1),
         ("messages with a priority", done.prioritized, 1),
+        ("rounds in a second namespace", done.neighbour_rounds, 1),
+        ("entries while two jobs ran", done.jobs_at_once, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -285,11 +287,20 @@ fn not_void(done: &Counts, seeds: u64) {
             "void: of {what} only {times} in {seeds} seeds"
         );
     }
+    for (release, times) in [
+        ("0.1.0", done.upgraded_from_0_1_0),
+        ("0.2.0", done.upgraded_from_0_2_0),
+    ] {
+        // Each fourth seed begins with it, unless a node with the new program is the first to lead.
+        assert!(
+            times >= seeds / 8,
+            "void: only {times} upgrades from {release} in {seeds} seeds"
+        );
+    }
     // Not every seed draws what leads to these.
     let reached_by_some = [
         ("changes of the members", done.members_changed),
         ("killed processes", done.killed),
-        ("upgrades", done.upgraded),
         ("snapshots installed", done.installs),
         ("compactions", done.compactions),
         ("kills of senders", done.senders_killed),

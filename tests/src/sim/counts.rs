@@ -40,8 +40,10 @@ pub struct Counts {
     pub crashes: u64,
     /// Processes that died while their machine went on.
     pub killed: u64,
-    /// Runs that began with an older program, and at whose end all nodes had the newer one and the state machine its version.
-    pub upgraded: u64,
+    /// Clusters that were upgraded from release 0.1.0.
+    pub upgraded_from_0_1_0: u64,
+    /// Clusters that were upgraded from release 0.2.0.
+    pub upgraded_from_0_2_0: u64,
     /// Nodes that stopped themselves for their disk.
     pub stopped: u64,
     /// Entries applied on the nodes, again after restarts.
@@ -90,6 +92,10 @@ pub struct Counts {
     pub jobs: u64,
     /// Jobs that another leader went on with.
     pub jobs_taken_over: u64,
+    /// Entries after which more than one job ran.
+    pub jobs_at_once: u64,
+    /// Rounds of work in the second namespace.
+    pub neighbour_rounds: u64,
     /// Dead letters that were sent back.
     pub redriven: u64,
     /// Of these, taken back.
@@ -167,7 +173,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 64] {
+    fn numbers(&mut self) -> [&mut u64; 67] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -184,7 +190,8 @@ impl Counts {
             &mut self.leaders,
             &mut self.crashes,
             &mut self.killed,
-            &mut self.upgraded,
+            &mut self.upgraded_from_0_1_0,
+            &mut self.upgraded_from_0_2_0,
             &mut self.stopped,
             &mut self.applied,
             &mut self.purged,
@@ -209,6 +216,8 @@ impl Counts {
             &mut self.parked,
             &mut self.jobs,
             &mut self.jobs_taken_over,
+            &mut self.jobs_at_once,
+            &mut self.neighbour_rounds,
             &mut self.redriven,
             &mut self.taken_back,
             &mut self.through_exchange,

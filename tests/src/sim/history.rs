@@ -6,16 +6,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use ticketrail_broker::{Delivery, NewMessage};
-use ticketrail_core::limits::DEFAULT_NAMESPACE;
+use ticketrail_core::limits::REQUEST_MEMORY_MS;
+use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0};
 use ticketrail_core::{
-    BodyRef, Command, Event, Fence, JobId, MessageId, Outcome, QueueId, SessionId, State,
+    BodyRef, Command, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State,
+    WallTime,
 };
 use ticketrail_proto::stored::decode_bodies;
 use ticketrail_raft::{AppliedEntry, Replaced};
 use ticketrail_storage::StorageError;
 use tokio::time::Instant;
 
-use super::clients::{DEAD_ID, WORK_ID};
+use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
     DeadLetters, Delivered, Deliveries, Gone, Memberships, Payloads, Replay, Replicas,
@@ -24,7 +26,7 @@ use super::invariants::{
 use super::network::Reachable;
 
 /// The version of the state machine that brought exchanges and priorities, times and limits, and work on dead letters.
-const ROUTING: u32 = 2;
+const ROUTING: u32 = RELEASE_0_2_0;
 const DEAD_LETTERS: DeadLetters = DeadLetters {
     from: WORK_ID,
     to: DEAD_ID,
@@ -49,6 +51,9 @@ struct Record {
     replay: Replay,
     time: ReplicatedTime,
     writes: Writes,
+    /// When the messages of requests with an id were stored.
+    requested: BTreeMap<Bytes, WallTime>,
+    has_forgotten_request: bool,
     deliveries: Deliveries,
     /// Consumers that want no receipts.
     at_once: BTreeSet<SessionId>,
@@ -73,6 +78,8 @@ impl History {
             replay: Replay::new(DEAD_LETTERS),
             time: ReplicatedTime::default(),
             writes: Writes::default(),
+            requested: BTreeMap::new(),
+            has_forgotten_request: false,
             deliveries: Deliveries::new(DEAD_LETTERS),
             at_once: BTreeSet::new(),
             job_terms: BTreeMap::new(),
@@ -150,6 +157,11 @@ impl History {
     /// Whether the log lets the state machine know exchanges, priorities, times and limits. Some nodes may not have heard of it yet.
     pub(crate) fn has_routing(&self) -> bool {
         self.lock().version >= ROUTING
+    }
+
+    /// Whether a request was rightly stored twice, since time leapt before it was repeated.
+    pub(crate) fn has_forgotten_request(&self) -> bool {
+        self.lock().has_forgotten_request
     }
 
     /// Clients are about to publish these.
@@ -289,11 +301,15 @@ impl History {
     pub(crate) fn finish(&self) -> (String, Vec<String>, Counts) {
         let mut record = self.lock();
         let (leaders, replay) = (record.replicas.terms(), &record.replay);
+        // The neighbour's letters come for sure, and would hide that the others make none. It sends two thirds of them on.
+        let third = record.counts.neighbour_rounds * neighbour::EACH as u64;
         let counts = Counts {
             leaders,
             expired: replay.reached("lease expired"),
             redelivered: replay.reached("redelivery"),
-            dead_lettered: replay.reached("given up and dead-lettered"),
+            dead_lettered: replay
+                .reached("given up and dead-lettered")
+                .saturating_sub(3 * third),
             duplicates: replay.reached("duplicate publish"),
             attempts_repeated: replay.reached("receive attempt asked again"),
             sessions_resumed: replay.reached("session came back within its grace"),
@@ -301,7 +317,7 @@ impl History {
             late_acks: replay.reached("late ack that counts"),
             alone: replay.reached("granted alone"),
             parked: replay.reached("given up and parked"),
-            redriven: replay.reached("redriven"),
+            redriven: replay.reached("redriven").saturating_sub(2 * third),
             taken_back: replay.reached("taken back"),
             through_exchange: replay.reached("dead letter through an exchange"),
             time_came: replay.reached("time has come"),
@@ -361,8 +377,12 @@ impl Record {
             return Ok(());
         }
         self.counts.entries += 1;
-        self.version = state.version();
-        self.stored(applied)?;
+        self.note_version(state.version());
+        let running = state
+            .jobs()
+            .filter(|(_, job)| job.state == JobState::Running);
+        self.counts.jobs_at_once += u64::from(running.count() > 1);
+        self.stored(applied, state.wall_now())?;
         self.replay
             .next(index, applied.entry, applied.outcomes, applied.events)?;
         not_dropped(index, applied.events)?;
@@ -372,8 +392,24 @@ impl Record {
         self.time
             .after(index, state.lease_now(), state.wall_now())?;
         state
-            .queues(DEFAULT_NAMESPACE, None)
+            .queues_in_order(None)
             .try_for_each(|queue| conserved(index, &queue))
+    }
+
+    /// The id of a request is known for some minutes, and clocks leap by an hour: perhaps between two tries.
+    fn note_requested(&mut self, message: &Bytes, now: WallTime) {
+        let before = self.requested.insert(message.clone(), now);
+        if before.is_some_and(|before| before.0 + REQUEST_MEMORY_MS <= now.0) {
+            self.writes.forgotten(message);
+            self.has_forgotten_request = true;
+        }
+    }
+
+    fn note_version(&mut self, version: u32) {
+        let before = std::mem::replace(&mut self.version, version);
+        let left = |release| u64::from(before == release && version > release);
+        self.counts.upgraded_from_0_1_0 += left(RELEASE_0_1_0);
+        self.counts.upgraded_from_0_2_0 += left(RELEASE_0_2_0);
     }
 
     /// Notes the last fence that each queue gave.
@@ -421,10 +457,10 @@ impl Record {
         }
     }
 
-    fn stored(&mut self, applied: &AppliedEntry<'_>) -> Result<(), Violation> {
+    fn stored(&mut self, applied: &AppliedEntry<'_>, now: WallTime) -> Result<(), Violation> {
         let mut bodies = None;
         for (place, outcome) in applied.outcomes.iter().enumerate() {
-            let (Command::Publish(_), Outcome::Published { accepted, .. }) =
+            let (Command::Publish(publish), Outcome::Published { accepted, .. }) =
                 (&applied.entry.commands[place], outcome)
             else {
                 continue;
@@ -440,6 +476,9 @@ impl Record {
                 {
                     let body = bodies.get(place as u32, item);
                     let body = body.ok_or_else(|| format!("message {id} has no body"))?;
+                    if publish.request.is_some() {
+                        self.note_requested(&body.message, now);
+                    }
                     self.writes.stored(id, body.message.clone())?;
                     self.deliveries.taken(id, range.queues);
                 }

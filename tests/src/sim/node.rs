@@ -50,7 +50,7 @@ pub(crate) struct SimNode {
     dice: Dice,
     boots: u64,
     /// The newest version of the state machine that its program says it knows: grows as nodes are upgraded.
-    knows: u32,
+    pub(crate) knows: u32,
     clock_ppm: u64,
     /// Its disk was made to fail in this life: it may stop itself.
     may_stop: bool,
@@ -131,10 +131,7 @@ impl SimNode {
             }),
             dice,
             boots: 0,
-            knows: match options.begins_old() {
-                true => 1,
-                false => STATE_VERSION,
-            },
+            knows: options.first_version(),
             clock_ppm: if skewed {
                 TRUE_PPM - SKEW_PPM_MAX + skew
             } else {
@@ -189,8 +186,9 @@ impl SimNode {
     ) -> Result<(), String> {
         self.boots += 1;
         let (id, boots) = (self.id, self.boots);
-        // Some start with the new program at once, the others with a later life, or never.
-        if self.dice.percent(50) {
+        // Some start with the new program at once, the others with a later life. A cluster begins with the version of its founder.
+        let founds = (id, boots) == (1, 1);
+        if self.dice.percent(50) && !founds {
             self.knows = STATE_VERSION;
         }
         let knows = self.knows;

@@ -7,20 +7,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ticketrail_core::command::JobChange;
+use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0};
 use ticketrail_core::{
     DeadLetter, JobId, JobState, MessageId, NodeId, Offset, Peeked, QueueId, QueueSettings,
     QueueView, RetryBackoff, STATE_VERSION, State,
 };
 use ticketrail_raft::PeerAddress;
+use tokio::task::JoinHandle;
 
-use super::clients::{COPIES, Client, DEAD, Told, WORK, plain_settings};
+use super::clients::{COPIES, Client, DEAD, Told, WORK, neighbour, plain_settings};
 use super::counts::Counts;
 use super::dice::Dice;
 use super::faults::Fault;
 use super::history::History;
 use super::members::address;
 use super::network::{Network, Reachable};
-use super::node::{SimNode, count_compactions};
+use super::node::{End, SimNode, count_compactions};
 use super::planted::Planted;
 use super::world::World;
 
@@ -42,7 +44,7 @@ pub struct Options {
     pub seed: u64,
     /// How many replicas at first.
     pub nodes: u64,
-    /// How many clients.
+    /// How many clients in the default namespace. One more works in a second one.
     pub clients: u64,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
@@ -69,10 +71,13 @@ impl Options {
         }
     }
 
-    /// Whether the nodes begin with a program that knows the first version of the state machine alone, and are upgraded one
-    /// by one.
-    pub(crate) fn begins_old(&self) -> bool {
-        self.seed.is_multiple_of(2)
+    /// The version of the state machine that the cluster begins with. From that of a release its nodes are upgraded one by one.
+    pub(crate) fn first_version(&self) -> u32 {
+        match self.seed % 4 {
+            0 => RELEASE_0_1_0,
+            2 => RELEASE_0_2_0,
+            _ => STATE_VERSION,
+        }
     }
 }
 
@@ -129,6 +134,7 @@ async fn simulate(options: Options) -> Arc<History> {
 
     let client = |id| tokio::spawn(world.client(id, &stop).run());
     let clients: Vec<_> = (0..options.clients).map(client).collect();
+    let neighbour = tokio::spawn(neighbour::run(world.client(options.clients, &stop)));
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);
     if !history.is_violated() {
@@ -138,7 +144,7 @@ async fn simulate(options: Options) -> Arc<History> {
                 history.violation(format!("a client panicked: {error}"));
             }
         }
-        world.check_recovery(&mut operator).await;
+        world.check_recovery(&mut operator, neighbour).await;
     }
     let (carried, virtual_ms) = (network.carried(), history.now_ms());
     history.count(|counts| {
@@ -190,7 +196,7 @@ impl World {
     }
 
     /// Liveness and agreement, once nothing is wrong any more.
-    async fn check_recovery(&mut self, operator: &mut Client) {
+    async fn check_recovery(&mut self, operator: &mut Client, neighbour: JoinHandle<()>) {
         for write in 0..10 {
             let name = format!("after-{write}");
             let written = insist(operator, &name, &plain_settings()).await;
@@ -200,13 +206,22 @@ impl World {
                 return;
             }
         }
+        if self.upgrade_the_rest().await.is_none() {
+            return;
+        }
         if !self.is_upgraded().await {
             let told = "all nodes know a newer version of the state machine, and it is not raised";
             self.history.violation(told.to_owned());
         }
+        let ended = tokio::time::timeout(DRAIN, neighbour).await;
+        if !matches!(ended, Ok(Ok(()))) {
+            let told = format!("work in the second namespace does not come to its end: {ended:?}");
+            self.history.violation(told);
+        }
+        if self.history.is_violated() {
+            return;
+        }
         let Some(nodes) = self.agreed().await else {
-            self.history
-                .violation("the replicas did not reach the same entry".to_owned());
             return;
         };
         self.history.check_present(&present(&nodes[0]));
@@ -231,23 +246,32 @@ impl World {
         }
     }
 
-    /// Whether the state machine has the newest version that all nodes know.
+    /// Restarts the nodes that still have an older program with the new one. None where all do not get equally far before and after
+    /// each: a restart must not hide that a node is stuck.
+    async fn upgrade_the_rest(&mut self) -> Option<()> {
+        for id in self.ids() {
+            if self.node(id).knows < STATE_VERSION {
+                self.agreed().await?;
+                self.end_process(id, End::Killed);
+                self.node(id).knows = STATE_VERSION;
+                self.restart_the_dead().await;
+                self.agreed().await?;
+            }
+        }
+        Some(())
+    }
+
+    /// Whether the state machine gets the newest version, which all nodes know.
     async fn is_upgraded(&self) -> bool {
         let running = self.network.running();
-        if running.iter().any(|node| node.knows < STATE_VERSION) {
-            return true;
-        }
         let version = |node: &Reachable| node.broker.replica().with_state(State::version);
         let raised = async {
             while running.iter().any(|node| version(node) < STATE_VERSION) {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        let is_raised = tokio::time::timeout(RECOVERY, raised).await.is_ok();
-        let is_upgraded = is_raised && self.options.begins_old();
-        self.history
-            .count(|counts| counts.upgraded += u64::from(is_upgraded));
-        is_raised
+        // There may be an election first, and an attempt that was lost with the last leader.
+        tokio::time::timeout(3 * RECOVERY, raised).await.is_ok()
     }
 
     async fn drain(&mut self, operator: &mut Client) {
@@ -321,7 +345,7 @@ impl World {
         first.map_or_else(Vec::new, |node| node.broker.replica().with_state(names))
     }
 
-    /// The nodes, once all have applied the same.
+    /// The nodes, once all have applied the same. It is a violation where they do not.
     async fn agreed(&self) -> Option<Vec<Reachable>> {
         let agreed = async {
             loop {
@@ -339,7 +363,12 @@ impl World {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(AGREEMENT, agreed).await.ok()
+        let agreed = tokio::time::timeout(AGREEMENT, agreed).await.ok();
+        if agreed.is_none() {
+            self.history
+                .violation("the replicas did not reach the same entry".to_owned());
+        }
+        agreed
     }
 }
 

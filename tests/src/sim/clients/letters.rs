@@ -3,6 +3,7 @@
 
 use ticketrail_broker::{MessageFilter, Written};
 use ticketrail_core::command::JobChange;
+use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_core::{
     Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, JobId, JobTask,
     QueueChanges, Rate, State,
@@ -83,13 +84,18 @@ impl Client {
             .count(|counts| counts.jobs += u64::from(has_begun));
     }
 
-    /// One that a node knows, mostly one of the last.
+    /// One that a node knows, one of the last; now and then it may be of another namespace.
     fn some_job(&mut self) -> Option<JobId> {
         let node = self.network.running().into_iter().next()?;
-        let last = |state: &State| state.jobs().map(|(id, _)| id).last();
-        let last = node.broker.replica().with_state(last)?;
-        let before = self.dice.below(3);
-        Some(JobId(last.0.saturating_sub(before).max(1)))
+        let anywhere = self.dice.percent(20);
+        let known = |state: &State| -> Vec<JobId> {
+            let jobs = state.jobs();
+            let jobs = jobs.filter(|(_, job)| anywhere || job.namespace == DEFAULT_NAMESPACE);
+            jobs.map(|(id, _)| id).collect()
+        };
+        let known = node.broker.replica().with_state(known);
+        let back = self.dice.between(1, 3) as usize;
+        known.get(known.len().saturating_sub(back)).copied()
     }
 
     /// Has them go through an exchange from now on, or not any more. A cluster that is still being upgraded cannot do that, and

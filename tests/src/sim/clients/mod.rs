@@ -5,6 +5,7 @@ mod consumer;
 mod letters;
 mod limits;
 mod messages;
+pub(crate) mod neighbour;
 mod owner;
 mod publisher;
 mod receiver;

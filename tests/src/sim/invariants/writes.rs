@@ -41,6 +41,11 @@ impl Writes {
         Ok(())
     }
 
+    /// The time is over for which a message's request is known again, so it may be stored once more.
+    pub fn forgotten(&mut self, message: &Bytes) {
+        self.id_of.remove(message);
+    }
+
     /// A client was told that its message is stored.
     ///
     /// # Errors
