@@ -2,15 +2,16 @@
 //! `TICKETRAIL_SIM_HOURS=24` seeds until so much virtual time has passed, `TICKETRAIL_SIM_FIRST` says
 //! from which on, `TICKETRAIL_SIM_SECONDS` how long each has trouble; `TICKETRAIL_SIM_KILLS=100`
 //! kills so many nodes in the middle of snapshots; `TICKETRAIL_SIM_LOG=debug` prints what the nodes
-//! log.
+//! log. Two seeds are new in each run, unless `TICKETRAIL_FRESH_SEED` names the first of them.
 #![allow(clippy::unwrap_used)]
 
 use std::env;
-use std::panic::resume_unwind;
+use std::panic::{catch_unwind, resume_unwind};
 use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use ticketrail_tests::fresh_seed;
 use ticketrail_tests::sim::counts::Counts;
 use ticketrail_tests::sim::faults::Fault;
 use ticketrail_tests::sim::planted::Planted;
@@ -85,6 +86,19 @@ fn tried(options: Options) -> Result<Counts, String> {
     ))
 }
 
+/// Runs a seed with all kinds of faults. However it fails, it tells the command that repeats it.
+fn tried_seed(seed: u64) -> Result<Counts, String> {
+    let ended = catch_unwind(|| tried(options(seed)));
+    let ended = ended.unwrap_or_else(|_| Err(format!("seed {seed} panicked, see above")));
+    let seconds = options(seed).trouble.as_secs();
+    ended.map_err(|failed| {
+        format!(
+            "{failed}\nto repeat it: TICKETRAIL_SIM_FIRST={seed} TICKETRAIL_SIM_SEEDS=1 TICKETRAIL_SIM_SECONDS={seconds} \
+             cargo test --workspace --test sim -- --nocapture confirmed"
+        )
+    })
+}
+
 /// What is still to be run.
 struct Plan {
     next_seed: u64,
@@ -148,7 +162,7 @@ fn confirmed_messages_survive_whatever_happens() {
             let Some(seed) = plan.lock().unwrap().next() else {
                 return;
             };
-            let tried = tried(options(seed));
+            let tried = tried_seed(seed);
             let mut plan = plan.lock().unwrap();
             match tried {
                 Ok(counts) => {
@@ -189,6 +203,16 @@ fn confirmed_messages_survive_whatever_happens() {
         failed.join("\n")
     );
     not_void(&done, next_seed - first);
+}
+
+/// One of the two upgrades its cluster. How much they reach is left to chance: the fixed seeds answer for that.
+#[test]
+fn seeds_that_are_new_in_each_run_show_no_violation() {
+    let first = fresh_seed();
+    let failed: Vec<String> = (first..first + 2)
+        .filter_map(|seed| tried_seed(seed).err())
+        .collect();
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
 /// Seeds that may pass without a kill.
