@@ -30,5 +30,5 @@ pub use histogram::{Histogram, HistogramCounts};
 pub use identity::Identity;
 pub use log::{
     AdoptedBodies, BodySegmentInfo, BodyWriter, Done, Holder, Holders, Log, LogConfig, LogCounts,
-    LogPosition, LogState, LogWriter, Record, Recovery, SegmentInfo,
+    LogPosition, LogState, LogWants, LogWriter, Record, Recovery, SegmentInfo,
 };

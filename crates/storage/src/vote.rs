@@ -125,6 +125,10 @@ impl VoteFile {
         Ok(())
     }
 
+    pub(crate) fn file(&self) -> &Arc<dyn DiskFile> {
+        &self.file
+    }
+
     pub(crate) fn sequence(&self) -> u64 {
         self.sequence
     }

@@ -7,6 +7,7 @@
 mod changes;
 pub mod conformance;
 mod memory;
+mod panics;
 mod rows;
 mod sled;
 
@@ -18,6 +19,7 @@ use bytes::Bytes;
 pub use self::sled::SledCheckpoint;
 pub use changes::Changes;
 pub use memory::MemoryCheckpoint;
+pub use panics::catches_this_panic;
 
 /// Where the state machine's rows are kept. One writer.
 pub trait CheckpointStore: Send {
@@ -87,4 +89,29 @@ pub fn set_aside(folder: &Path) -> io::Result<PathBuf> {
     };
     std::fs::rename(folder, &target)?;
     Ok(target)
+}
+
+/// Removes a checkpoint folder, and frees its room also where a store still has its files open.
+pub fn discard(folder: &Path) -> io::Result<()> {
+    // Under another name first: no start finds half of it.
+    let discarded = folder.with_extension("discarded");
+    if discarded.exists() {
+        std::fs::remove_dir_all(&discarded)?;
+    }
+    std::fs::rename(folder, &discarded)?;
+    empty_files(&discarded)?;
+    std::fs::remove_dir_all(&discarded)
+}
+
+fn empty_files(folder: &Path) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        if kind.is_dir() {
+            empty_files(&entry.path())?;
+        } else if kind.is_file() {
+            std::fs::File::create(entry.path())?;
+        }
+    }
+    Ok(())
 }

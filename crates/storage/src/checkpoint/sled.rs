@@ -4,13 +4,14 @@
 //! merge operators. Panics inside sled become errors.
 
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
+use super::panics::caught;
 use super::rows::{self, Tally};
 use super::{Changes, CheckpointError, CheckpointStore};
 
@@ -25,6 +26,8 @@ const META_KEY: &[u8] = b"m";
 const ROW_PREFIX: u8 = b'r';
 /// How long an open waits for a lock that an earlier handle of this process has not let go.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long closing is waited for.
+const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_POLL: Duration = Duration::from_millis(5);
 /// Of one batch, of which sled makes a copy.
 const BATCH_ROWS: usize = 4_096;
@@ -162,13 +165,18 @@ impl Drop for SledCheckpoint {
     fn drop(&mut self) {
         // sled flushes when its last handle goes, and may panic there on a broken disk; everything that matters was flushed.
         let db = self.db.take();
-        let close = move || drop(catch_unwind(AssertUnwindSafe(move || drop(db))));
-        if !self.is_unfinished {
-            return close();
-        }
-        // After a flush that failed, this one may wait for ever: not here. The folder stays locked then, which the next open tells.
+        let (closing, closed) = mpsc::sync_channel::<()>(0);
+        let close = move || {
+            drop(caught(move || drop(db)));
+            drop(closing);
+        };
+        // After a flush that failed, the next one waits for ever: not here. The folder stays locked then, which the next open tells.
         let waiting = thread::Builder::new().name("sled-closing".to_owned());
         drop(waiting.spawn(close));
+        if !self.is_unfinished {
+            // Nothing is sent: it is closed, or the time is over.
+            let _ = closed.recv_timeout(CLOSE_WAIT_MAX);
+        }
     }
 }
 
@@ -191,7 +199,7 @@ fn guarded<T>(
     operation: &'static str,
     act: impl FnOnce() -> io::Result<T>,
 ) -> Result<T, CheckpointError> {
-    match catch_unwind(AssertUnwindSafe(act)) {
+    match caught(act) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(source)) => Err(CheckpointError::Io { operation, source }),
         Err(panic) => {

@@ -10,6 +10,7 @@ use std::os::fd::AsRawFd;
 use std::path::Path;
 
 const BTRFS: i64 = 0x9123_683e;
+const XFS: i64 = 0x5846_5342;
 /// The others that are known to copy.
 const COPIES: [(i64, &str); 2] = [(0x2fc1_2fc1, "ZFS"), (0xca45_1a4e, "bcachefs")];
 
@@ -41,6 +42,11 @@ pub fn write_in_place(folder: &Path) -> io::Result<Option<&'static str>> {
 /// Whether a file is one of those. On btrfs one that was made before its folder was asked is not; the others cannot be asked at all.
 pub(super) fn is_written_in_place(file: &File) -> io::Result<bool> {
     Ok(kind_of(file)? != BTRFS || flags_of(file).is_ok_and(|flags| flags & FS_NOCOW_FL != 0))
+}
+
+/// Whether a file that is written in place may come to share its room with a snapshot or a copy.
+pub(super) fn may_be_shared(file: &File) -> bool {
+    matches!(kind_of(file), Ok(BTRFS | XFS))
 }
 
 fn kind_of(file: &File) -> io::Result<i64> {

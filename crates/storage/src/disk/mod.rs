@@ -4,20 +4,24 @@
 //! can crash, fail and lie; `PowerCutDisk` (feature `power-cut`) is the real one that forgets what was not synced.
 
 mod direct;
+mod extents;
 mod in_place;
 mod os;
 #[cfg(feature = "power-cut")]
 mod power_cut;
+mod shortage;
 pub mod sim;
 mod space;
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 pub use in_place::write_in_place;
 pub use os::OsDisk;
 #[cfg(feature = "power-cut")]
 pub use power_cut::PowerCutDisk;
+pub use shortage::{is_out_of_files, is_shortage};
 pub use space::{DiskSpace, disk_space, is_full};
 
 /// A folder of files. Names are plain file names; nothing from a user ever becomes one.
@@ -62,6 +66,10 @@ pub trait DiskFile: Send + Sync {
     /// Whether what is written over needs no fresh room.
     fn is_written_in_place(&self) -> io::Result<bool> {
         Ok(true)
+    }
+    /// What it shares with a snapshot or a copy, from an offset on: writing over that takes fresh room, once.
+    fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
+        Vec::new()
     }
     /// Cuts or grows (with zeros) the file.
     fn set_len(&self, len: u64) -> io::Result<()>;

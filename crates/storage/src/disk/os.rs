@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::direct::Direct;
-use super::{Disk, DiskFile, DiskLock, disk_space, in_place, write_in_place};
+use super::{Disk, DiskFile, DiskLock, disk_space, extents, in_place, write_in_place};
 
 /// Name of the file whose lock says that a process holds the folder.
 pub(super) const LOCK_FILE: &str = "lock";
@@ -24,6 +25,8 @@ const LOCK_POLL: Duration = Duration::from_millis(5);
 #[derive(Debug, Clone)]
 pub struct OsDisk {
     root: PathBuf,
+    /// Kept open, so that no sync fails for want of open files.
+    folder: Arc<File>,
 }
 
 impl OsDisk {
@@ -40,7 +43,8 @@ impl OsDisk {
         }
         // Whoever wants to know where that cannot be had asks again.
         write_in_place(&root)?;
-        Ok(Self { root })
+        let folder = Arc::new(File::open(&root)?);
+        Ok(Self { root, folder })
     }
 
     /// The folder.
@@ -88,7 +92,7 @@ impl Disk for OsDisk {
     }
 
     fn sync_dir(&self) -> io::Result<()> {
-        File::open(&self.root)?.sync_all()
+        self.folder.sync_all()
     }
 
     fn lock(&self) -> io::Result<DiskLock> {
@@ -149,6 +153,13 @@ impl DiskFile for OsFile {
 
     fn is_written_in_place(&self) -> io::Result<bool> {
         in_place::is_written_in_place(&self.file)
+    }
+
+    fn shared_ranges(&self, from: u64) -> Vec<Range<u64>> {
+        match in_place::may_be_shared(&self.file) {
+            true => extents::shared(&self.file, from),
+            false => Vec::new(),
+        }
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -19,6 +19,8 @@ mod segment;
 mod shared;
 mod state;
 mod supply;
+mod unshare;
+mod wants;
 mod writer;
 
 use std::io;
@@ -36,6 +38,7 @@ pub use counts::LogCounts;
 pub use recovery::{CutTail, Recovery};
 use shared::{Closer, Shared};
 use state::Op;
+pub use wants::LogWants;
 pub use writer::LogWriter;
 
 /// Called once when an operation is durable, or failed. Runs on the writer's thread: it must be short and never block.
@@ -424,6 +427,11 @@ impl Log {
     /// Bytes of the unused segment files: room for entries that a full disk does not take away.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_segments() as u64 * self.shared.segment_bytes()
+    }
+
+    /// What it lacks now.
+    pub fn wants(&self) -> LogWants {
+        self.shared.wants.lock().clone()
     }
 
     /// Why the log stopped, if it did.

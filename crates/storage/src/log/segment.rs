@@ -177,11 +177,32 @@ impl SegmentMaker {
         ))
     }
 
+    /// Removes the spares that hold no room of their own any more.
+    pub(crate) fn sort_out_spares(&self) -> io::Result<()> {
+        let epochs = self.spares.lock().clone();
+        for epoch in epochs {
+            let name = spare_name(epoch);
+            if !self.is_fit(&*self.disk.open(&name)?)? {
+                self.disk.remove(&name)?;
+                self.spares.lock().retain(|other| *other != epoch);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a whole segment can be written to this file without fresh room.
+    fn is_fit(&self, file: &dyn DiskFile) -> io::Result<bool> {
+        Ok(file.len()? == self.segment_bytes
+            && file.is_written_in_place()?
+            && file.shared_ranges(0).is_empty())
+    }
+
     fn take_spare(&self) -> io::Result<Option<(String, Arc<dyn DiskFile>)>> {
         while let Some(epoch) = self.spares.take() {
             let name = spare_name(epoch);
-            let file = self.disk.open(&name)?;
-            if file.len()? == self.segment_bytes && file.is_written_in_place()? {
+            let opened = self.disk.open(&name);
+            let file = opened.inspect_err(|_| self.spares.lock().push(epoch))?;
+            if self.is_fit(&*file)? {
                 return Ok(Some((name, file)));
             }
             self.disk.remove(&name)?;
@@ -251,7 +272,7 @@ impl Spares {
         self.lock().len()
     }
 
-    /// Turns freed segments into spares, or removes them where there are enough or somebody still reads.
+    /// Turns freed segments into spares, or removes them where there are enough, somebody still reads, or a copy shares their room.
     pub(crate) fn retire(
         &self,
         disk: &dyn Disk,
@@ -260,7 +281,10 @@ impl Spares {
         let mut spare = Vec::new();
         for segment in freed {
             let (name, epoch) = (segment.name(), segment.epoch);
-            if Arc::strong_count(&segment) > 1 || self.count() + spare.len() >= self.count_max {
+            if Arc::strong_count(&segment) > 1
+                || self.count() + spare.len() >= self.count_max
+                || !segment.file.shared_ranges(0).is_empty()
+            {
                 disk.remove(&name)
                     .map_err(|e| StorageError::io("remove", &name, e))?;
             } else {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::segment::Spares;
 use super::state::{FailureHook, Op, Settled, State, WorkHook};
+use super::wants::Wants;
 use super::{Done, LogConfig, LogCounts, Record};
 use crate::disk::Disk;
 use crate::error::StorageError;
@@ -17,6 +18,7 @@ type Refused = (io::Error, Done);
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) counts: LogCounts,
+    pub(crate) wants: Wants,
     state: Mutex<State>,
     work: Condvar,
     spares: Arc<Spares>,
@@ -49,6 +51,7 @@ impl Shared {
             disk,
             next_body_id: AtomicU64::new(newest_body + 1),
             counts: LogCounts::default(),
+            wants: Wants::default(),
             state: Mutex::new(state),
             work: Condvar::new(),
             spares,
@@ -122,7 +125,7 @@ impl Shared {
     }
 
     /// Waits for work; with a limit, answers `Idle` when it passed.
-    pub(crate) fn wait(&self, idle_after: Option<Duration>) -> Waited {
+    pub(crate) fn wait(&self, idle_after: Duration) -> Waited {
         let mut state = self.lock();
         loop {
             if state.has_work() {
@@ -131,22 +134,14 @@ impl Shared {
             if state.closed || state.failure.is_some() {
                 return Waited::Closed;
             }
-            state = match idle_after {
-                None => self
-                    .work
-                    .wait(state)
-                    .expect("nothing panics while it holds the log's state"),
-                Some(limit) => {
-                    let (state, timeout) = self
-                        .work
-                        .wait_timeout(state, limit)
-                        .expect("nothing panics while it holds the log's state");
-                    if timeout.timed_out() && !state.has_work() {
-                        return Waited::Idle;
-                    }
-                    state
-                }
-            };
+            let (woken, timeout) = self
+                .work
+                .wait_timeout(state, idle_after)
+                .expect("nothing panics while it holds the log's state");
+            state = woken;
+            if timeout.timed_out() && !state.has_work() {
+                return Waited::Idle;
+            }
         }
     }
 

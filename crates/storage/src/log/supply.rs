@@ -9,7 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::segment::{SegmentFile, SegmentMaker};
-use crate::disk::{DURABLE_BYTES, is_full};
+use super::shared::Shared;
+use crate::disk::{DURABLE_BYTES, is_full, is_shortage};
 
 /// A full disk is tried again so often, and who waits for a segment looks so often whether to give up.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
@@ -48,8 +49,10 @@ pub(super) struct Shelf {
 struct ShelfState {
     ready: VecDeque<Arc<SegmentFile>>,
     failure: Option<io::Error>,
-    /// The disk has no room for the next one; it is tried again and again.
-    full: bool,
+    /// Why the next one cannot be made now, for want of room or of open files; it is tried again and again.
+    shortage: Option<String>,
+    /// A snapshot or a copy was made since the spares were looked at.
+    spares_in_doubt: bool,
     stopped: bool,
 }
 
@@ -79,24 +82,32 @@ impl Shelf {
         };
         loop {
             let mut state = self.lock();
-            while !state.ready.is_empty() && !state.stopped {
+            while !state.ready.is_empty() && !state.stopped && !state.spares_in_doubt {
                 state = self.wait(state);
             }
             if state.stopped {
                 return;
+            }
+            if std::mem::take(&mut state.spares_in_doubt) {
+                drop(state);
+                // Each is looked at once more before it is used.
+                let _ = maker.sort_out_spares();
+                continue;
             }
             drop(state);
             // A panic must not leave the writer waiting for ever.
             let made = panic::catch_unwind(AssertUnwindSafe(|| maker.make(&piece_at)))
                 .unwrap_or_else(|_| Err(io::Error::other("the log's preparer panicked")));
             let mut state = self.lock();
-            // Nothing was promised on this segment: a full disk is no failure yet, and may have room again.
-            if made.as_ref().is_err_and(is_full) {
-                state.full = true;
+            // Nothing was promised on this segment: a shortage is no failure, and may pass.
+            if let Err(error) = &made
+                && is_shortage(error)
+            {
+                state.shortage = Some(error.to_string());
                 drop(self.wait_a_while(state));
                 continue;
             }
-            state.full = false;
+            state.shortage = None;
             let failed = made.is_err();
             match made {
                 Ok(segment) => state.ready.push_back(segment),
@@ -110,10 +121,11 @@ impl Shelf {
         }
     }
 
-    fn take(&self, gives_up: &dyn Fn() -> bool) -> io::Result<Arc<SegmentFile>> {
+    fn take(&self, shared: &Shared) -> io::Result<Arc<SegmentFile>> {
         let mut state = self.lock();
         loop {
             if let Some(segment) = state.ready.pop_front() {
+                shared.wants.lock().waits_for = None;
                 self.filled.store(0, Ordering::Relaxed);
                 drop(state);
                 self.changed.notify_all();
@@ -122,8 +134,11 @@ impl Shelf {
             if let Some(error) = state.failure.take() {
                 return Err(error);
             }
-            if state.full && gives_up() {
-                return Err(io::ErrorKind::StorageFull.into());
+            if let Some(shortage) = &state.shortage {
+                if shared.is_closed() {
+                    return Err(io::Error::other(shortage.clone()));
+                }
+                shared.wants.lock().waits_for = Some(shortage.clone());
             }
             self.filled.store(AWAITED, Ordering::Relaxed);
             state = self.wait_a_while(state);
@@ -140,7 +155,8 @@ impl Supply {
         let state = ShelfState {
             ready,
             failure: None,
-            full: false,
+            shortage: None,
+            spares_in_doubt: false,
             stopped: false,
         };
         let shelf = Arc::new(Shelf {
@@ -154,15 +170,55 @@ impl Supply {
             .spawn(move || shelf.keep_one_ready(maker))
     }
 
-    /// The next segment. Waits while a full disk has no room for it, unless `gives_up`.
-    pub(super) fn take(&mut self, gives_up: &dyn Fn() -> bool) -> io::Result<Arc<SegmentFile>> {
+    /// The next segment. Waits while there is no room or no open file for it, until the log is closed.
+    pub(super) fn take(&mut self, shared: &Shared) -> io::Result<Arc<SegmentFile>> {
         match self {
             Self::Inline { ready, maker } => match ready.pop_front() {
                 Some(segment) => Ok(segment),
                 None => maker.make(&|_| AWAITED_BYTES),
             },
-            Self::Background(shelf) => shelf.take(gives_up),
+            Self::Background(shelf) => shelf.take(shared),
             Self::Moving => Err(io::Error::other("no supply of segments")),
+        }
+    }
+
+    /// Does a write into room that was written ahead. Where the file system wants fresh room for it all the same and has none, it
+    /// is done again until there is some, or the log is closed. So `write` must write all its bytes each time: a sync alone that is
+    /// repeated writes nothing. A writer without a thread of its own cannot wait.
+    pub(super) fn with_room(
+        &self,
+        shared: &Shared,
+        mut write: impl FnMut() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut written = write();
+        while let Err(error) = &written
+            && is_full(error)
+            && matches!(self, Self::Background(_))
+            && !shared.is_closed()
+        {
+            shared.wants.lock().waits_for = Some(error.to_string());
+            thread::sleep(AGAIN_AFTER);
+            written = write();
+            if written.is_ok() {
+                shared.wants.lock().waits_for = None;
+            }
+        }
+        written
+    }
+
+    /// The segments that the thread has made ahead.
+    pub(super) fn ready(&self) -> Vec<Arc<SegmentFile>> {
+        match self {
+            Self::Background(shelf) => shelf.lock().ready.iter().cloned().collect(),
+            Self::Inline { .. } | Self::Moving => Vec::new(),
+        }
+    }
+
+    /// Has the spares looked at, which may share their room with a snapshot or a copy.
+    pub(super) fn doubt_spares(&self) {
+        if let Self::Background(shelf) = self {
+            shelf.lock().spares_in_doubt = true;
+            shelf.changed.notify_all();
         }
     }
 

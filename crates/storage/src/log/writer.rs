@@ -13,6 +13,7 @@ use super::segment::{DATA_START, SegmentFile, SegmentMaker, TableChange};
 use super::shared::{Shared, Waited, copy_of};
 use super::state::{Op, Settled};
 use super::supply::Supply;
+use super::unshare::Unsharer;
 use super::{Done, LogConfig, Record};
 use crate::disk::DiskFile;
 use crate::vote::VoteFile;
@@ -44,6 +45,7 @@ pub struct LogWriter {
     mark_due: bool,
     active: Option<Active>,
     supply: Supply,
+    unsharer: Unsharer,
     batch: BatchBuilder,
     failed: bool,
 }
@@ -99,6 +101,7 @@ impl LogWriter {
                 ready: start.ready.into(),
                 maker: start.maker,
             },
+            unsharer: Unsharer::default(),
             batch: BatchBuilder::default(),
             failed: false,
         }
@@ -125,7 +128,17 @@ impl LogWriter {
 
     fn run_until_closed(&mut self) -> io::Result<()> {
         loop {
-            match self.shared.wait(self.mark_due.then_some(IDLE_MARK_AFTER)) {
+            if !self.failed
+                && let Err(error) = self.unshare()
+            {
+                self.failed = true;
+                self.shared.fail(&error);
+            }
+            let idle_after = match self.mark_due {
+                true => IDLE_MARK_AFTER,
+                false => self.unsharer.pause(),
+            };
+            match self.shared.wait(idle_after) {
                 Waited::Work => _ = self.step(),
                 Waited::Idle => self.mark_idle(),
                 Waited::Closed => {
@@ -137,6 +150,24 @@ impl LogWriter {
                 }
             }
         }
+    }
+
+    /// Takes back a piece of the room that a snapshot or a copy shares.
+    fn unshare(&mut self) -> io::Result<()> {
+        if self.unsharer.is_time_to_look() {
+            let mut files = vec![(Arc::clone(self.vote.file()), 0)];
+            let active = self.active.iter();
+            files.extend(active.map(|active| (Arc::clone(&active.segment.file), active.end)));
+            let ready = self.supply.ready().into_iter();
+            files.extend(ready.map(|segment| (Arc::clone(&segment.file), 0)));
+            if self.unsharer.look(&files, &self.shared) {
+                self.supply.doubt_spares();
+            }
+        }
+        if let Some(active) = &self.active {
+            self.unsharer.pass(&active.segment.file, active.end);
+        }
+        self.unsharer.step(&self.shared)
     }
 
     /// Writes and syncs what is waiting, as far as it fits one batch, then answers. Returns false when nothing was waiting.
@@ -231,7 +262,8 @@ impl LogWriter {
                 self.standing.start_index = Some(upto.index + 1);
             }
             Op::Vote(vote) => {
-                self.vote.save(&vote)?;
+                self.supply
+                    .with_room(&self.shared, || self.vote.save(&vote))?;
                 self.standing.vote_sequence = self.vote.sequence();
             }
             Op::Nothing => {}
@@ -354,12 +386,15 @@ impl LogWriter {
         );
         let trailer = footer::encode_trailer(segment.crc_seed, segment.epoch, seal_at);
         self.shared.counts.note_write(TRAILER_BYTES);
-        segment.file.write_at(&trailer, at)
+        self.supply
+            .with_room(&self.shared, || segment.file.write_at(&trailer, at))
     }
 
     fn activate(&mut self, settled: &mut Settled) -> io::Result<()> {
-        let shared = Arc::clone(&self.shared);
-        let segment = self.supply.take(&|| shared.is_closed())?;
+        if let Some(complete) = &self.active {
+            self.unsharer.pass(&complete.segment.file, u64::MAX);
+        }
+        let segment = self.supply.take(&self.shared)?;
         self.shared.counts.note_segment();
         settled.changes.push(TableChange::Segment(segment.clone()));
         self.active = Some(Active {
@@ -386,7 +421,7 @@ impl LogWriter {
     fn write_batch(
         &mut self,
         kind: BatchKind,
-        write: impl FnOnce(&dyn DiskFile, &[u8], u64) -> io::Result<()>,
+        write: impl Fn(&dyn DiskFile, &[u8], u64) -> io::Result<()>,
     ) -> io::Result<()> {
         let active = self
             .active
@@ -407,7 +442,8 @@ impl LogWriter {
         let bytes = format::batch_bytes(self.batch.body_bytes());
         self.batch
             .finish(active.segment.crc_seed, header, |bytes| {
-                write(&*active.segment.file, bytes, active.end)
+                let once = || write(&*active.segment.file, bytes, active.end);
+                self.supply.with_room(&self.shared, once)
             })?;
         active.end += bytes;
         self.supply.keep_up_with(active.end);

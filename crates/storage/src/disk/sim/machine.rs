@@ -17,6 +17,7 @@ pub(super) struct Inner {
     pub(super) stop: Option<StopPoint>,
     pub(super) stopped: bool,
     pub(super) capacity_bytes: Option<u64>,
+    pub(super) is_out_of_files: bool,
     pub(super) faults: Vec<Fault>,
     pub(super) lies_of: Option<String>,
     pub(super) generation: u64,
@@ -120,6 +121,13 @@ impl Inner {
         } else {
             Charge::Happens
         })
+    }
+
+    pub(super) fn check_files(&self) -> io::Result<()> {
+        match self.is_out_of_files {
+            true => Err(io::Error::from_raw_os_error(libc::EMFILE)),
+            false => Ok(()),
+        }
     }
 
     fn check_faults(&mut self, kind: OpKind, name: &str) -> io::Result<()> {

@@ -81,6 +81,7 @@ impl SimDisk {
                 stop: None,
                 stopped: false,
                 capacity_bytes: None,
+                is_out_of_files: false,
                 faults: Vec::new(),
                 lies_of: None,
                 generation: 0,
@@ -163,6 +164,11 @@ impl SimDisk {
         self.lock_inner().capacity_bytes = bytes;
     }
 
+    /// Whether creating, opening and listing fail with `EMFILE`. Returns how it was.
+    pub fn set_out_of_files(&self, is_out: bool) -> bool {
+        std::mem::replace(&mut self.lock_inner().is_out_of_files, is_out)
+    }
+
     /// Bytes of all files together.
     pub fn used_bytes(&self) -> u64 {
         let inner = self.lock_inner();
@@ -209,6 +215,7 @@ fn not_found(name: &str) -> io::Error {
 impl Disk for SimDisk {
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let mut inner = self.lock_inner();
+        inner.check_files()?;
         if inner.names.contains_key(name) {
             return Err(io::Error::new(
                 io::ErrorKind::AlreadyExists,
@@ -234,6 +241,7 @@ impl Disk for SimDisk {
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let mut inner = self.lock_inner();
+        inner.check_files()?;
         inner.begin(OpKind::Read, name)?;
         let file = *inner.names.get(name).ok_or_else(|| not_found(name))?;
         Ok(Arc::new(SimFile {
@@ -274,6 +282,7 @@ impl Disk for SimDisk {
 
     fn list(&self) -> io::Result<Vec<String>> {
         let mut inner = self.lock_inner();
+        inner.check_files()?;
         inner.begin(OpKind::Read, "")?;
         Ok(inner.names.keys().cloned().collect())
     }

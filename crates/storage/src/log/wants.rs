@@ -1,0 +1,24 @@
+//! What the log lacks, for those who tell people.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// What the log lacks at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LogWants {
+    /// Why it writes nothing now: there is no room, or it may open no file. It goes on by itself.
+    pub waits_for: Option<String>,
+    /// Bytes that it is going to write over, and shares with a snapshot or a copy: it needs as much fresh room.
+    pub shared_bytes: u64,
+    /// How often it has found such bytes where it had none.
+    pub times_shared: u64,
+}
+
+/// The same, as the writer keeps it.
+#[derive(Default)]
+pub(crate) struct Wants(Mutex<LogWants>);
+
+impl Wants {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, LogWants> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
