@@ -10,6 +10,7 @@ use openraft::EntryPayload;
 use ticketrail_core::{Command, Entry as CoreEntry, Event, NodeId, Outcome, STATE_VERSION, State};
 use ticketrail_proto::stored::{self, Origin};
 use ticketrail_storage::StorageError;
+use ticketrail_storage::disk::is_shortage;
 use tokio::sync::{oneshot, watch};
 
 use crate::commit_notices::Commits;
@@ -174,7 +175,7 @@ impl ReplicaState {
             .expect("apply is total: it does not panic")
     }
 
-    /// Applies a committed entry. An error is for good: the node must stop.
+    /// Applies a committed entry. An error is for good, and the node must stop; but for a shortage, before which nothing was done.
     pub(crate) fn apply(&self, entry: Entry) -> io::Result<Answer> {
         let applied = match entry.payload {
             EntryPayload::Normal(payload) => self.apply_commands(entry.log_id, &payload.0),
@@ -190,7 +191,9 @@ impl ReplicaState {
         };
         applied.map_err(|reason| {
             let reason = format!("entry {} cannot be applied: {reason}", entry.log_id.index);
-            self.fail(&reason);
+            if !is_shortage(&reason) {
+                self.fail(&reason);
+            }
             io::Error::other(reason)
         })
     }

@@ -19,7 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_storage::Log;
-use ticketrail_storage::checkpoint::{Changes, CheckpointError, CheckpointStore};
+use ticketrail_storage::checkpoint::{Changes, CheckpointStore};
+use ticketrail_storage::disk::is_shortage;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::applied::{AppliedState, ReplicaState};
@@ -44,9 +45,9 @@ const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// ...so many times in all.
 const CHECKS_REFUSED_MAX: u32 = 5;
 
-/// A store that found no room is waited for so long, once there is room: what still has it open may wait
-/// for ever, and then only a new process helps.
-const LOCKED_MAX: Duration = Duration::from_secs(60);
+/// A store that failed keeps its files open and its memory until the process ends. So the pause doubles with each one that is given up
+/// in a row, at most so often.
+const DOUBLINGS_MAX: u32 = 10;
 
 /// A new snapshot file is in its folder: openraft shall know it, and purge up to an entry.
 pub(crate) struct SnapshotWritten {
@@ -90,8 +91,8 @@ pub(crate) struct Checkpointer {
     compactor: Compactor,
     /// Nothing is written before: there was no room.
     no_room_until: Option<Duration>,
-    /// Since then there is room, but the store that had found none is still open.
-    locked_since: Option<Duration>,
+    /// Since the last checkpoint that was written.
+    stores_given_up: u32,
 }
 
 /// When and where something was last done.
@@ -172,7 +173,7 @@ impl Checkpointer {
             recycled_at: now,
             check_at: Some(now + CHECK_EVERY),
             checks_refused: 0,
-            locked_since: None,
+            stores_given_up: 0,
             no_room_until: None,
         }
     }
@@ -201,7 +202,8 @@ impl Checkpointer {
                 if self.no_room_until.is_none() {
                     tracing::warn!(reason, "no room for a checkpoint; it is tried again");
                 }
-                self.no_room_until = Some(now + room::AGAIN_AFTER);
+                let times = 1 << self.stores_given_up.saturating_sub(1).min(DOUBLINGS_MAX);
+                self.no_room_until = Some((self.shared.now)() + room::AGAIN_AFTER * times);
                 self.shared.room.set_waits(true);
             }
             Err(StepError::Broken(reason)) => self
@@ -322,32 +324,28 @@ impl Checkpointer {
         let meta = codec::meta_to(drained.meta.last_log_id, &drained.meta.last_membership);
         store.write(&drained.changes, meta)?;
         self.store = Some(store);
+        self.stores_given_up = 0;
         Ok(())
     }
 
     /// Opens the store anew after it found no room. The changes go onto what it held before or already
     /// hold these; onto anything else the whole state is written.
     fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, StepError> {
-        let now = (self.shared.now)();
-        let opened = self.opener.open();
-        if let Err(error) = &opened
-            && is_locked(error)
-        {
-            let since = *self.locked_since.get_or_insert_with(|| {
-                tracing::warn!(%error, "the store that found no room is not closed yet");
-                now
-            });
-            if now.saturating_sub(since) < LOCKED_MAX {
-                return Err(StepError::NoRoom(error.to_string()));
+        let mut store = match self.opener.open() {
+            // Mostly it is locked by the one that failed, which never closes. Snapshot file and log have all that it holds.
+            Err(error) if !is_shortage(&error) => {
+                tracing::warn!(%error, "the store that found no room is given up for a new one");
+                self.opener.discard()?;
+                self.stores_given_up += 1;
+                self.opener.open()?
             }
-        }
-        let mut store = opened?;
-        self.locked_since = None;
+            opened => opened?,
+        };
         let meta = store.load_meta()?;
         let held = meta.map(|meta| codec::meta_from(&meta)).transpose()?;
         let held = held.and_then(|meta| meta.last_log_id).map(|id| id.index);
         if !drained.replaces_all && held != self.checkpoint.index && held != drained.mark.index {
-            tracing::error!(
+            tracing::warn!(
                 held,
                 expected = self.checkpoint.index,
                 "the checkpoint is not what was last written: it is written anew"
@@ -572,9 +570,4 @@ impl Checkpointer {
         }
         None
     }
-}
-
-/// Whether the store's folder is still held by a handle of this process.
-fn is_locked(error: &CheckpointError) -> bool {
-    matches!(error, CheckpointError::Io { source, .. } if source.kind() == io::ErrorKind::WouldBlock)
 }

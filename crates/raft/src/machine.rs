@@ -1,17 +1,20 @@
 //! openraft's state machine over the applied state, and its snapshots over snapshot files.
 
+use std::future::ready;
 use std::io;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder, Snapshot};
 use ticketrail_core::State;
 use ticketrail_storage::Log;
+use ticketrail_storage::disk::is_shortage;
 
 use crate::applied::ReplicaState;
 use crate::hold::Holds;
+use crate::room;
 use crate::rows;
 use crate::runtime_traits::Runtime;
 use crate::snapshot_files::{SnapshotFiles, StoredSnapshot, push_all};
@@ -108,7 +111,8 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
                 self.shared
                     .fail(&format!("a committed entry cannot be read: {error}"));
             })?;
-            let answer = self.shared.apply(entry)?;
+            let apply = || ready(self.shared.apply(entry.clone()));
+            let answer = outlast_shortage::<R, _, _>(apply).await?;
             if let Some(responder) = responder {
                 responder.send(answer);
             }
@@ -135,7 +139,7 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
     ) -> Result<(), io::Error> {
         let snapshot_files = self.snapshot_files.clone();
         let (meta, log) = (meta.clone(), self.log.clone());
-        let read = R::blocking(move || {
+        let read = move || {
             let (state, rows) = snapshot.read()?;
             if !snapshot_files.is_of(&snapshot) {
                 snapshot_files.write(meta.clone(), state.version(), push_all(&rows))?;
@@ -143,8 +147,9 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
             let last_index = meta.last_log_id.map_or(0, |id| id.index);
             let bodies = log.adopt_bodies(last_index).map_err(io::Error::other)?;
             Ok::<_, io::Error>((state, meta, bodies))
-        });
-        let (state, meta, bodies) = read.await??;
+        };
+        let read = || R::blocking(read.clone()).map(|read| read?);
+        let (state, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
         // With the state: what the log holds up to there may be other entries than the ones that the
         // snapshot includes, and must not be served as their bodies; openraft purges only later. Nor
         // is what the old state referred to served any more.
@@ -184,6 +189,19 @@ impl<R> Machine<R> {
             version: applied.state.version(),
             rows: rows::encode_all(&applied.state),
         }
+    }
+}
+
+/// Tries again while room or open files are wanting: to openraft each error is the end.
+async fn outlast_shortage<R: Runtime, T, F: Future<Output = io::Result<T>>>(
+    attempt: impl Fn() -> F,
+) -> io::Result<T> {
+    loop {
+        match attempt().await {
+            Err(error) if is_shortage(&error) => tracing::warn!(%error, "the state waits"),
+            done => return done,
+        }
+        R::sleep(room::AGAIN_AFTER).await;
     }
 }
 

@@ -405,6 +405,12 @@ impl Replica {
         self.log.spare_bytes()
     }
 
+    /// What the log lacks now.
+    #[must_use]
+    pub fn log_wants(&self) -> ticketrail_storage::LogWants {
+        self.log.wants()
+    }
+
     /// The disk was measured. One that `is_short` has its log purged sooner, and checkpoints wait
     /// where they might not fit.
     pub fn disk_measured(&self, free_bytes: u64, is_short: bool) {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use ticketrail_core::State;
 use ticketrail_storage::checkpoint::{self, CheckpointError, CheckpointStore, SledCheckpoint};
+use ticketrail_storage::disk::is_shortage;
 use ticketrail_storage::{Log, LogState, disk_space};
 
 use crate::codec;
@@ -19,6 +20,10 @@ pub trait CheckpointOpener: Send + 'static {
     fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError>;
     /// Moves what is there out of the way, for an operator to look at; says where to.
     fn set_aside(&mut self) -> io::Result<String>;
+    /// Puts away what is there and is not worth a look.
+    fn discard(&mut self) -> io::Result<()> {
+        self.set_aside().map(drop)
+    }
     /// The room that there is for it at this moment; none where that is not known.
     fn free_bytes(&self) -> Option<u64> {
         None
@@ -48,6 +53,10 @@ impl CheckpointOpener for SledFolder {
 
     fn set_aside(&mut self) -> io::Result<String> {
         Ok(checkpoint::set_aside(&self.folder)?.display().to_string())
+    }
+
+    fn discard(&mut self) -> io::Result<()> {
+        checkpoint::discard(&self.folder)
     }
 
     fn free_bytes(&self) -> Option<u64> {
@@ -86,6 +95,13 @@ pub(crate) fn restore(
             let restored = from_snapshot(checkpoint, snapshot_files, log)?;
             go_on_behind(restored.meta.last_log_id, log);
             restored
+        }
+        // That says nothing against the checkpoint.
+        Err(reason) if is_shortage(&reason) => {
+            return Err(StartError::Io {
+                doing: "opening the checkpoint",
+                source: io::Error::other(reason),
+            });
         }
         Err(reason) => {
             tracing::error!(
@@ -206,6 +222,10 @@ fn read_newest(snapshot_files: &SnapshotFiles) -> Result<(State, SnapshotMeta), 
     {
         match file.read() {
             Ok((state, _)) => return Ok((state, file.meta().clone())),
+            Err(source) if is_shortage(&source) => {
+                let doing = "reading a snapshot file";
+                return Err(StartError::Io { doing, source });
+            }
             Err(error) => tracing::error!(%error, "a snapshot file is passed over"),
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ticketrail_storage::StorageError;
 use ticketrail_storage::checkpoint::CheckpointError;
-use ticketrail_storage::disk::is_full;
+use ticketrail_storage::disk::is_shortage;
 
 use crate::config::ReplicaConfig;
 
@@ -100,7 +100,7 @@ pub(crate) struct Pace {
 /// Why a step of the checkpoint did not come through.
 #[derive(Debug)]
 pub(crate) enum StepError {
-    /// The disk is full; nothing is broken.
+    /// The disk is full, or no file may be opened; nothing is broken.
     NoRoom(String),
     /// The node must stop.
     Broken(String),
@@ -108,38 +108,27 @@ pub(crate) enum StepError {
 
 impl From<CheckpointError> for StepError {
     fn from(error: CheckpointError) -> Self {
-        let full = match &error {
-            CheckpointError::Io { source, .. } => is_full(source),
-            // sled unwraps here and there.
-            CheckpointError::Panicked { message, .. } => {
-                message.contains("StorageFull") || message.contains("No space left")
-            }
-            CheckpointError::Damaged { .. } => false,
-        };
-        Self::of(full, &error)
+        Self::of(error.to_string())
     }
 }
 
 impl From<StorageError> for StepError {
     fn from(error: StorageError) -> Self {
-        let full = matches!(&error, StorageError::Io { source, .. } if is_full(source));
-        Self::of(full, &error)
+        Self::of(error.to_string())
     }
 }
 
 impl From<std::io::Error> for StepError {
     fn from(error: std::io::Error) -> Self {
-        let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
-        let inner_full = matches!(inner, Some(StorageError::Io { source, .. }) if is_full(source));
-        Self::of(inner_full || is_full(&error), &error)
+        Self::of(error.to_string())
     }
 }
 
 impl StepError {
-    fn of(full: bool, error: &dyn std::error::Error) -> Self {
-        match full {
-            true => Self::NoRoom(error.to_string()),
-            false => Self::Broken(error.to_string()),
+    fn of(reason: String) -> Self {
+        match is_shortage(&reason) {
+            true => Self::NoRoom(reason),
+            false => Self::Broken(reason),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use ticketrail_storage::disk::is_shortage;
 use ticketrail_storage::snapshot::{self, Manifest, Snapshot, SnapshotName, SnapshotWriter};
 use ticketrail_storage::{Disk, DiskFile, Identity, Log};
 
@@ -74,6 +75,7 @@ impl SnapshotFiles {
         for name in snapshot::list(&*disk, GROUP)? {
             let file = match snapshot::open(&*disk, owner, &name) {
                 Ok(file) => file,
+                Err(error) if is_shortage(&error) => return Err(error.into()),
                 Err(error) => {
                     tracing::error!(%error, "a snapshot file is passed over");
                     continue;

@@ -46,6 +46,12 @@ impl CheckpointOpener for Opener {
         *self.store.lock().unwrap() = MemoryCheckpoint::new();
         Ok("nowhere".to_owned())
     }
+
+    fn discard(&mut self) -> io::Result<()> {
+        self.locked.store(0, Ordering::Relaxed);
+        *self.store.lock().unwrap() = MemoryCheckpoint::new();
+        Ok(())
+    }
 }
 
 async fn start(root: &Path, opener: &Opener, boot: u64) -> (Replica, Folders) {
@@ -95,6 +101,16 @@ async fn written(replica: &Replica) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_that_comes_back_as_it_was_earlier_is_written_anew() {
+    finds_no_room_once(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_never_closes_is_given_up_for_a_new_one() {
+    finds_no_room_once(u64::MAX).await;
+}
+
+/// `locked`: so many opens after that find it held.
+async fn finds_no_room_once(locked: u64) {
     let (root, disk, opener) = (TempDir::new().unwrap(), SimDisk::new(1), Opener::default());
     *opener.store.lock().unwrap() = MemoryCheckpoint::on(&disk);
     let (replica, folders) = start(root.path(), &opener, 1).await;
@@ -106,11 +122,11 @@ async fn a_store_that_comes_back_as_it_was_earlier_is_written_anew() {
     propose(&replica, create_queue("q")).await;
     written(&replica).await;
 
-    // What is opened next is as the store is now, and at first it is still held.
+    // What is opened next is as the store is now.
     {
         let mut store = opener.store.lock().unwrap();
         *store = store.fork(&disk);
-        opener.locked.store(1, Ordering::Relaxed);
+        opener.locked.store(locked, Ordering::Relaxed);
     }
     propose(&replica, create_queue("second")).await;
     written(&replica).await;
