@@ -1,17 +1,24 @@
 //! The log of a node: text for people, or JSON for machines, each line with the node that wrote it.
 
+mod repeats;
+pub(crate) mod rotation;
+
 use std::fmt;
 
 use serde_json::{Map, Value};
+use ticketrail_server::standard_error::{self, Lines};
 use ticketrail_server::{LogConfig, LogFormat};
 use tracing::field::{Field, Visit};
-use tracing::{Event, Subscriber};
+use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::util::SubscriberInitExt;
 
+use self::repeats::SaidOnce;
 use crate::failure::{Failure, Result};
 
 /// Logs to the standard error from now on.
@@ -21,10 +28,21 @@ pub(crate) fn start(config: &LogConfig, node: u64) -> Result {
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(config.format == LogFormat::Text && crate::show::stderr_is_terminal())
-        .with_writer(std::io::stderr);
+        .with_writer(Lines::default);
+    let format = config.format;
+    standard_error::tell_losses_by(move |lost| Line::of_losses(lost).written(format, node));
+    let once = SaidOnce::start(move |line| standard_error::say(line.written(format, node)))?;
     let started = match config.format {
-        LogFormat::Text => builder.with_timer(TimeAndNode { node }).try_init(),
-        LogFormat::Json => builder.event_format(Json { node }).try_init(),
+        LogFormat::Text => builder
+            .with_timer(TimeAndNode { node })
+            .finish()
+            .with(once)
+            .try_init(),
+        LogFormat::Json => builder
+            .event_format(Json { node })
+            .finish()
+            .with(once)
+            .try_init(),
     };
     started.map_err(|error| Failure::local("logging", error))
 }
@@ -58,20 +76,73 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let mut timestamp = String::new();
-        SystemTime.format_time(&mut Writer::new(&mut timestamp))?;
+        writer.write_str(&Line::of(event).written(LogFormat::Json, self.node))
+    }
+}
+
+/// What a line says, whenever it is said.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Line {
+    level: Level,
+    target: &'static str,
+    fields: Map<String, Value>,
+}
+
+impl Line {
+    fn of(event: &Event<'_>) -> Self {
         let mut fields = Fields(Map::new());
         event.record(&mut fields);
-        let metadata = event.metadata();
-        // Last, so that no field of an event takes their place.
-        let object = &mut fields.0;
-        object.insert("timestamp".to_owned(), timestamp.into());
-        object.insert("level".to_owned(), metadata.level().as_str().into());
-        object.insert("target".to_owned(), metadata.target().into());
-        if let Some(other) = object.insert("node".to_owned(), self.node.into()) {
-            object.insert("about_node".to_owned(), other);
+        Self {
+            level: *event.metadata().level(),
+            target: event.metadata().target(),
+            fields: fields.0,
         }
-        writeln!(writer, "{}", Value::Object(fields.0))
+    }
+
+    fn of_losses(lost: u64) -> Self {
+        let line = Self {
+            level: Level::WARN,
+            target: module_path!(),
+            fields: Map::new(),
+        };
+        let message = "lines were lost: the standard error did not take them";
+        line.with("message", message).with("lost", lost)
+    }
+
+    fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.fields.insert(name.to_owned(), value.into());
+        self
+    }
+
+    fn message(&self) -> &str {
+        let message = self.fields.get("message").and_then(Value::as_str);
+        message.unwrap_or_default()
+    }
+
+    /// With the time of now, and its line end.
+    fn written(mut self, format: LogFormat, node: u64) -> String {
+        let mut time = String::new();
+        // A string takes whatever is written to it.
+        let _ = SystemTime.format_time(&mut Writer::new(&mut time));
+        let (level, target) = (self.level.as_str(), self.target);
+        if format == LogFormat::Text {
+            let mut words = vec![format!(
+                "{time} node={node} {level:>5} {target}: {}",
+                self.message()
+            )];
+            let fields = self.fields.iter().filter(|(name, _)| *name != "message");
+            words.extend(fields.map(|(name, value)| format!("{name}={value}")));
+            return words.join(" ") + "\n";
+        }
+        if let Some(other) = self.fields.insert("node".to_owned(), node.into()) {
+            self = self.with("about_node", other);
+        }
+        // Last, so that no field of an event takes their place.
+        let line = self
+            .with("timestamp", time)
+            .with("level", level)
+            .with("target", target);
+        format!("{}\n", Value::Object(line.fields))
     }
 }
 

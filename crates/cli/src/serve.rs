@@ -4,7 +4,10 @@ use std::future::pending;
 
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
-use ticketrail_server::{ServerConfig, WrittenConfig, WrittenConsole, WrittenLog, WrittenMetrics};
+use ticketrail_server::{
+    ServerConfig, WrittenConfig, WrittenConsole, WrittenLog, WrittenMetrics, has_files_to_spare,
+    standard_error,
+};
 use tokio::net::lookup_host;
 
 use crate::args::Serve;
@@ -12,7 +15,20 @@ use crate::environment;
 use crate::failure::{Failure, Result};
 use crate::logging;
 
+/// Ends the process itself: the last words of other verbs wait for a standard error that blocks.
 pub(crate) async fn run(args: Serve) -> Result {
+    standard_error::start()?;
+    ticketrail_server::end_at_a_panic(Failure::AT_ONCE);
+    let (last_lines, exit_code) = match serve(args).await {
+        Ok(()) => (Vec::new(), 0),
+        Err(failure) => (failure.lines(), failure.exit_code()),
+    };
+    standard_error::end(&last_lines);
+    std::process::exit(exit_code.into())
+}
+
+async fn serve(args: Serve) -> Result {
+    logging::rotation::watch()?;
     let unread = environment::check()?;
     let config = config(args)?;
     logging::start(&config.log, config.node.0)?;
@@ -20,7 +36,8 @@ pub(crate) async fn run(args: Serve) -> Result {
         tracing::info!(?unread, "these variables are no settings of a node");
     }
     let console = console(&config).await?;
-    let running = ticketrail_server::run(config, crate::signals::to_stop_or_end());
+    let stop = crate::signals::to_stop_node(|| standard_error::end(&[]));
+    let running = ticketrail_server::run(config, stop);
     let pages = async {
         if let Some(console) = console
             && let Err(error) = console.serve(pending()).await
@@ -53,7 +70,7 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     };
     let console = Console::bind(client, options).await.map_err(wrong)?;
     tracing::info!(address = console.address(), "the console is there");
-    Ok(Some(console))
+    Ok(Some(console.admitting_while(has_files_to_spare)))
 }
 
 /// The configuration of a node, from flags, environment and file.

@@ -28,18 +28,33 @@ pub(crate) async fn stop_signal() -> SignalKind {
 /// As [`to_stop`]; who asks again ends the process at once, as a crash would, which loses nothing
 /// that was confirmed.
 pub(crate) async fn to_stop_or_end() {
-    watch_for(Duration::ZERO, || ()).cancelled().await;
+    watch_for(watched(), Duration::ZERO, || ())
+        .cancelled()
+        .await;
+}
+
+/// As [`to_stop_or_end`], for a node: SIGHUP is no request, and `last` is done before it ends at once.
+pub(crate) async fn to_stop_node(last: impl FnOnce() + Send + 'static) {
+    let signals = watched().map(|signals| Watched {
+        hangup: None,
+        ..signals
+    });
+    watch_for(signals, Duration::ZERO, last).cancelled().await;
 }
 
 /// A token that is cancelled at the first request to end. Who asks again ends the process at once, whatever it does, after
 /// `last` was done. The signals are watched from now on.
 pub(crate) fn watch(last: impl FnOnce() + Send + 'static) -> CancellationToken {
-    watch_for(ONE_REQUEST, last)
+    watch_for(watched(), ONE_REQUEST, last)
 }
 
-fn watch_for(one_request: Duration, last: impl FnOnce() + Send + 'static) -> CancellationToken {
+fn watch_for(
+    signals: Option<Watched>,
+    one_request: Duration,
+    last: impl FnOnce() + Send + 'static,
+) -> CancellationToken {
     let stop = CancellationToken::new();
-    if let Some(mut signals) = watched() {
+    if let Some(mut signals) = signals {
         let asked = stop.clone();
         tokio::spawn(async move {
             signals.next().await;

@@ -61,6 +61,7 @@ pub struct NodeOrder {
 #[derive(Debug)]
 pub struct Console {
     listener: TcpListener,
+    may_stay: fn() -> bool,
     listen: SocketAddr,
     token: Option<String>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
@@ -89,7 +90,14 @@ impl Console {
             listen,
             nodes: options.nodes,
             client,
+            may_stay: || true,
         })
+    }
+
+    /// Closes each new connection at once while this says no: for a console that shares its open files with a node.
+    #[must_use]
+    pub fn admitting_while(self, may_stay: fn() -> bool) -> Self {
+        Self { may_stay, ..self }
     }
 
     /// What to open in a browser.
@@ -121,7 +129,8 @@ impl Console {
                 Arc::new(guard),
                 guard::check,
             ));
-        let served = async { axum::serve(Bounded::new(self.listener), routes).await };
+        let served =
+            async { axum::serve(Bounded::new(self.listener, self.may_stay), routes).await };
         let result = tokio::select! {
             served = served => served.map_err(ServeError::from),
             () = stop => Ok(()),

@@ -18,6 +18,7 @@ const CONNECTIONS_MAX: usize = 512;
 pub(crate) struct Bounded {
     listener: TcpListener,
     room: Arc<Semaphore>,
+    may_stay: fn() -> bool,
 }
 
 /// A connection, which gives its place back when it ends.
@@ -27,9 +28,13 @@ pub(crate) struct Connection {
 }
 
 impl Bounded {
-    pub(crate) fn new(listener: TcpListener) -> Self {
+    pub(crate) fn new(listener: TcpListener, may_stay: fn() -> bool) -> Self {
         let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, room }
+        Self {
+            listener,
+            room,
+            may_stay,
+        }
     }
 }
 
@@ -40,7 +45,12 @@ impl Listener for Bounded {
     async fn accept(&mut self) -> (Connection, SocketAddr) {
         // Nobody closes it.
         let place = Arc::clone(&self.room).acquire_owned().await.ok();
-        let (stream, from) = Listener::accept(&mut self.listener).await;
+        let (stream, from) = loop {
+            let accepted = Listener::accept(&mut self.listener).await;
+            if (self.may_stay)() {
+                break accepted;
+            }
+        };
         let connection = Connection {
             stream,
             _place: place,

@@ -23,10 +23,12 @@ mod log_throttle;
 mod members;
 mod metrics;
 mod node;
+mod panics;
 mod peer;
 mod quorum_loss;
 mod run;
 mod spans;
+pub mod standard_error;
 mod stopping;
 
 pub use config::{
@@ -34,4 +36,6 @@ pub use config::{
     ServerConfig, Snapshots, WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog,
     WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTracing, setting_called,
 };
+pub use host::files::has_files_to_spare;
+pub use panics::end_at_a_panic;
 pub use run::{DiskOf, Listeners, Machine, RunError, run, run_on, run_with};

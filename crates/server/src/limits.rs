@@ -225,6 +225,26 @@ pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
 pub(crate) const SPANS_UNSETTLED_MAX: usize = 10_000;
 /// Files that a node opens beside its connections.
 pub(crate) const FILES_BESIDE: u64 = 1_024;
+/// Of the files that the process may open, one in so many is kept from clients...
+pub(crate) const FILES_KEPT_PART: usize = 8;
+/// ...but at least so many...
+pub(crate) const FILES_KEPT_MIN: usize = 16;
+/// ...and at most so many. Half of them are enough to open a checkpoint anew.
+pub(crate) const FILES_KEPT_MAX: usize = 256;
+/// So many connections of peers are let in while there is any file.
+pub(crate) const PEERS_ALWAYS: u64 = 32;
+/// The same of the metrics listener.
+pub(crate) const SCRAPERS_ALWAYS: u64 = 3;
+/// Connections that are told at a time that there are too few files.
+pub(crate) const TURNED_AWAY_FOR_FILES_MAX: usize = 2;
+/// Bytes of lines that wait for a standard error that blocks.
+pub(crate) const LINES_WAITING_BYTES_MAX: usize = 1 << 20;
+/// A standard error that refused a line is tried again so often.
+pub(crate) const LINES_AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// A process that ends waits so long for its lines to be taken, and as long again for the last ones alone...
+pub(crate) const LINES_END_WAIT_MAX: Duration = Duration::from_secs(1);
+/// ...which are so many.
+pub(crate) const LAST_LINES: usize = 2;
 /// Pause after a connection that could not be accepted.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Streams of one client connection.

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -18,6 +19,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
 use crate::clients::{Client, Clients, OpenClient};
+use crate::host::files::{self, Caller, Lent, Loan};
 use crate::limits;
 use crate::metrics::{self, Connections};
 
@@ -27,6 +29,8 @@ const GREETING_BYTES: usize = 24 + 9;
 /// A connection that ends when `kill` is cancelled, or when the other side does not greet in time;
 /// HTTP/2 pings, or the kernel's, watch over it from then on.
 pub(crate) struct Guarded {
+    /// Before the stream, so that it is dropped first.
+    _loan: Option<Loan>,
     stream: TcpStream,
     killed: Pin<Box<WaitForCancellationFutureOwned>>,
     greeting: Option<Greeting>,
@@ -50,6 +54,8 @@ pub(crate) struct Connection {
 /// What a listener lets in.
 #[derive(Clone, Debug)]
 pub(crate) struct Door {
+    /// Who comes.
+    pub(crate) caller: Caller,
     /// Connections at a time; more are closed.
     pub(crate) connections_max: usize,
     /// Where connections are counted.
@@ -62,6 +68,8 @@ pub(crate) struct Door {
     pub(crate) admission: Option<Arc<Admission>>,
     /// For clients: who they are.
     pub(crate) clients: Option<Arc<Clients>>,
+    /// For clients: they give their files back when the node needs them.
+    pub(crate) lent: Option<Arc<Lent>>,
 }
 
 struct Greeting {
@@ -74,6 +82,7 @@ struct Lobby {
     door: Door,
     room: Arc<Semaphore>,
     turned_away: Arc<Semaphore>,
+    turned_away_for_files: Arc<Semaphore>,
     kill: CancellationToken,
 }
 
@@ -86,6 +95,7 @@ pub(crate) fn accept(
     let lobby = Lobby {
         room: Arc::new(Semaphore::new(door.connections_max)),
         turned_away: Arc::new(Semaphore::new(limits::TURNED_AWAY_MAX)),
+        turned_away_for_files: Arc::new(Semaphore::new(limits::TURNED_AWAY_FOR_FILES_MAX)),
         door,
         kill,
     };
@@ -110,8 +120,21 @@ pub(crate) fn accept(
 impl Lobby {
     fn guard(&self, stream: TcpStream, from: SocketAddr) -> Option<Guarded> {
         let door = &self.door;
+        let (open, ..) = door.counts.counts();
+        if !door.caller.may_stay(open) {
+            let (limit, advice) = (files::limit(), files::ADVICE);
+            tracing::warn!(limit, of = ?door.caller, "too few open files, so a connection is refused: {advice}");
+            let why = format!("this node has too few open files; use another node, or {advice}");
+            turn_away(stream, &why, door, &self.turned_away_for_files);
+            return None;
+        }
         let Ok(permit) = Arc::clone(&self.room).try_acquire_owned() else {
-            turn_away(stream, from, door, &self.turned_away);
+            let (max, setting) = (door.connections_max, Bound::Connections.setting());
+            tracing::debug!(%from, max, "too many connections, one is refused");
+            let why = format!(
+                "this node has {max} connections, as many as it may (`{setting}`); close some, or use another node"
+            );
+            turn_away(stream, &why, door, &self.turned_away);
             return None;
         };
         if let Err(error) = stream.set_nodelay(true) {
@@ -126,9 +149,12 @@ impl Lobby {
             .map(|clients| clients.connected(from))
             .unzip();
         let deadline = Box::pin(tokio::time::sleep(door.greeting_wait));
+        let kill = self.kill.child_token();
+        let lent = door.lent.as_ref();
         Some(Guarded {
+            _loan: lent.map(|lent| lent.lend(stream.as_raw_fd(), kill.clone())),
             stream,
-            killed: Box::pin(self.kill.clone().cancelled_owned()),
+            killed: Box::pin(kill.cancelled_owned()),
             greeting: Some(Greeting { bytes: 0, deadline }),
             connection: Connection {
                 from,
@@ -144,9 +170,8 @@ impl Lobby {
 
 /// Says goodbye to a connection that has no place, in words that its client can show, and gives it
 /// a moment to read them.
-fn turn_away(mut stream: TcpStream, from: SocketAddr, door: &Door, at_once: &Arc<Semaphore>) {
+fn turn_away(mut stream: TcpStream, why: &str, door: &Door, at_once: &Arc<Semaphore>) {
     door.counts.refuse();
-    tracing::debug!(%from, max = door.connections_max, "too many connections, one is refused");
     let Some(admission) = &door.admission else {
         return;
     };
@@ -154,11 +179,7 @@ fn turn_away(mut stream: TcpStream, from: SocketAddr, door: &Door, at_once: &Arc
     let Ok(permit) = Arc::clone(at_once).try_acquire_owned() else {
         return;
     };
-    let farewell = farewell(&format!(
-        "this node has {} connections, as many as it may (`{}`); close some, or use another node",
-        door.connections_max,
-        Bound::Connections.setting()
-    ));
+    let farewell = farewell(why);
     tokio::spawn(async move {
         let said = async {
             stream.write_all(&farewell).await?;
@@ -188,6 +209,18 @@ impl Guarded {
     /// The connection itself, to look at.
     pub(crate) fn socket(&self) -> &TcpStream {
         &self.stream
+    }
+
+    /// A connection that waits to write may not be read any more, and must end all the same.
+    fn unless_stuck(
+        &mut self,
+        cx: &mut Context<'_>,
+        written: Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        if written.is_pending() {
+            self.check(cx)?;
+        }
+        written
     }
 
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
@@ -228,7 +261,8 @@ impl AsyncWrite for Guarded {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
+        let written = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        self.unless_stuck(cx, written)
     }
 
     fn poll_write_vectored(
@@ -236,7 +270,8 @@ impl AsyncWrite for Guarded {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+        let written = Pin::new(&mut self.stream).poll_write_vectored(cx, slices);
+        self.unless_stuck(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -272,6 +307,8 @@ mod tests {
             connection_bytes_max: 1 << 20,
             greeting_wait: Duration::from_millis(50),
             counts: Arc::default(),
+            caller: Caller::Client,
+            lent: None,
             clients: None,
             admission: Some(Arc::new(Admission::new(AdmissionConfig::default()))),
         }

@@ -1,10 +1,12 @@
 //! What the machine has, and what this process takes of it.
 
 mod control_group;
+pub(crate) mod files;
 
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Seek};
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 /// A megabyte-sized guess where the machine does not say: small, so that nothing is promised.
 const MEMORY_UNKNOWN: u64 = 1 << 30;
@@ -21,7 +23,15 @@ pub(crate) fn memory_bytes() -> u64 {
 
 /// Resident memory of this process.
 pub(crate) fn resident_bytes() -> io::Result<u64> {
-    let text = fs::read_to_string("/proc/self/status")?;
+    // Kept open: a log that waits for open files is when memory grows.
+    static STATUS: Mutex<Option<File>> = Mutex::new(None);
+    let mut status = STATUS.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = match &mut *status {
+        Some(file) => file,
+        none => none.insert(File::open("/proc/self/status")?),
+    };
+    file.rewind()?;
+    let text = io::read_to_string(file)?;
     kilobytes(&text, "VmRSS:").ok_or_else(|| io::Error::other("/proc/self/status has no VmRSS"))
 }
 
@@ -29,28 +39,6 @@ fn kilobytes(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number: u64 = line.split_whitespace().next()?.parse().ok()?;
     Some(number * 1_024)
-}
-
-/// Raises the limit of open files to what this process may have: one per connection.
-pub(crate) fn raise_file_limit(wanted: u64) {
-    let mut limit = libc::rlimit {
-        rlim_cur: 0,
-        rlim_max: 0,
-    };
-    // SAFETY: both calls get a pointer to a value of ours that lives through them.
-    let raised = unsafe {
-        libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) == 0 && {
-            limit.rlim_cur = limit.rlim_max;
-            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) == 0
-        }
-    };
-    if !raised || limit.rlim_cur < wanted {
-        tracing::warn!(
-            files = limit.rlim_cur,
-            wanted,
-            "this process may open fewer files than `limits.connections_max` may need; raise `ulimit -n`"
-        );
-    }
 }
 
 #[cfg(test)]

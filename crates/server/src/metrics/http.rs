@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::text;
 use super::{Connections, Watched};
 use crate::health::Health;
+use crate::host::files::Caller;
 use crate::limits;
 use crate::listen::{Door, accept};
 
@@ -52,6 +53,8 @@ pub(crate) async fn serve(
         connection_bytes_max: 0,
         admission: None,
         clients: None,
+        caller: Caller::Scraper,
+        lent: None,
     };
     let mut accepted = Box::pin(accept(listener, stop.clone(), door));
     loop {

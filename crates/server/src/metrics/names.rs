@@ -267,6 +267,10 @@ metrics! {
         "Bytes that are free for this process on the file system of the data folder.";
     DISK_SIZE = Gauge "ticketrail_disk_size_bytes" []
         "Bytes of that file system.";
+    DISK_SHARED = Gauge "ticketrail_disk_shared_bytes" []
+        "Bytes that the log has written ahead and shares with a snapshot or a copy: it needs as much fresh room.";
+    LINES_LOST = Counter "ticketrail_log_lines_lost_total" []
+        "Lines for people that the standard error did not take.";
 
     // The process, in the words that all exporters use.
     BUILD_INFO = Gauge "ticketrail_build_info" ["version", "cluster", "node"]

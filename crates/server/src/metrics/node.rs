@@ -36,6 +36,8 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     bounds(node.broker.admission(), text);
     clients(watched, text);
     disk(machine.data.as_ref(), text);
+    text.one(&n::DISK_SHARED, replica.log_wants().shared_bytes);
+    text.one(&n::LINES_LOST, crate::standard_error::lines_lost());
     process(watched, &machine.process, text);
 }
 

@@ -7,6 +7,7 @@ mod measure;
 mod members;
 mod removal;
 mod running;
+mod wants;
 
 use std::io;
 use std::path::Path;
@@ -16,11 +17,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use thiserror::Error;
 use ticketrail_broker::WallClockSource;
+use ticketrail_storage::disk::is_out_of_files;
 use ticketrail_storage::{Disk, OsDisk, StorageError};
 use tokio::net::TcpListener;
 
 use self::running::Running;
 use crate::config::ServerConfig;
+use crate::host::files;
+use crate::limits;
 
 /// Why a node did not start, or stopped by itself.
 #[derive(Debug, Error)]
@@ -66,6 +70,17 @@ pub enum RunError {
     /// The node cannot go on from what is on the disk.
     #[error("{0}")]
     Start(String),
+    /// The process may not open all files of the data folder.
+    #[error(
+        "too few open files to start ({limit}), and nothing is damaged: {}. It came as far as: {failed}",
+        files::ADVICE
+    )]
+    TooFewFiles {
+        /// How many it may open.
+        limit: i32,
+        /// What could not be done.
+        failed: String,
+    },
     /// The node had to stop: nothing that was not confirmed before was confirmed after.
     #[error("the node stopped: {0}")]
     Failed(String),
@@ -159,14 +174,26 @@ pub async fn run_with(
     machine: Machine,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), RunError> {
+    files::raise_limit(config.overload.connections_max as u64 + limits::FILES_BESIDE);
     let mut shutdown = pin!(shutdown);
     let running = tokio::select! {
-        running = Running::start(config, listeners, machine) => running?,
+        running = Running::start(config, listeners, machine) => running.map_err(with_its_cause)?,
         () = &mut shutdown => return Ok(()),
     };
     tokio::select! {
         () = shutdown => running.stop().await,
         reason = running.failed() => running.abort(reason).await,
+    }
+}
+
+/// Whichever step of the start met the limit of open files, the way out is the same.
+fn with_its_cause(error: RunError) -> RunError {
+    match is_out_of_files(&error) {
+        true => RunError::TooFewFiles {
+            limit: files::limit(),
+            failed: error.to_string(),
+        },
+        false => error,
     }
 }
 

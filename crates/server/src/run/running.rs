@@ -17,11 +17,12 @@ use super::enter::{Way, enter};
 use super::join::Joining;
 use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
+use super::wants::watch_wants;
 use super::{Listeners, Machine, RunError, known_members, removal};
 use crate::config::{Entrance, OverloadLimits, ServerConfig, is_reachable};
 use crate::grpc;
 use crate::health::quorum_lost_for;
-use crate::host;
+use crate::host::files::{Caller, Lent};
 use crate::last_backup::LastBackup;
 use crate::limits;
 use crate::listen::{Door, accept};
@@ -92,7 +93,7 @@ impl Running {
         if let Ok(Some(file_system)) = write_in_place(&config.data_dir.join("log")) {
             tracing::warn!(
                 file_system,
-                "this file system copies on write, so that a disk without any room stops this node, and it does not start before there is some: \
+                "this file system copies on write, so that a disk without any room holds this node up, and it does not start before there is some: \
                  use ext4, XFS or btrfs, or let no other program fill this disk"
             );
         }
@@ -219,9 +220,14 @@ impl Running {
         overload: &OverloadLimits,
         watched: &Watched,
     ) -> Result<(), RunError> {
-        host::raise_file_limit(overload.connections_max as u64 + limits::FILES_BESIDE);
+        let lent = Arc::<Lent>::default();
+        let (node, stop) = (Arc::clone(&self.node), self.stop_peers.clone());
+        self.peer_tasks
+            .spawn(watch_wants(node, Arc::clone(&lent), stop));
         let admission = Arc::clone(self.node.broker.admission());
         let door = Door {
+            caller: Caller::Client,
+            lent: Some(lent),
             connections_max: overload.connections_max,
             clients: Some(Arc::clone(&self.node.clients)),
             connection_bytes_max: overload.admission.connection_bytes_max,
@@ -230,6 +236,8 @@ impl Running {
             counts: Arc::clone(&watched.clients),
         };
         let peer_door = Door {
+            caller: Caller::Peer,
+            lent: None,
             connections_max: limits::PEER_CONNECTIONS_MAX,
             counts: Arc::clone(&watched.peers),
             admission: None,

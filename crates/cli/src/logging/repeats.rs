@@ -1,0 +1,188 @@
+//! What repeats is said once, then how often: the same line again, with `repeated` and `within_seconds`.
+//!
+//! Lines are the same where message and all fields are. Counts go out before any other line does, so the log keeps the order in
+//! which things happened. Who asks for `debug` gets each line of that level.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::layer::{Context, Layer};
+
+use super::Line;
+
+/// The first count is told after so long, or the line is forgotten if it did not come again...
+const FIRST_COUNT_AFTER: Duration = Duration::from_secs(15);
+/// ...and the same holds for further ones after so long.
+const COUNT_EVERY: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A line is news again after its module said something else, as in "away", "back", "away"; until it is forgotten, so many times.
+const RETURNS_MAX: u32 = 5;
+/// Lines that are remembered; further ones are said each time.
+const LINES_MAX: usize = 512;
+
+/// Holds back the events that repeat.
+#[derive(Clone)]
+pub(super) struct SaidOnce {
+    repeats: Arc<Mutex<Repeats>>,
+    say: Arc<dyn Fn(Line) + Send + Sync>,
+}
+
+impl SaidOnce {
+    /// With a thread that tells the counts for as long as the process lives. `say` must not log.
+    pub(super) fn start(say: impl Fn(Line) + Send + Sync + 'static) -> io::Result<Self> {
+        let once = Self {
+            repeats: Arc::default(),
+            say: Arc::new(say),
+        };
+        let Self { repeats, say } = once.clone();
+        let tell = move || loop {
+            thread::sleep(LOOK_EVERY);
+            let mut repeats = repeats.lock().unwrap_or_else(PoisonError::into_inner);
+            repeats.tell_due(Instant::now(), &*say);
+        };
+        thread::Builder::new()
+            .name("repeats".to_owned())
+            .spawn(tell)?;
+        Ok(once)
+    }
+}
+
+impl<S: Subscriber> Layer<S> for SaidOnce {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        if *event.metadata().level() > Level::INFO {
+            return true;
+        }
+        // Before the lock: showing a field may panic, and that is logged.
+        let line = Line::of(event);
+        let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
+        repeats.is_news(line, Instant::now(), &*self.say)
+    }
+}
+
+#[derive(Default)]
+struct Repeats {
+    said: HashMap<Line, Said>,
+}
+
+struct Said {
+    /// When it was said or its count told, and how often it came since.
+    told_at: Instant,
+    repeated: u64,
+    came_at: Instant,
+    due_at: Instant,
+    /// Its module has said something else since.
+    is_outdated: bool,
+    returns: u32,
+}
+
+impl Repeats {
+    fn is_news(&mut self, line: Line, now: Instant, say: &dyn Fn(Line)) -> bool {
+        let mut returns = 0;
+        if let Some(said) = self.said.get_mut(&line) {
+            if !said.is_outdated || said.returns == RETURNS_MAX {
+                said.repeated += 1;
+                said.came_at = now;
+                return false;
+            }
+            returns = said.returns + 1;
+        }
+        self.tell_counts(now, say);
+        for (other, said) in &mut self.said {
+            said.is_outdated |= other.target == line.target && other.message() != line.message();
+        }
+        if returns > 0 || self.said.len() < LINES_MAX {
+            let said = Said {
+                told_at: now,
+                repeated: 0,
+                came_at: now,
+                due_at: now + FIRST_COUNT_AFTER,
+                is_outdated: false,
+                returns,
+            };
+            self.said.insert(line, said);
+        }
+        true
+    }
+
+    fn tell_due(&mut self, now: Instant, say: &dyn Fn(Line)) {
+        self.said
+            .retain(|_, said| said.repeated > 0 || now < said.due_at);
+        if self.said.values().any(|said| said.due_at <= now) {
+            self.tell_counts(now, say);
+        }
+    }
+
+    /// What came last is told last.
+    fn tell_counts(&mut self, now: Instant, say: &dyn Fn(Line)) {
+        let repeated = self.said.iter_mut().filter(|(_, said)| said.repeated > 0);
+        let mut repeated: Vec<_> = repeated.collect();
+        repeated.sort_by_key(|(_, said)| said.came_at);
+        for (line, said) in repeated {
+            let seconds = now.duration_since(said.told_at).as_secs().max(1);
+            let line = line.clone().with("repeated", said.repeated);
+            say(line.with("within_seconds", seconds));
+            (said.told_at, said.repeated, said.due_at) = (now, 0, now + COUNT_EVERY);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use super::*;
+
+    /// What is written of these messages about peers, of which one comes each second; an empty one is a silent second.
+    fn written(events: &[(&str, u64)]) -> Vec<String> {
+        let (mut repeats, mut now) = (Repeats::default(), Instant::now());
+        let written = RefCell::new(Vec::new());
+        let say = |line: Line| {
+            let times = line
+                .fields
+                .get("repeated")
+                .map(|times| format!(" x{times}"));
+            let text = format!("{} {}", line.message(), line.fields["peer"]);
+            written.borrow_mut().push(text + &times.unwrap_or_default());
+        };
+        for (message, peer) in events {
+            let line = Line::of_losses(0)
+                .with("message", *message)
+                .with("peer", *peer);
+            if !message.is_empty() && repeats.is_news(line.clone(), now, &say) {
+                say(line);
+            }
+            repeats.tell_due(now, &say);
+            now += Duration::from_secs(1);
+        }
+        written.into_inner()
+    }
+
+    #[test]
+    fn a_line_is_said_once_then_counted_then_forgotten() {
+        let events = [&[("away", 2); 80][..], &[("", 0); 120], &[("away", 2)]].concat();
+        let expected = ["away 2", "away 2 x15", "away 2 x60", "away 2 x4", "away 2"];
+        assert_eq!(written(&events), expected);
+    }
+
+    #[test]
+    fn other_fields_and_a_change_back_are_news_in_their_order() {
+        let events = [
+            ("away", 2),
+            ("away", 3),
+            ("away", 2),
+            ("back", 2),
+            ("away", 2),
+        ];
+        let expected = ["away 2", "away 3", "away 2 x1", "back 2", "away 2"];
+        assert_eq!(written(&events), expected);
+    }
+
+    #[test]
+    fn lines_that_take_turns_for_long_are_counted_too() {
+        let events = [("away", 2), ("back", 2)].repeat(100);
+        assert!(written(&events).len() <= 20);
+    }
+}

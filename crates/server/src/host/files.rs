@@ -1,0 +1,137 @@
+//! The open files of this process. A share of them is kept free for the log, the checkpoint and peers: clients get the rest.
+//!
+//! The limit bounds the *numbers* of descriptors, and may be changed from outside at any time. So it is read each time, and what
+//! counts is how many numbers below it are free. Finding that out opens nothing.
+
+use std::collections::BTreeMap;
+use std::os::fd::RawFd;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+
+/// What to do where there are too few.
+pub(crate) const ADVICE: &str =
+    "raise the limit of open files (`ulimit -n`, `LimitNOFILE`, `prlimit`)";
+
+/// Raises the limit to what this process may have.
+pub(crate) fn raise_limit(wanted: u64) {
+    let mut raised = both_limits();
+    raised.rlim_cur = raised.rlim_max;
+    // SAFETY: the call reads a value of ours that lives through it. If it fails, the limit is as it was.
+    unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) };
+    let files = both_limits().rlim_cur;
+    if files < wanted {
+        tracing::warn!(
+            files,
+            wanted,
+            "this process may open fewer files than `limits.connections_max` may need; raise `ulimit -n`"
+        );
+    }
+}
+
+/// Whether a connection that was just accepted leaves the node of this process its share of the open files.
+#[must_use]
+pub fn has_files_to_spare() -> bool {
+    Caller::Client.may_stay(0)
+}
+
+/// Who comes to a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Caller {
+    Client,
+    Scraper,
+    Peer,
+}
+
+impl Caller {
+    /// Whether there are files for the connection that was just accepted, beside so many of its kind.
+    pub(crate) fn may_stay(self, others: u64) -> bool {
+        let limit = limit();
+        let left_free = match self {
+            Self::Scraper if others < limits::SCRAPERS_ALWAYS => 0,
+            Self::Peer if others < limits::PEERS_ALWAYS => 0,
+            // Less than clients are closed for.
+            Self::Peer => share(limit) / 4,
+            Self::Client | Self::Scraper => share(limit),
+        };
+        free(limit, left_free) == left_free
+    }
+}
+
+/// The connections that are closed when the node needs their files.
+#[derive(Debug, Default)]
+pub(crate) struct Lent(Mutex<BTreeMap<RawFd, CancellationToken>>);
+
+/// One of them. It must be dropped before its descriptor is closed, whose number is then another's.
+pub(crate) struct Loan(Arc<Lent>, RawFd);
+
+impl Lent {
+    /// Notes a connection that ends when `close` is cancelled.
+    pub(crate) fn lend(self: &Arc<Self>, file: RawFd, close: CancellationToken) -> Loan {
+        self.lock().insert(file, close);
+        Loan(Arc::clone(self), file)
+    }
+
+    /// Where half of the share is gone, since the log has grown or the limit was lowered, closes connections until it is whole.
+    pub(crate) fn take_back(&self) {
+        let limit = limit();
+        let share = share(limit);
+        let free = free(limit, share / 2);
+        if free == share / 2 {
+            return;
+        }
+        let lent = self.lock();
+        // Closing one beyond the limit would free nothing that can be used.
+        let last = lent.range(..limit).rev().take(share - free);
+        let last: Vec<_> = last.map(|(_, close)| close.clone()).collect();
+        drop(lent);
+        last.iter().for_each(CancellationToken::cancel);
+        match last.len() {
+            0 => tracing::error!(limit, "too few open files for the node itself: {ADVICE}"),
+            closed => tracing::warn!(
+                limit,
+                closed,
+                "too few open files, so clients are cut off: {ADVICE}"
+            ),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<RawFd, CancellationToken>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Loan {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
+
+/// How many files this process may have open now.
+pub(crate) fn limit() -> RawFd {
+    RawFd::try_from(both_limits().rlim_cur).unwrap_or(RawFd::MAX)
+}
+
+fn both_limits() -> libc::rlimit {
+    let mut limit = libc::rlimit {
+        rlim_cur: libc::RLIM_INFINITY,
+        rlim_max: libc::RLIM_INFINITY,
+    };
+    // SAFETY: the call writes to a value of ours that lives through it. If it fails, no limit is known.
+    unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };
+    limit
+}
+
+fn share(limit: RawFd) -> usize {
+    let part = limit as usize / limits::FILES_KEPT_PART;
+    part.clamp(limits::FILES_KEPT_MIN, limits::FILES_KEPT_MAX)
+}
+
+/// Counts free numbers until there are `enough`. The lowest are taken first, so this begins at the top.
+fn free(limit: RawFd, enough: usize) -> usize {
+    // SAFETY: the call only asks, and may do so of any number.
+    let is_free = |number: &RawFd| unsafe { libc::fcntl(*number, libc::F_GETFD) } == -1;
+    (0..limit).rev().filter(is_free).take(enough).count()
+}

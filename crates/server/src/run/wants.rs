@@ -1,0 +1,46 @@
+//! Looks after what the log needs: keeps open files free for it, and tells people what it lacks. Nothing here waits for a disk.
+
+use std::sync::Arc;
+
+use ticketrail_storage::LogWants;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use crate::host::files::Lent;
+use crate::limits;
+use crate::node::SharedNode;
+
+/// Until `stop`.
+pub(super) async fn watch_wants(node: SharedNode, lent: Arc<Lent>, stop: CancellationToken) {
+    let mut told = LogWants::default();
+    loop {
+        tokio::select! {
+            () = sleep(limits::MEASURE_EVERY) => {}
+            () = stop.cancelled() => return,
+        }
+        lent.take_back();
+        let wants = node.broker.replica().log_wants();
+        tell(&told, &wants);
+        told = wants;
+    }
+}
+
+fn tell(before: &LogWants, now: &LogWants) {
+    match (&before.waits_for, &now.waits_for) {
+        (None, Some(reason)) => tracing::error!(
+            reason,
+            "the log waits, and this node stores nothing meanwhile"
+        ),
+        (Some(_), None) => tracing::info!("the log goes on"),
+        _ => {}
+    }
+    let is_new = now.times_shared > before.times_shared;
+    if is_new {
+        tracing::warn!(
+            "a snapshot or a copy shares the room that the log has written ahead: it is taken anew, as far as the disk has room"
+        );
+    }
+    if now.shared_bytes == 0 && (is_new || before.shared_bytes > 0) {
+        tracing::info!("the log has its own room again");
+    }
+}

@@ -1,0 +1,196 @@
+//! The standard error of a node. One thread writes to it, and nobody waits for that thread before the process ends: a standard
+//! error that is closed, full or blocked costs lines, which are counted, and nothing else.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread;
+
+use crate::limits;
+
+static WAITING: Mutex<Waiting> = Mutex::new(Waiting {
+    lines: VecDeque::new(),
+    bytes: 0,
+    lost: 0,
+    is_closed: false,
+    is_done: false,
+});
+static CHANGED: Condvar = Condvar::new();
+static NOTICE: OnceLock<Notice> = OnceLock::new();
+
+/// Makes the line that says how many were lost.
+type Notice = Box<dyn Fn(u64) -> String + Send + Sync>;
+
+/// Starts the thread that writes; once in a process.
+///
+/// # Errors
+/// No thread can be started.
+pub fn start() -> io::Result<()> {
+    // A file at its size limit would end the process, and a terminal that it is in the background of would stop it.
+    for signal in [libc::SIGXFSZ, libc::SIGTTOU] {
+        // SAFETY: ignoring a signal needs no handler, and touches no memory of ours.
+        unsafe { libc::signal(signal, libc::SIG_IGN) };
+    }
+    let thread = thread::Builder::new().name("standard-error".to_owned());
+    thread.spawn(write_until_closed).map(drop)
+}
+
+/// Sets how a line says that so many before it were lost. The first call counts.
+pub fn tell_losses_by(notice: impl Fn(u64) -> String + Send + Sync + 'static) {
+    NOTICE.get_or_init(|| Box::new(notice));
+}
+
+/// Takes a line, with its line end. Where too many wait, the oldest are lost.
+pub fn say(line: impl Into<Vec<u8>>) {
+    lock().push(line.into());
+    CHANGED.notify_all();
+}
+
+/// Takes the last lines of the process, and waits a moment until all are written.
+pub fn end(last: &[String]) {
+    let mut waiting = lock();
+    for line in last {
+        waiting.push(format!("{line}\n").into_bytes());
+    }
+    waiting.is_closed = true;
+    CHANGED.notify_all();
+    let mut waiting = wait_until_done(waiting);
+    // A slow reader gets at least why the node ended.
+    while waiting.lines.len() > limits::LAST_LINES {
+        waiting.lose_oldest();
+    }
+    drop(wait_until_done(waiting));
+}
+
+/// For a logger: each write is one line for [`say`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lines;
+
+impl io::Write for Lines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        say(line);
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Since the start of the process.
+pub(crate) fn lines_lost() -> u64 {
+    lock().lost
+}
+
+struct Waiting {
+    lines: VecDeque<Vec<u8>>,
+    bytes: usize,
+    lost: u64,
+    /// The last line was said.
+    is_closed: bool,
+    /// It was written, too, or refused.
+    is_done: bool,
+}
+
+impl Waiting {
+    fn push(&mut self, line: Vec<u8>) {
+        if self.is_closed {
+            return;
+        }
+        while !self.lines.is_empty() && self.bytes + line.len() > limits::LINES_WAITING_BYTES_MAX {
+            self.lose_oldest();
+        }
+        self.bytes += line.len();
+        self.lines.push_back(line);
+    }
+
+    fn pop(&mut self) -> Option<Vec<u8>> {
+        let line = self.lines.pop_front()?;
+        self.bytes -= line.len();
+        Some(line)
+    }
+
+    fn lose_oldest(&mut self) {
+        self.lost += u64::from(self.pop().is_some());
+    }
+}
+
+fn lock() -> MutexGuard<'static, Waiting> {
+    WAITING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn wait_until_done(waiting: MutexGuard<'_, Waiting>) -> MutexGuard<'_, Waiting> {
+    let writes = |waiting: &mut Waiting| !waiting.is_done;
+    let waited = CHANGED.wait_timeout_while(waiting, limits::LINES_END_WAIT_MAX, writes);
+    waited.unwrap_or_else(PoisonError::into_inner).0
+}
+
+fn write_until_closed() {
+    let (mut output, mut told) = (Output::default(), 0);
+    loop {
+        let is_idle = |waiting: &mut Waiting| waiting.lines.is_empty() && !waiting.is_closed;
+        let waited = CHANGED.wait_timeout_while(lock(), limits::LINES_AGAIN_AFTER, is_idle);
+        let mut waiting = waited.unwrap_or_else(PoisonError::into_inner).0;
+        let (line, lost) = (waiting.pop(), waiting.lost);
+        if line.is_none() && waiting.is_closed {
+            waiting.is_done = true;
+            return CHANGED.notify_all();
+        }
+        drop(waiting);
+        if lost > told
+            && let Some(notice) = NOTICE.get()
+            && output.line(notice(lost - told).as_bytes()).is_ok()
+        {
+            told = lost;
+        }
+        if line.is_some_and(|line| output.line(&line).is_err()) {
+            lock().lost += 1;
+        }
+    }
+}
+
+/// The descriptor itself: `io::stderr` has a lock that others would wait for, and takes a bad descriptor for a success.
+#[derive(Default)]
+struct Output {
+    /// A line was written in part.
+    is_torn: bool,
+}
+
+impl Output {
+    fn line(&mut self, line: &[u8]) -> io::Result<()> {
+        if self.is_torn {
+            self.write(b"\n")?;
+        }
+        self.write(line)
+    }
+
+    fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            // SAFETY: the call reads these bytes, which live through it.
+            let written =
+                unsafe { libc::write(libc::STDERR_FILENO, bytes.as_ptr().cast(), bytes.len()) };
+            match usize::try_from(written).map_err(|_| io::Error::last_os_error()) {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(written) => {
+                    bytes = &bytes[written..];
+                    self.is_torn = !bytes.is_empty();
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => wait_for_room(),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whoever shares the pipe may have made it one that does not block.
+fn wait_for_room() {
+    let mut asked = libc::pollfd {
+        fd: libc::STDERR_FILENO,
+        events: libc::POLLOUT,
+        revents: 0,
+    };
+    // SAFETY: the call gets one value of ours that lives through it. Whatever it finds, the next write tells.
+    unsafe { libc::poll(&raw mut asked, 1, -1) };
+}
