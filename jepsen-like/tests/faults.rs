@@ -310,3 +310,21 @@ async fn wall_seconds(cluster: &Cluster, id: u64) -> i64 {
     })
     .await
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_panic_in_any_task_or_thread_ends_the_node() {
+    let builder = Cluster::builder().nodes(1).program(Program::Faulty);
+    let cluster = builder.prepared().await;
+    for fault in ["task-panics", "thread-panics"] {
+        cluster.restart(1).await;
+        cluster.set_fault(1, fault, "");
+        assert_eq!(cluster.ended(1, secs(20)).await.code(), Some(1));
+        let log = cluster.log_text(1);
+        let last = log.lines().last().unwrap();
+        assert!(
+            last.contains("ended by a panic") && last.ends_with("planted"),
+            "{last}"
+        );
+        cluster.clear_fault(1, fault);
+    }
+}

@@ -261,6 +261,23 @@ fn a_snapshot_survives_the_death_of_all_who_take_part() {
     }
 }
 
+/// A node that stops for it is a violation. Those that were away take snapshots, and new releases, meanwhile.
+#[test]
+fn too_few_open_files_stop_no_node() {
+    for seed in 1..=number("TICKETRAIL_SIM_SEEDS", 2) {
+        let counts = clean(Options {
+            only: &[
+                Fault::TooFewFiles,
+                Fault::TooFewFiles,
+                Fault::ProcessKilled,
+                Fault::Isolated,
+            ],
+            ..options(seed)
+        });
+        assert!(counts.faults.contains_key("TooFewFiles"), "void: {seed}");
+    }
+}
+
 /// Seeds that showed a bug of the product, with the seconds of trouble that it took. A change of the simulator makes other runs
 /// of them; what the bugs were is worth to be known all the same.
 ///

@@ -6,6 +6,7 @@
 //! * a file `fsync-takes-ms`: every sync takes so much longer;
 //! * a file `snapshots-full`: there is no room for another snapshot file;
 //! * a file `fsync-lies`: a sync of a file says that it was done and does nothing, a planted bug;
+//! * a file `task-panics` or `thread-panics`: one that nobody joins does so;
 //! * a file `wall-clock-offset-ms`: the wall clock is off by so much, forwards or (`-`) backwards.
 //!
 //! A file `diverges-at` that is there at the start names an entry of the log that this node applies otherwise
@@ -24,7 +25,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io, thread};
 
 use anyhow::{Context as _, bail};
-use ticketrail_server::{Listeners, Machine, WrittenConfig, run_with};
+use ticketrail_server::{
+    Listeners, Machine, WrittenConfig, end_at_a_panic, run_with, standard_error,
+};
 use ticketrail_storage::disk::PowerCutDisk;
 use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
 use tokio::signal::unix::{SignalKind, signal};
@@ -35,13 +38,16 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Ends as the shipped program does, with a sentence and not with a backtrace, which takes a second to write.
 fn main() -> ExitCode {
-    match serve() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::FAILURE
-        }
+    if standard_error::start().is_err() {
+        return ExitCode::FAILURE;
     }
+    end_at_a_panic(1);
+    let (last_lines, exit_code) = match serve() {
+        Ok(()) => (Vec::new(), ExitCode::SUCCESS),
+        Err(error) => (vec![format!("error: {error:#}")], ExitCode::FAILURE),
+    };
+    standard_error::end(&last_lines);
+    exit_code
 }
 
 #[tokio::main]
@@ -51,7 +57,7 @@ async fn serve() -> anyhow::Result<()> {
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(false)
-        .with_writer(io::stderr)
+        .with_writer(standard_error::Lines::default)
         .init();
     let mut config = WrittenConfig::read(&config_path()?)?;
     if let Ok(listen) = env::var("TICKETRAIL_METRICS_LISTEN") {
@@ -60,6 +66,7 @@ async fn serve() -> anyhow::Result<()> {
     let config = config.validate()?;
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
+    tokio::spawn(faults.clone().plant_panics());
     let listeners = Listeners::bind(&config).await?;
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move {
@@ -119,6 +126,15 @@ impl Faults {
         } else {
             Ok(())
         }
+    }
+
+    async fn plant_panics(self) {
+        while !self.0.join("thread-panics").exists() {
+            assert!(!self.0.join("task-panics").exists(), "planted");
+            tokio::time::sleep(10 * LOOK_EVERY).await;
+        }
+        let thread = thread::Builder::new().name("planted".to_owned());
+        drop(thread.spawn(|| panic!("planted")));
     }
 
     fn wall_ms(&self) -> u64 {

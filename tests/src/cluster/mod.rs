@@ -154,6 +154,11 @@ impl Cluster {
 
     /// Starts a node's process; does not wait until it serves.
     pub fn spawn(&self, id: NodeId) {
+        self.spawn_with(id, |_| {});
+    }
+
+    /// The same, after a last change to its command.
+    pub fn spawn_with(&self, id: NodeId, change: impl FnOnce(&mut Command)) {
         let node = self.node(id);
         let program = *node.program.lock().expect("not poisoned");
         let mut command = Command::new(program.path());
@@ -163,7 +168,7 @@ impl Cluster {
             .arg(node.folder.join("node.toml"));
         command.env("TICKETRAIL_FAULTS", node.faults());
         command.envs(node.environment.lock().expect("not poisoned").iter());
-        let process = Process::start(command, &node.log()).expect("the program starts");
+        let process = Process::start(command, &node.log(), change).expect("the program starts");
         if let Some(mesh) = &self.mesh {
             mesh.runs(id, process.pid());
         }
@@ -213,7 +218,8 @@ impl Cluster {
         self.signal(id, "CONT");
     }
 
-    fn signal(&self, id: NodeId, name: &str) {
+    /// Sends a signal by its name, such as `HUP`.
+    pub fn signal(&self, id: NodeId, name: &str) {
         let process = self.node(id).process.lock().expect("not poisoned");
         process
             .as_ref()
@@ -338,6 +344,13 @@ impl Cluster {
     pub fn log_text(&self, id: NodeId) -> String {
         let bytes = fs::read(self.node(id).log()).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// Waits until a node's output has these words in it.
+    pub async fn says(&self, id: NodeId, words: &str) {
+        let what = format!("node {id} to say `{words}`");
+        let said = async || self.log_text(id).find(words).ok_or("it has not");
+        until(&what, READY_WITHIN, said).await;
     }
 
     // --- links between the nodes, of a cluster that was built with them ------------------------

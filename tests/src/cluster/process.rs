@@ -16,13 +16,18 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Starts a command whose output goes to the end of `log`.
-    pub(super) fn start(mut command: Command, log: &Path) -> io::Result<Self> {
+    /// Starts a command whose output goes to the end of `log`, unless `change` says otherwise.
+    pub(super) fn start(
+        mut command: Command,
+        log: &Path,
+        change: impl FnOnce(&mut Command),
+    ) -> io::Result<Self> {
         let out = File::options().create(true).append(true).open(log)?;
         command
             .stdin(Stdio::null())
             .stdout(out.try_clone()?)
             .stderr(out);
+        change(&mut command);
         Ok(Self {
             child: spawn(command)?,
         })

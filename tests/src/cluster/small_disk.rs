@@ -17,6 +17,8 @@ pub enum FileSystem {
     Ext4,
     /// Copies on write, unless it is asked not to.
     Btrfs,
+    /// Writes over what is there, unless a copy shares it.
+    Xfs,
 }
 
 impl FileSystem {
@@ -25,6 +27,7 @@ impl FileSystem {
         let (program, arguments): (_, &[_]) = match self {
             Self::Ext4 => ("mkfs.ext4", &["-q", "-F", "-m", "0"]),
             Self::Btrfs => ("mkfs.btrfs", &["-q", "-f"]),
+            Self::Xfs => ("mkfs.xfs", &["-q", "-f"]),
         };
         let mut command = Command::new(program);
         command.args(arguments);
@@ -33,7 +36,7 @@ impl FileSystem {
 }
 
 /// The smallest of them that all can be.
-const BYTES_MIN: u64 = 128 << 20;
+const BYTES_MIN: u64 = 300 << 20;
 
 /// A file system in a file, mounted for as long as this lives.
 #[derive(Debug)]

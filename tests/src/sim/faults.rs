@@ -57,6 +57,8 @@ pub enum Fault {
     DiskLost,
     /// Senders, receivers and installers of a snapshot lose power in the middle.
     SnapshotKills,
+    /// A process may open no more files. No seed draws it: it must be asked for.
+    TooFewFiles,
 }
 
 const FAULTS: [Fault; 23] = [
@@ -183,6 +185,10 @@ impl World {
             Fault::DiskFull => {
                 self.node(node).fill_disk();
                 self.lasts(Trouble::Disk(node), 500, 4_000);
+            }
+            Fault::TooFewFiles => {
+                self.node(node).take_files();
+                self.lasts(Trouble::Disk(node), 200, 4_000);
             }
             Fault::Paused => {
                 if let Some(running) = self.node(node).running() {

@@ -205,14 +205,14 @@ impl SimNode {
             knows,
         });
         let broker_config = self.broker_config(boot, &life, options);
-        let sync_us = self.sync_us.clone();
+        let (disk, sync_us) = (self.disk.clone(), self.sync_us.clone());
         self.installed = Arc::default();
         self.compared = 0;
         let installed = self.installed.clone();
         let (in_life, in_history) = (life.clone(), history.clone());
         let started = life.spawn(async move {
             let log = storage.log.clone();
-            drop(in_life.spawn(write_log(log, writer, sync_us, sync_dice)));
+            drop(in_life.spawn(write_log(log, writer, disk, sync_us, sync_dice)));
             let transport = port.clone();
             let history = in_history.clone();
             let start = move |broker| {
@@ -430,9 +430,17 @@ impl SimNode {
         self.disk.set_capacity(Some(self.disk.used_bytes() + room));
     }
 
+    /// Nothing can be opened but the log's next segment. That is no reason to stop.
+    pub(crate) fn take_files(&self) {
+        self.disk.set_out_of_files(true);
+        self.snapshots.set_out_of_files(true);
+    }
+
     /// The disk has all its room and its speed again.
     pub(crate) fn calm_disk(&mut self) {
         self.disk.set_capacity(None);
+        self.disk.set_out_of_files(false);
+        self.snapshots.set_out_of_files(false);
         self.disk.clear_faults();
         self.snapshots.clear_faults();
         self.disk_fails = false;
@@ -464,7 +472,13 @@ pub(crate) fn count_compactions(node: &Reachable, history: &History) {
 
 /// Drives the log's writer: every write and sync takes its seeded time, and happens at the end of
 /// it. What waits is lost when the life ends before.
-async fn write_log(log: Log, mut writer: LogWriter, sync_us: Arc<SyncTime>, mut dice: Dice) {
+async fn write_log(
+    log: Log,
+    mut writer: LogWriter,
+    disk: SimDisk,
+    sync_us: Arc<SyncTime>,
+    mut dice: Dice,
+) {
     let work = Arc::new(Notify::new());
     let wake = work.clone();
     log.on_work(Box::new(move || wake.notify_one()));
@@ -485,7 +499,10 @@ async fn write_log(log: Log, mut writer: LogWriter, sync_us: Arc<SyncTime>, mut 
         while Instant::now() < until && (span < SYNC_LOOK || sync_us.get() == (first, last)) {
             tokio::time::sleep_until(until.min(Instant::now() + SYNC_LOOK)).await;
         }
+        // A real writer waits on its thread for the next segment, which is a hung disk here.
+        let was_out = disk.set_out_of_files(false);
         writer.step();
+        disk.set_out_of_files(was_out);
     }
 }
 

@@ -1,6 +1,8 @@
 //! A full disk: publishes are refused on all nodes, settles and deletes go on, nothing is lost, and
 //! all goes on by itself when there is room again.
 
+mod surprises;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
