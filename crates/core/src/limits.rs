@@ -157,6 +157,8 @@ pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 pub const DEATHS_MAX: usize = 32;
 /// Live bodies are counted per so many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
+/// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
+pub const ROWS_PER_HOLD: usize = 5_000;
 /// Messages that may move between queues during one survey of live bodies.
 pub const SURVEY_MOVES_MAX: usize = 1 << 20;
 /// Spans of messages (ready, delayed, returned, settled) that begin among so many offsets are one row.

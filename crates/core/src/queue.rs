@@ -226,12 +226,21 @@ impl Queue {
         self.group.rows(rows);
     }
 
-    /// Tells its own row, and every other one that changed since the last time, as it is now.
-    pub(crate) fn drain_changes(&mut self, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+    /// Tells every row that changed since the last time, as it is now, and last its own. False if there was no `room` for all.
+    pub(crate) fn drain_changes(
+        &mut self,
+        room: &mut usize,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) -> bool {
+        self.messages.drain_changes(room, self.id, tell);
+        self.group.drain_changes(room, tell);
+        if *room == 0 {
+            return false;
+        }
+        *room -= 1;
         self.stored = true;
         tell(RowKey::Queue(self.id), Some(self.row()));
-        self.messages.drain_changes(self.id, tell);
-        self.group.drain_changes(tell);
+        true
     }
 
     /// Builds what is derived from the rows of its messages. False if they contradict each other.

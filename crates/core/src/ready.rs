@@ -169,16 +169,18 @@ impl Ready {
     /// Tells every row that changed since the last time, and what it is now.
     pub(crate) fn drain_changes(
         &mut self,
+        room: &mut usize,
         queue: QueueId,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
-        self.usual.drain_changes(queue, PRIORITY_DEFAULT, tell);
+        self.usual
+            .drain_changes(room, queue, PRIORITY_DEFAULT, tell);
         let Some(others) = &mut self.others else {
             return;
         };
         others.retain(|priority, level| {
-            level.drain_changes(queue, *priority, tell);
-            level.len() > 0
+            level.drain_changes(room, queue, *priority, tell);
+            level.len() > 0 || *room == 0
         });
         if others.is_empty() {
             self.others = None;
@@ -237,13 +239,14 @@ impl Level {
 
     fn drain_changes(
         &mut self,
+        room: &mut usize,
         queue: QueueId,
         priority: u8,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
         for alone in [false, true] {
             let chunks = &mut self.of_mut(alone).chunks;
-            chunks.drain_dirty(|at, row| {
+            chunks.drain_dirty(room, |at, row| {
                 tell(key(queue, priority, alone, at), row.map(Row::Spans));
             });
         }

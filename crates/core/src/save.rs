@@ -58,72 +58,105 @@ impl State {
 
     /// Tells the rows that are different from those at the last call (`None` = gone), each once, in any
     /// order. What came and went in between does not appear.
-    pub fn drain_changes(&mut self, mut tell: impl FnMut(RowKey, Option<Row>)) {
-        // What is gone may have come again.
-        let mut gone: BTreeSet<RowKey> = core::mem::take(&mut self.context.gone)
-            .into_iter()
-            .collect();
+    pub fn drain_changes(&mut self, tell: impl FnMut(RowKey, Option<Row>)) {
+        self.drain_some_changes(usize::MAX, tell);
+    }
+
+    /// The same for up to `rows_max` of them; whether these were all. Entries may be applied between two calls, and a row may then be told
+    /// again. What was told adds up to a state only when a call answers true.
+    pub fn drain_some_changes(
+        &mut self,
+        rows_max: usize,
+        mut tell: impl FnMut(RowKey, Option<Row>),
+    ) -> bool {
+        // What is gone may have come again, so nothing else has room before all of that is told.
+        let all_gone = &mut self.context.gone;
+        let gone = match all_gone.len().saturating_sub(rows_max) {
+            0 => core::mem::take(all_gone),
+            later => all_gone.split_off(later),
+        };
+        let room = &mut (rows_max - gone.len());
+        let mut gone: BTreeSet<RowKey> = gone.into_iter().collect();
         let mut tell_new = |key: RowKey, row| {
             if !gone.is_empty() {
                 gone.remove(&key);
             }
             tell(key, row);
         };
-        if core::mem::take(&mut self.meta_dirty) {
-            tell_new(RowKey::Meta, Some(self.meta_row()));
-        }
-        self.namespaces.drain_dirty(|name, namespace| {
+        self.namespaces.drain_dirty(room, |name, namespace| {
             let row = namespace.map(|namespace| Row::Namespace(namespace.row));
             tell_new(RowKey::Namespace(name.clone()), row);
         });
-        let mut changed = Vec::new();
-        self.producers.drain_dirty(|id, producer| {
-            changed.push(*id);
-            let row = producer.map(|producer| Row::Producer(producer.row.clone()));
-            tell_new(RowKey::Producer(*id), row);
-        });
-        for id in changed {
-            if let Some(producer) = self.producers.get_unmarked(&id) {
-                producer.chunks.drain_dirty(|chunk, stored| {
-                    let row = stored.map(|stored| Row::ProducerChunk(stored.clone()));
-                    tell_new(RowKey::ProducerChunk(id, *chunk), row);
-                });
-            }
-        }
-        let mut changed = Vec::new();
-        self.exchanges.drain_dirty(|id, exchange| {
-            changed.push(*id);
-            let row = exchange.map(|exchange| Row::Exchange(exchange.row.clone()));
-            tell_new(RowKey::Exchange(*id), row);
-        });
-        for id in changed {
-            if let Some(exchange) = self.exchanges.get_unmarked(&id) {
-                exchange.bindings.drain_dirty(|number, binding| {
-                    let row = binding.map(|binding| Row::Binding(binding.clone()));
-                    tell_new(RowKey::Binding(id, *number), row);
-                });
-            }
-        }
-        self.context.sessions.drain_dirty(|id, session| {
+        self.drain_producers(room, &mut tell_new);
+        self.drain_exchanges(room, &mut tell_new);
+        self.context.sessions.drain_dirty(room, |id, session| {
             let row = session.map(|session| Row::Session(session.row));
             tell_new(RowKey::Session(*id), row);
         });
-        self.nodes.drain_dirty(|id, node| {
+        self.nodes.drain_dirty(room, |id, node| {
             tell_new(RowKey::Node(*id), node.map(|node| Row::Node(*node)));
         });
-        self.jobs.drain_dirty(|id, job| {
+        self.jobs.drain_dirty(room, |id, job| {
             tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));
         });
-        self.requests.chunks.drain_dirty(|chunk, requests| {
+        self.requests.chunks.drain_dirty(room, |chunk, requests| {
             let row = requests.map(|requests| Row::Requests(requests.clone()));
             tell_new(RowKey::Requests(*chunk), row);
         });
-        for id in core::mem::take(&mut self.context.dirty) {
-            if let Some(queue) = self.queues.get_mut(&id) {
-                queue.drain_changes(&mut tell_new);
+        while *room > 0
+            && let Some(id) = self.context.dirty.first()
+        {
+            let queue = self.queues.get_mut(id);
+            if queue.is_none_or(|queue| queue.drain_changes(room, &mut tell_new)) {
+                self.context.dirty.pop_first();
             }
         }
+        let is_all = *room > 0;
+        if is_all && core::mem::take(&mut self.meta_dirty) {
+            tell_new(RowKey::Meta, Some(self.meta_row()));
+        }
         gone.into_iter().for_each(|key| tell(key, None));
+        is_all
+    }
+
+    /// Chunks are found by their producer, so that stays changed until they are told.
+    fn drain_producers(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+        while let Some(id) = self.producers.first_dirty() {
+            if let Some(producer) = self.producers.get_unmarked(&id) {
+                producer.chunks.drain_dirty(room, |chunk, stored| {
+                    let row = stored.map(|stored| Row::ProducerChunk(stored.clone()));
+                    tell(RowKey::ProducerChunk(id, *chunk), row);
+                });
+            }
+            if *room == 0 {
+                return;
+            }
+            *room -= 1;
+            self.producers.drain_dirty(&mut 1, |_, producer| {
+                let row = producer.map(|producer| Row::Producer(producer.row.clone()));
+                tell(RowKey::Producer(id), row);
+            });
+        }
+    }
+
+    /// The same with bindings and their exchange.
+    fn drain_exchanges(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+        while let Some(id) = self.exchanges.first_dirty() {
+            if let Some(exchange) = self.exchanges.get_unmarked(&id) {
+                exchange.bindings.drain_dirty(room, |number, binding| {
+                    let row = binding.map(|binding| Row::Binding(binding.clone()));
+                    tell(RowKey::Binding(id, *number), row);
+                });
+            }
+            if *room == 0 {
+                return;
+            }
+            *room -= 1;
+            self.exchanges.drain_dirty(&mut 1, |_, exchange| {
+                let row = exchange.map(|exchange| Row::Exchange(exchange.row.clone()));
+                tell(RowKey::Exchange(id), row);
+            });
+        }
     }
 
     fn meta_row(&self) -> Row {

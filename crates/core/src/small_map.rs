@@ -129,6 +129,16 @@ impl<K: Ord, V> SmallMap<K, V> {
         }
     }
 
+    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
+        if let Self::Many(tree) = self {
+            return tree.pop_first();
+        }
+        match core::mem::take(self) {
+            Self::One(key, value) => Some((key, value)),
+            _ => None,
+        }
+    }
+
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         match self {
             Self::None => None,

@@ -157,14 +157,28 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         clean.chain(changed).collect()
     }
 
-    /// Calls `each` with every changed key and its present value, and forgets the changes.
-    pub(crate) fn drain_dirty(&mut self, mut each: impl FnMut(&K, Option<&V>)) {
+    /// The key that [`Tracked::drain_dirty`] tells next.
+    pub(crate) fn first_dirty(&self) -> Option<K> {
+        let (key, _) = self.0.as_ref()?.dirty.first()?;
+        Some(key.clone())
+    }
+
+    /// Calls `each` with every changed key and its present value, and forgets these changes. Each takes 1 of `room`: where some of that is
+    /// left, these were all.
+    pub(crate) fn drain_dirty(&mut self, room: &mut usize, mut each: impl FnMut(&K, Option<&V>)) {
         let Some(inner) = &mut self.0 else {
             return;
         };
-        for (key, _) in core::mem::take(&mut inner.dirty).iter() {
-            each(key, inner.map.get(key));
+        while *room > 0
+            && let Some((key, _)) = inner.dirty.pop_first()
+        {
+            *room -= 1;
+            each(&key, inner.map.get(&key));
         }
+        if inner.dirty.len() > 0 {
+            return;
+        }
+        inner.dirty = SmallMap::None;
         if inner.map.len() == 0 {
             self.0 = None;
         }
@@ -178,7 +192,7 @@ mod tests {
 
     fn drained(map: &mut Tracked<u64, char>) -> Vec<(u64, Option<char>)> {
         let mut all = Vec::new();
-        map.drain_dirty(|key, value| all.push((*key, value.copied())));
+        map.drain_dirty(&mut 100, |key, value| all.push((*key, value.copied())));
         all
     }
 

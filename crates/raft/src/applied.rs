@@ -10,6 +10,7 @@ use openraft::EntryPayload;
 use ticketrail_core::{Command, Entry as CoreEntry, Event, NodeId, Outcome, STATE_VERSION, State};
 use ticketrail_proto::stored::{self, Origin};
 use ticketrail_storage::StorageError;
+use ticketrail_storage::checkpoint::Changes;
 use ticketrail_storage::disk::is_shortage;
 use tokio::sync::{oneshot, watch};
 
@@ -18,6 +19,7 @@ use crate::divergence::{Digests, Diverged};
 use crate::figures::Counts;
 use crate::read_confirmation::Answered;
 use crate::room::Room;
+use crate::rows;
 use crate::status::Leadership;
 use crate::types::{Answer, Entry, LogId, StoredMembership, term_of};
 use crate::watched::Watched;
@@ -106,6 +108,8 @@ pub(crate) struct AppliedState {
     pub(crate) bytes: u64,
     /// The state came from a snapshot: the checkpoint must be written anew as a whole.
     pub(crate) replaced: bool,
+    /// The rows of that snapshot, until the checkpoint takes them: to make them anew would hold the state for long.
+    snapshot_rows: Option<Changes>,
     /// Snapshots that were put in the place of the state since the start.
     pub(crate) installs: u64,
     waiters: BTreeMap<(u64, u64), oneshot::Sender<()>>,
@@ -120,10 +124,22 @@ impl AppliedState {
             membership,
             bytes: 0,
             replaced: false,
+            snapshot_rows: None,
             installs: 0,
             waiters: BTreeMap::new(),
             waiters_made: 0,
         }
+    }
+
+    /// Where the checkpoint must be written anew: all rows, but for the changes that the state still has to tell.
+    pub(crate) fn take_all_rows(&mut self) -> Option<Changes> {
+        if !std::mem::take(&mut self.replaced) {
+            return None;
+        }
+        self.snapshot_rows.take().or_else(|| {
+            self.state.drain_changes(|_, _| {});
+            Some(rows::as_changes(rows::encode_all(&self.state)))
+        })
     }
 
     fn index(&self) -> Option<u64> {
@@ -320,6 +336,7 @@ impl ReplicaState {
     pub(crate) fn replace(
         &self,
         state: State,
+        rows: Changes,
         last: Option<LogId>,
         membership: StoredMembership,
         go_on: impl FnOnce(),
@@ -330,6 +347,7 @@ impl ReplicaState {
         applied.last = last;
         applied.membership = membership;
         applied.replaced = true;
+        applied.snapshot_rows = Some(rows);
         applied.installs += 1;
         self.digests.replaced();
         if let Some(last) = last {

@@ -28,10 +28,10 @@ use crate::codec;
 use crate::compaction::{Around, CompactionCounts, Compactor};
 use crate::config::ReplicaConfig;
 use crate::export::{Export, ExportError, Exported, Exports};
+use crate::gathering::Gathering;
 use crate::hold::{Hold, Holds};
 use crate::restore::CheckpointOpener;
 use crate::room::{self, StepError};
-use crate::rows;
 use crate::snapshot_files::SnapshotFiles;
 use crate::types::SnapshotMeta;
 
@@ -388,11 +388,12 @@ impl Checkpointer {
         let now = (self.shared.now)();
         let wanted = !last && self.readers.exports.is_wanted();
         let mut applied = self.shared.lock();
-        let mark = Mark {
+        let mark_of = |applied: &AppliedState| Mark {
             at: now,
             bytes: applied.bytes,
             index: applied.last.map(|id| id.index),
         };
+        let mark = mark_of(&applied);
         let elapsed = now.saturating_sub(self.checkpoint.at);
         let due = last
             || wanted
@@ -403,15 +404,20 @@ impl Checkpointer {
         if !due || (mark.index == self.checkpoint.index && !applied.replaced && !wanted) {
             return None;
         }
+        let mut gathering = Gathering::default();
+        loop {
+            if let Some(all) = applied.take_all_rows() {
+                gathering = Gathering::whole(all);
+            }
+            if gathering.take(&mut applied.state) {
+                break;
+            }
+            drop(applied);
+            gathering.encode();
+            applied = self.shared.lock();
+        }
+        let mark = mark_of(&applied);
         let export = wanted.then(|| self.export(&applied, mark)).flatten();
-        let replaces_all = std::mem::take(&mut applied.replaced);
-        let changes = if replaces_all {
-            applied.state.drain_changes(|_, _| {});
-            let all = rows::encode_all(&applied.state).into_iter();
-            all.map(|(key, row)| (key, Some(row))).collect()
-        } else {
-            rows::drain_changes(&mut applied.state)
-        };
         let meta = SnapshotMeta {
             last_log_id: applied.last,
             last_membership: applied.membership.clone(),
@@ -420,8 +426,8 @@ impl Checkpointer {
         let dead = self.recycle_is_due().then(|| self.dead(&applied));
         drop(applied);
         Some(Drained {
-            changes,
-            replaces_all,
+            replaces_all: gathering.is_whole,
+            changes: gathering.finish(),
             meta,
             version,
             mark,

@@ -26,6 +26,7 @@ mod error;
 mod export;
 mod figures;
 mod folders;
+mod gathering;
 mod hold;
 mod in_order;
 mod log_store;

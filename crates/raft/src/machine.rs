@@ -146,10 +146,10 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
             }
             let last_index = meta.last_log_id.map_or(0, |id| id.index);
             let bodies = log.adopt_bodies(last_index).map_err(io::Error::other)?;
-            Ok::<_, io::Error>((state, meta, bodies))
+            Ok::<_, io::Error>((state, rows::as_changes(rows), meta, bodies))
         };
         let read = || R::blocking(read.clone()).map(|read| read?);
-        let (state, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
+        let (state, rows, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
         // With the state: what the log holds up to there may be other entries than the ones that the
         // snapshot includes, and must not be served as their bodies; openraft purges only later. Nor
         // is what the old state referred to served any more.
@@ -161,7 +161,7 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
             }
         };
         self.shared
-            .replace(state, meta.last_log_id, meta.last_membership, go_on);
+            .replace(state, rows, meta.last_log_id, meta.last_membership, go_on);
         Ok(())
     }
 

@@ -13,14 +13,11 @@ pub(crate) fn encode_all(state: &State) -> Vec<(Vec<u8>, Vec<u8>)> {
         .collect()
 }
 
-/// What changed in a state since it was last asked, as a checkpoint store takes it.
-pub(crate) fn drain_changes(state: &mut State) -> Changes {
-    let mut changes = Changes::default();
-    state.drain_changes(|key, row| {
-        let row = row.as_ref().map(encode_row);
-        changes.push(&encode_row_key(&key), row.as_deref());
-    });
-    changes
+/// Rows as a checkpoint store takes them.
+pub(crate) fn as_changes(rows: Vec<(Vec<u8>, Vec<u8>)>) -> Changes {
+    rows.into_iter()
+        .map(|(key, row)| (key, Some(row)))
+        .collect()
 }
 
 /// Makes a state of rows while they are read: they are never in memory all at once.

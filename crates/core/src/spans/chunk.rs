@@ -240,9 +240,14 @@ impl<V: Value> SpanChunks<V> {
     }
 
     /// Calls `each` with every row that changed since the last time, and what it is now.
-    pub(crate) fn drain_dirty(&mut self, mut each: impl FnMut(Offset, Option<Vec<StoredSpan>>)) {
-        self.0
-            .drain_dirty(|start, chunk| each(*start, chunk.map(|chunk| chunk.row())));
+    pub(crate) fn drain_dirty(
+        &mut self,
+        room: &mut usize,
+        mut each: impl FnMut(Offset, Option<Vec<StoredSpan>>),
+    ) {
+        self.0.drain_dirty(room, |start, chunk| {
+            each(*start, chunk.map(|chunk| chunk.row()))
+        });
     }
 
     /// Puts in a stored row, and tells how many offsets are in it. None if it cannot be.
@@ -324,12 +329,16 @@ mod tests {
             chunks.insert(Offset(at), span(1, 9));
         }
         let mut rows = vec![];
-        chunks.drain_dirty(|start, row| rows.push((start.0, row.map(|row| row.len()))));
+        chunks.drain_dirty(&mut 100, |start, row| {
+            rows.push((start.0, row.map(|row| row.len())))
+        });
         assert_eq!(rows, vec![(0, Some(3)), (256, Some(1))]);
         chunks.remove(Offset(2));
         chunks.remove(Offset(256));
         rows.clear();
-        chunks.drain_dirty(|start, row| rows.push((start.0, row.map(|row| row.len()))));
+        chunks.drain_dirty(&mut 100, |start, row| {
+            rows.push((start.0, row.map(|row| row.len())))
+        });
         assert_eq!(rows, vec![(0, Some(2)), (256, None)]);
         assert_eq!(chunks.stored_keys(), vec![Offset(0)]);
         let mut again = SpanChunks::<u32>::default();
