@@ -1,13 +1,18 @@
 //! Leases as an operator sees them: who holds messages of a queue, and how to take them back from somebody who will not settle them any
 //! more.
 
+use std::time::Duration;
+
 use ticketrail_core::command::{EndLeases, Holder};
-use ticketrail_core::{Command, HolderView, LeaseTime, Outcome};
+use ticketrail_core::{Command, HolderCount, HolderView, LeaseTime, Outcome, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
 use crate::topology::{Written, namespace_or_default};
+
+/// The lock of the state is not fair: who takes it again at once may keep apply waiting through all parts.
+const BETWEEN_PARTS: Duration = Duration::from_millis(1);
 
 /// Who holds messages of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +24,7 @@ pub struct LeaseHolders {
 }
 
 impl Broker {
-    /// Tells who holds messages of a queue.
+    /// Tells who holds messages of a queue. Many leases are counted in parts, between which entries are applied.
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time.
@@ -29,11 +34,15 @@ impl Broker {
         queue: &str,
         deadline: Instant,
     ) -> Result<LeaseHolders, Problem> {
-        self.read_queue(namespace, queue, deadline, |state, view| LeaseHolders {
-            now: state.lease_now(),
-            holders: state.holders(view.id),
+        let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let mut count = HolderCount::new(id.await?);
+        while !self.replica().with_state(|state| count.go_on(state)) {
+            tokio::time::sleep(BETWEEN_PARTS).await;
+        }
+        Ok(LeaseHolders {
+            now: self.replica().with_state(State::lease_now),
+            holders: count.holders(),
         })
-        .await
     }
 
     /// Takes messages back from a holder, or from everybody; how many. They are ready again, and that delivery does not count. Many take

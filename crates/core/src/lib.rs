@@ -104,7 +104,7 @@ pub use exchange::{
 };
 pub use grant::Grant;
 pub use history::{Death, History};
-pub use holders::HolderView;
+pub use holders::{HolderCount, HolderView};
 pub use id::*;
 pub use job::{JobPlace, JobRow, JobState, JobTask};
 pub use live::{LiveBodies, LiveRun, SurveyCursor};
