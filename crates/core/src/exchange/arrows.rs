@@ -50,15 +50,19 @@ impl Arrows {
     /// Exchanges that lead to another one, each once.
     pub(crate) fn sources(&self, to: ExchangeId) -> impl Iterator<Item = ExchangeId> {
         let to = RouteTarget::Exchange(to);
-        let mut next = Some(ExchangeId(0));
+        let mut arrows = self.0.range((to, ExchangeId(0), 0)..);
+        let mut last = None;
         core::iter::from_fn(move || {
-            // One exchange may have a great many bindings to it: they are passed over.
-            let found = self.0.range((to, next?, 0)..).next();
-            let from = found
-                .filter(|(found, ..)| *found == to)
-                .map(|(_, from, _)| *from);
-            next = from.and_then(|from| from.0.checked_add(1)).map(ExchangeId);
-            from
+            let mut arrow = arrows.next()?;
+            if last == Some(arrow.1) {
+                // One exchange may have a great many bindings to it: they are passed over.
+                arrows = self
+                    .0
+                    .range((to, ExchangeId(arrow.1.0.checked_add(1)?), 0)..);
+                arrow = arrows.next()?;
+            }
+            last = (arrow.0 == to).then_some(arrow.1);
+            last
         })
     }
 

@@ -1,32 +1,35 @@
-//! Bindings of a headers exchange, by what they ask for. One that wants all of its headers is found by the rarest of them, and the
-//! others are checked then.
+//! Bindings of a headers exchange, by what they ask for. One that wants all of its headers is kept under the list of them, and one
+//! that wants any under each. A message follows only lists that begin with what it has, so it does not matter how common a header is.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Bound::{Included, Unbounded};
 
 use super::index::Numbers;
 use super::route::Headers;
 use super::{BindingRule, HeaderMatch};
+use crate::digest;
 
 /// See the top of the file.
 #[derive(Default)]
 pub(super) struct HeaderIndex {
-    wanted: BTreeMap<Wanted, Numbers>,
+    wanted: BTreeMap<Box<[Wanted]>, Numbers>,
 }
 
-/// A header's name and value in one, so that one that a message has is looked up without taking it apart.
-type Wanted = Vec<u8>;
+/// A hash of a header's name and value. Lists of them are ascending.
+type Wanted = u64;
 
 fn wanted(name: &str, value: Option<&[u8]>) -> Wanted {
-    let mut key = Vec::with_capacity(name.len() + 2 + value.map_or(0, <[u8]>::len));
-    key.extend_from_slice(name.as_bytes());
-    // No name holds this byte, which is not in UTF-8.
-    key.push(0xff);
-    if let Some(value) = value {
-        key.push(1);
-        key.extend_from_slice(value);
-    }
-    key
+    let name = digest::bytes(0, name.as_bytes());
+    value.map_or(name, |value| digest::bytes(name, value))
+}
+
+fn ascending(all: impl Iterator<Item = Wanted>) -> Vec<Wanted> {
+    let mut all: Vec<Wanted> = all.collect();
+    all.sort_unstable();
+    all.dedup();
+    all
 }
 
 impl HeaderMatch {
@@ -43,20 +46,14 @@ impl HeaderMatch {
 
 impl HeaderIndex {
     pub(super) fn add(&mut self, number: u64, rule: &BindingRule) {
-        let mut keys: Vec<Wanted> = rule.headers.iter().map(HeaderMatch::wanted).collect();
-        if !rule.any {
-            let count = |key: &Wanted| self.wanted.get(key).map_or(0, Numbers::len);
-            let rarest = keys.into_iter().min_by_key(count);
-            keys = rarest.into_iter().collect();
-        }
-        for key in keys {
+        for key in rule.lists() {
             let there = self.wanted.entry(key).or_default();
             there.insert(number, ());
         }
     }
 
     pub(super) fn remove(&mut self, number: u64, rule: &BindingRule) {
-        for key in rule.headers.iter().map(HeaderMatch::wanted) {
+        for key in rule.lists() {
             if let Some(there) = self.wanted.get_mut(&key) {
                 there.remove(&number);
                 if there.len() == 0 {
@@ -68,21 +65,49 @@ impl HeaderIndex {
 
     /// The bindings that may take a message with these headers, each once, also where it is found by many of them.
     pub(super) fn candidates(&self, headers: &Headers) -> Vec<u64> {
+        let has = headers
+            .iter()
+            .flat_map(|(name, value)| [wanted(name, Some(value)), wanted(name, None)]);
         let mut candidates = Vec::new();
-        for (name, value) in headers {
-            for key in [wanted(name, Some(value)), wanted(name, None)] {
-                let found = self.wanted.get(&key).into_iter();
-                let numbers = found.flat_map(Numbers::iter);
-                candidates.extend(numbers.map(|(number, ())| *number));
-            }
-        }
+        self.follow(&mut Vec::new(), &ascending(has), &mut candidates);
         candidates.sort_unstable();
         candidates.dedup();
         candidates
     }
+
+    /// Finds the bindings whose lists go on from `begun` with nothing but what a message `has`.
+    fn follow(&self, begun: &mut Vec<Wanted>, mut has: &[Wanted], found: &mut Vec<u64>) {
+        while let Some((next, rest)) = has.split_first() {
+            has = rest;
+            begun.push(*next);
+            let mut lists = self
+                .wanted
+                .range::<[Wanted], _>((Included(begun.as_slice()), Unbounded))
+                .peekable();
+            if let Some((_, numbers)) = lists.next_if(|(list, _)| list[..] == begun[..]) {
+                found.extend(numbers.iter().map(|(number, ())| *number));
+            }
+            if lists
+                .next()
+                .is_some_and(|(list, _)| list.starts_with(begun))
+            {
+                self.follow(begun, rest, found);
+            }
+            begun.pop();
+        }
+    }
 }
 
 impl BindingRule {
+    /// What it is kept under.
+    fn lists(&self) -> Vec<Box<[Wanted]>> {
+        let all = ascending(self.headers.iter().map(HeaderMatch::wanted));
+        match self.any {
+            true => all.chunks(1).map(Box::from).collect(),
+            false => Vec::from([all.into()]),
+        }
+    }
+
     /// Whether it takes a message with these headers.
     pub(super) fn fits(&self, headers: &Headers) -> bool {
         let mut wanted = self.headers.iter();
