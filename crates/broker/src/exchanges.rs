@@ -84,11 +84,11 @@ impl Broker {
             exchange: exchange.to_owned(),
             with_bindings,
         });
-        self.write(command, deadline, |outcome| match *outcome {
-            Outcome::Unbound { bindings } => Some(bindings),
-            _ => None,
+        let Written { position, value } = self.write_whole(&command, deadline).await?;
+        Ok(Written {
+            position,
+            value: value.bindings,
         })
-        .await
     }
 
     /// A linearizable read of one exchange.

@@ -1,7 +1,7 @@
 //! What whoever changes a queue needs besides it: clocks, sessions, timers, live bodies, and the events
 //! of the entry.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -60,8 +60,16 @@ pub(crate) struct ApplyContext {
     pub(crate) expiries: QueueTimes,
     /// How many more may expire in this entry.
     pub(crate) expired_left: usize,
+    /// How many more than these, in queues that have not had their share.
+    pub(crate) expired_besides_left: usize,
+    /// How many have expired in this entry, by queue.
+    pub(crate) expired: BTreeMap<QueueId, usize>,
+    /// Queues that go on handing out when the next entry begins.
+    pub(crate) handing_out: BTreeSet<QueueId>,
     /// How many more may be given up in this entry because queues hold too much.
     pub(crate) shed_left: usize,
+    /// By how many publishes may still raise that.
+    pub(crate) shed_besides_left: usize,
     pub(crate) live: LiveCounts,
     /// Of the entry being applied.
     pub(crate) events: Vec<Event>,

@@ -6,7 +6,7 @@ use crate::command::MessageAt;
 use crate::dead_letter::DeathReason;
 use crate::event::GivenUp;
 use crate::id::{Offset, QueueId};
-use crate::outcome::Rejection;
+use crate::outcome::{AcceptedRange, Rejection};
 use crate::queue::Queue;
 use crate::row::share;
 use crate::settings::{Overflow, QueueSettings};
@@ -291,6 +291,16 @@ impl State {
     pub(crate) fn see_to_limit(&mut self, id: QueueId) {
         self.note_overfull(id);
         self.call_next(id);
+    }
+
+    /// Queues may give up as many more in this entry as were published, or they would not keep up with that.
+    pub(crate) fn shed_more_for(&mut self, accepted: &[AcceptedRange]) {
+        let copies = accepted
+            .iter()
+            .map(|range| range.count as usize * range.queues as usize);
+        let more = self.context.shed_besides_left.min(copies.sum());
+        self.context.shed_besides_left -= more;
+        self.context.shed_left += more;
     }
 
     /// Lets queues that hold too much give up what they must, each in its turn. False if none does.

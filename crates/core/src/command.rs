@@ -63,6 +63,11 @@
 //!   are in line: then the first of these is. While it has no connection and another one is in line, its grace is over: it ends in this
 //!   entry, or goes on as above if it holds too much. While anybody else than the active one holds a message nobody is granted anything,
 //!   nor kept free. A `Receive` gets nothing while there is an active one or anything is in flight.
+//! * From version 3 on, a queue hands its consumers up to [`crate::limits::HANDED_OUT_PER_ENTRY_MAX`] messages in an entry: the turn ends
+//!   there, and no other begins. The next entry is due at once, and the queue hands out when that begins.
+//! * From version 3 on, up to [`crate::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues in which fewer than
+//!   [`crate::limits::EXPIRED_SHARE`] have. Queues over their limits give up no more than [`crate::limits::SHED_BEYOND_PUBLISHED_MAX`], and
+//!   one for each copy that the answers of the entry have accepted so far.
 //! * A grant holds neighbours from one publish (or one dead letter) with equal delivery counts.
 //! * A queue with an `idle_expiry_ms` ends when it was last used so much ago. It is used by a `CreateQueue` that
 //!   finds it, an `UpdateQueue` that changes that time, a `Receive`, an `AttachConsumer`, the end of a session or a lease on it, and a message that is published
@@ -70,7 +75,7 @@
 //!   that was made for one session ([`AttachConsumer::exclusive`]) ends when that does, and nothing is a use of it any more. Queues end after all else
 //!   that happens by itself in an entry, as far as its count allows, by their time and id; each counts the messages that are removed (one if there is
 //!   none). If there is more in it than one `PurgeQueue` removes, that much is removed, and the next entry goes on: who uses the queue meanwhile
-//!   keeps the rest.
+//!   keeps the rest. From version 3 on its bindings count as its messages do, and many of them go last, in parts as by `DeleteQueue`.
 //! * Last, [`crate::Event::Ready`] for each queue in which something became ready in this entry, or whose pause ended, if anything is
 //!   ready and the queue is not paused; by id. With `single_active_consumer` also where a lease or the active one ended or the setting was
 //!   switched off, with a `rate` also where its timer fired or it was changed, and where a message expired, and only where a `Receive` would get something.
@@ -200,6 +205,7 @@ pub struct CreateNamespace {
 
 /// Removes a namespace. `NamespaceNotFound`; `NamespaceNotEmpty` while it has queues;
 /// `InvalidField` for the default namespace. Producers of the namespace are forgotten with it.
+/// From version 3 on, of more than [`crate::limits::DELETED_PER_COMMAND_MAX`] only so many go, by their ids: `PartlyDeleted`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteNamespace {
     /// Its name.
@@ -237,6 +243,10 @@ pub struct UpdateQueue {
 
 /// Removes a queue. Consumers on it end, in the order of their ids; its messages are gone, and so are the bindings to it; answer:
 /// `Deleted`.
+///
+/// From version 3 on it removes only a part, and answers `PartlyDeleted`, while the queue has more than
+/// [`crate::limits::DELETED_PER_COMMAND_MAX`] of one of these. So many of the first such kind go: messages in flight, by their offsets, which are lost to
+/// their holders and count as purged; consumers, which give back what they hold; bindings, by the age of their exchange and their own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteQueue {
     /// The queue's namespace.
@@ -430,6 +440,7 @@ pub struct UpdateExchange {
 
 /// Removes an exchange. `ExchangeNotFound`; `ExchangeInUse` while other exchanges lead to it, by a binding or because it is their
 /// alternate one, and unless `with_bindings` also while it has bindings of its own. Answer: `Unbound` with how many went with it.
+/// From version 3 on, of more than [`crate::limits::DELETED_PER_COMMAND_MAX`] only so many go, the oldest ones: `PartlyDeleted`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteExchange {
     /// The exchange's namespace.

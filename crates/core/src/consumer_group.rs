@@ -61,6 +61,10 @@ pub(crate) struct ConsumerGroup {
     pub(crate) sessions: BTreeSet<SessionId>,
     /// Something became ready in the present entry.
     pub(crate) became_ready: bool,
+    /// Messages that consumers got in the present entry.
+    pub(crate) handed_out: u32,
+    /// See [`QueueRow::is_handing_out`].
+    pub(crate) is_handing_out: bool,
 }
 
 /// A consumer in line that takes nothing more, to be free for a message that is granted alone: see `turns`.
@@ -80,6 +84,7 @@ impl ConsumerGroup {
             next_turn: row.next_turn,
             next_attempt: row.next_attempt,
             alone_next: row.alone_next,
+            is_handing_out: row.is_handing_out,
             kept_free: row.kept_free_until.map(|until| {
                 let consumer = None;
                 Box::new(KeptFree { consumer, until })

@@ -157,6 +157,11 @@ impl Fold {
                     self.word(rest.below.0);
                 }
             }
+            Outcome::PartlyDeleted { messages, bindings } => {
+                self.word(16);
+                self.word(*messages);
+                self.word(*bindings);
+            }
             Outcome::Job { id } => {
                 self.word(10);
                 self.word(id.0);

@@ -9,7 +9,7 @@ use crate::limits;
 use crate::producer;
 use crate::row::RowKey;
 use crate::state::State;
-use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES, SHORT_ENTRIES};
 
 impl State {
     /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
@@ -21,7 +21,8 @@ impl State {
     #[must_use]
     pub fn next_deadline(&self) -> Option<LeaseTime> {
         let now = self.context.lease_now;
-        if !self.unparking.is_empty() || !self.overfull.is_empty() {
+        let left_over = [&self.unparking, &self.overfull, &self.context.handing_out];
+        if left_over.iter().any(|queues| !queues.is_empty()) {
             return Some(now);
         }
         let timer = self.context.timers.first().map(|(due, _)| *due);
@@ -208,10 +209,17 @@ impl State {
                 done.max(1)
             }
             Cleanup::Attempt(_, number) => {
+                // Each of its ranges is looked up, which takes a tenth of what a timer does.
+                let attempt = queue
+                    .group
+                    .attempts
+                    .get(&number)
+                    .filter(|_| self.context.has(SHORT_ENTRIES));
+                let looks = attempt.map_or(0, |attempt| attempt.leases.len() / 10);
                 if !queue.keep_attempt(number, &mut self.context) {
                     queue.group.forget_attempt(number, &mut self.context);
                 }
-                1
+                1 + looks
             }
         }
     }

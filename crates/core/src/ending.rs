@@ -4,10 +4,12 @@ use alloc::boxed::Box;
 
 use crate::apply_context::ApplyContext;
 use crate::id::{LeaseTime, QueueId, SessionId};
+use crate::limits::DELETED_PER_COMMAND_MAX;
 use crate::outcome::Rejection;
 use crate::queue::Queue;
 use crate::row::QueueRow;
 use crate::state::State;
+use crate::version::SHORT_ENTRIES;
 
 /// What a queue that ends by itself knows of that; few do.
 #[derive(Clone, Copy, Default)]
@@ -97,7 +99,7 @@ impl State {
         }
     }
 
-    /// Deletes a queue whose time is over, unless it is in use: how many messages were removed.
+    /// Deletes a queue whose time is over, unless it is in use: how many messages and bindings were removed.
     fn end_unused(&mut self, id: QueueId) -> usize {
         let Some((queue, context)) = self.change(id) else {
             self.context.halt("the end of a queue without it");
@@ -107,10 +109,17 @@ impl State {
             queue.note_use(context);
             return 0;
         }
-        let (removed, is_empty) = queue.purge_all(context);
+        let (mut removed, is_empty) = queue.purge_all(context);
         self.look_at_parking(id);
-        if is_empty {
-            self.remove_with_all(id);
+        if !is_empty {
+            return removed as usize;
+        }
+        if self.delete_some_bindings_to(id).is_some() {
+            return DELETED_PER_COMMAND_MAX;
+        }
+        let bindings = self.remove_with_all(id);
+        if self.has(SHORT_ENTRIES) {
+            removed = removed.saturating_add(bindings);
         }
         removed as usize
     }

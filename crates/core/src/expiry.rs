@@ -12,11 +12,8 @@ use crate::state::State;
 impl State {
     /// Lets ready messages go whose time is over, the oldest time first and so many at most.
     pub(crate) fn expire_due(&mut self) {
-        let now = self.context.wall_now;
-        while self.context.expired_left > 0
-            && self.context.broken.is_none()
-            && let Some((due, id)) = self.context.expiries.first().copied()
-            && due <= now
+        while self.context.broken.is_none()
+            && let Some((due, id)) = self.context.next_to_expire()
         {
             let Some(queue) = self.queues.get_mut(&id) else {
                 return self.context.halt("a time to live without its queue");
@@ -25,7 +22,7 @@ impl State {
             if let Some((at, offset)) = queue.first_expired(&mut self.context)
                 && at == due
             {
-                self.context.expired_left -= 1;
+                self.context.count_expired(id);
                 self.expire_message(id, offset);
             }
         }
@@ -38,6 +35,30 @@ impl State {
             queue.group.became_ready = true;
         }
         self.give_up(id, offset, 1, None, DeathReason::Expired);
+    }
+}
+
+impl ApplyContext {
+    /// The first queue whose time has come, among those in which more may expire in this entry.
+    fn next_to_expire(&self) -> Option<(WallTime, QueueId)> {
+        let mut due = self
+            .expiries
+            .iter()
+            .copied()
+            .take_while(|(due, _)| *due <= self.wall_now);
+        match (self.expired_left, self.expired_besides_left) {
+            (0, 0) => None,
+            (0, _) => due.find(|(_, id)| self.expired.get(id) < Some(&limits::EXPIRED_SHARE)),
+            _ => due.next(),
+        }
+    }
+
+    fn count_expired(&mut self, id: QueueId) {
+        *self.expired.entry(id).or_default() += 1;
+        match self.expired_left {
+            0 => self.expired_besides_left -= 1,
+            _ => self.expired_left -= 1,
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::queue::Queue;
 use crate::room::Room;
 use crate::row::LeaseRow;
 use crate::session::Session;
-use crate::version::DEAD_LETTERS;
+use crate::version::{DEAD_LETTERS, SHORT_ENTRIES};
 
 /// Neighbouring messages of one queue that were granted together: message `k` of them has
 /// `first_offset + k`, `first_fence + k`, `first_message_id + k` and `body.item + k`.
@@ -64,6 +64,7 @@ impl Queue {
         }
         while context.broken.is_none()
             && self.may_grant(context)
+            && self.left_to_hand_out(context) > 0
             && let Some((id, alone)) = self.group.next_turn(context)
         {
             if self.next_fits(id, alone, context) {
@@ -71,6 +72,16 @@ impl Queue {
             } else {
                 self.group.leave_line(id, context);
             }
+        }
+    }
+
+    /// How many more messages its consumers may get in this entry.
+    pub(crate) fn left_to_hand_out(&self, context: &ApplyContext) -> u64 {
+        match context.has(SHORT_ENTRIES) {
+            true => limits::HANDED_OUT_PER_ENTRY_MAX
+                .saturating_sub(self.group.handed_out)
+                .into(),
+            false => u64::MAX,
         }
     }
 
@@ -94,7 +105,9 @@ impl Queue {
             room.messages = room.messages.min(quantum);
         }
         room.messages = room.messages.min(self.allowed(context.lease_now));
+        room.messages = room.messages.min(self.left_to_hand_out(context));
         while let Some(grant) = self.grant_front(&mut room, deadline, Some(id), context) {
+            self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
             context.events.push(Event::Delivered {
                 session: id,
                 owner: row.owner,

@@ -67,6 +67,16 @@ pub const TTL_MS_MAX: u64 = DELAY_MS_MAX;
 pub const EXPIRED_PER_ENTRY_MAX: usize = if cfg!(test) { 20 } else { 1_000 };
 /// Messages that queues over their limits give up in one entry, at most; as above.
 pub const SHED_PER_ENTRY_MAX: usize = if cfg!(test) { 50 } else { 50_000 };
+/// From version 3 on they give up no more than so many beyond the copies that the entry has published.
+pub const SHED_BEYOND_PUBLISHED_MAX: usize = if cfg!(test) { 50 } else { 2_000 };
+/// From version 3 on so many more than [`EXPIRED_PER_ENTRY_MAX`] expire in an entry, in queues that have not had their share.
+pub const EXPIRED_BESIDES_MAX: usize = 4 * EXPIRED_PER_ENTRY_MAX;
+/// That share.
+pub const EXPIRED_SHARE: usize = EXPIRED_PER_ENTRY_MAX / 10;
+/// Messages that one queue hands to its consumers in one entry, at most, from version 3 on.
+pub const HANDED_OUT_PER_ENTRY_MAX: u32 = 10_000;
+/// Bindings, messages in flight, consumers or producers that one deletion removes, at most, from version 3 on.
+pub const DELETED_PER_COMMAND_MAX: usize = 5_000;
 /// Fastest speed of a queue, a million messages a second.
 pub const RATE_MAX: u64 = 1_000_000_000;
 /// For so many ms a queue may save up deliveries that nobody took, and grant them at once; one message at least.
@@ -175,6 +185,7 @@ const _: () = {
     // One entry removes a part of one queue that ends by itself at most.
     assert!(PURGE_SPANS_MAX >= EXPIRIES_PER_ENTRY_MAX);
     assert!(PURGE_MESSAGES_MAX >= EXPIRIES_PER_ENTRY_MAX as u64);
+    assert!(DELETED_PER_COMMAND_MAX >= EXPIRIES_PER_ENTRY_MAX);
     assert!(ROUND_ROBIN_QUANTUM <= PREFETCH_MAX);
     assert!(LEASE_MS_DEFAULT <= LEASE_MS_MAX);
 };

@@ -39,6 +39,13 @@ pub enum Outcome {
         /// Bindings to it that went with it.
         bindings: u64,
     },
+    /// A queue, exchange or namespace has more than one command removes. A part of that is gone, and the same command again goes on.
+    PartlyDeleted {
+        /// Messages that went.
+        messages: u64,
+        /// Bindings that went.
+        bindings: u64,
+    },
     /// Messages were removed.
     Purged {
         /// How many.

@@ -72,6 +72,7 @@ impl Queue {
             next_turn: self.group.next_turn,
             next_attempt: self.group.next_attempt,
             alone_next: self.group.alone_next,
+            is_handing_out: self.group.is_handing_out,
             kept_free_until: self
                 .group
                 .kept_free

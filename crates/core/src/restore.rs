@@ -124,6 +124,9 @@ impl Restoring {
             (RowKey::Queue(id), Row::Queue(row)) => {
                 let mut queue = Box::new(Queue::new(id, *row));
                 queue.stored = true;
+                if queue.group.is_handing_out {
+                    self.state.context.handing_out.insert(id);
+                }
                 return self.state.queues.insert(id, queue).is_none();
             }
             (RowKey::Session(id), Row::Session(row)) => {

@@ -282,6 +282,8 @@ pub struct QueueRow {
     pub next_attempt: u64,
     /// The next turn is that of messages which are granted alone.
     pub alone_next: bool,
+    /// Its consumers got all that one entry allows: it goes on when the next one begins.
+    pub is_handing_out: bool,
     /// Until when a consumer is kept free for such a message, or was in vain the last time.
     pub kept_free_until: Option<LeaseTime>,
     /// Who alone gets messages, in a queue with `single_active_consumer`.

@@ -28,7 +28,7 @@ use crate::queue::Queue;
 use crate::requests::Requests;
 use crate::row::NodeRow;
 use crate::tracked::Tracked;
-use crate::version::{CREATION_TIMES, STATE_VERSION};
+use crate::version::{CREATION_TIMES, SHORT_ENTRIES, STATE_VERSION};
 
 /// What an entry did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -124,13 +124,15 @@ impl State {
     ) -> Result<EntryEffects, Halt> {
         self.admit(index, entry)?;
         self.advance_clocks(entry.stamps);
-        self.context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
-        self.context.shed_left = limits::SHED_PER_ENTRY_MAX;
+        self.begin_entry();
         self.hand_out();
         let mut outcomes = Vec::with_capacity(entry.commands.len());
         for (place, command) in entry.commands.iter().enumerate() {
             let place = saturating_u32(place as u64);
             let outcome = self.command(Position { index, place }, command, headers);
+            if let Ok(Outcome::Published { accepted, .. }) = &outcome {
+                self.shed_more_for(accepted);
+            }
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
             self.hand_out();
         }
@@ -188,6 +190,24 @@ impl State {
         self.context.wall_now = self.context.wall_now.max(stamps.wall_now);
     }
 
+    /// Sets how much may happen by itself, and takes up what the last entry left over.
+    fn begin_entry(&mut self) {
+        let context = &mut self.context;
+        context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
+        context.expired.clear();
+        (context.expired_besides_left, context.shed_left) = match context.has(SHORT_ENTRIES) {
+            true => (
+                limits::EXPIRED_BESIDES_MAX,
+                limits::SHED_BEYOND_PUBLISHED_MAX,
+            ),
+            false => (0, limits::SHED_PER_ENTRY_MAX),
+        };
+        context.shed_besides_left = limits::SHED_PER_ENTRY_MAX - context.shed_left;
+        for id in core::mem::take(&mut context.handing_out) {
+            context.touch(id);
+        }
+    }
+
     pub(crate) fn end_entry(&mut self) -> Result<(), Halt> {
         let touched = self.context.touched.take();
         for id in &touched {
@@ -211,6 +231,11 @@ impl State {
         if !queue.is_conserved() {
             let reason = format!("the counts of queue {id} do not add up");
             self.context.halt(&reason);
+        }
+        queue.group.is_handing_out = queue.left_to_hand_out(&self.context) == 0;
+        queue.group.handed_out = 0;
+        if queue.group.is_handing_out {
+            self.context.handing_out.insert(id);
         }
         let became_ready = core::mem::take(&mut queue.group.became_ready);
         let now = self.context.lease_now;

@@ -363,6 +363,7 @@ fn outcome_name(outcome: &Outcome) -> &'static str {
         Outcome::Queue { .. } => "Queue",
         Outcome::Declared { .. } => "Declared",
         Outcome::Unbound { .. } => "Unbound",
+        Outcome::PartlyDeleted { .. } => "PartlyDeleted",
         Outcome::Deleted { .. } => "Deleted",
         Outcome::Purged { .. } => "Purged",
         Outcome::Job { .. } => "Job",

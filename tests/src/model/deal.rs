@@ -38,6 +38,9 @@ impl Model {
             self.slow_down(id);
             return false;
         }
+        if self.left_to_hand_out(id) == 0 {
+            return false;
+        }
         let Some((session, alone)) = self.next_turn(id) else {
             return false;
         };
@@ -65,6 +68,7 @@ impl Model {
         } = self.sessions[&session];
         let lease_ms = lease_ms.unwrap_or(self.queues[&id].settings.lease_ms);
         self.end_longer_renewal(session, lease_ms);
+        *self.handed_out.entry(id).or_default() += offsets.len();
         for offset in offsets {
             let grant = self.lease(id, offset, lease_ms, Some(session));
             self.events.push(Event::Delivered {
@@ -95,6 +99,7 @@ impl Model {
         };
         let most = most.min(self.credit(queue, session)) as usize;
         let most = most.min(queue.deliveries_allowed());
+        let most = most.min(self.left_to_hand_out(id));
         // One that is granted alone was next, and nobody could take it.
         let is_passed_over = !alone && queue.is_alone_next();
         let mut held: Vec<&Message> = queue.messages.iter().collect();

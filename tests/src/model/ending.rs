@@ -58,12 +58,23 @@ impl Model {
             queue.tally.purged += first.len() as u64;
             return first.len();
         }
-        self.reached(match queue.exclusive {
+        if self.unbind_some_of_queue(id).is_some() {
+            let queue = self.queue_mut(id);
+            queue.messages.clear();
+            queue.tally.purged += first.len() as u64;
+            return first.len() + limits::DELETED_PER_COMMAND_MAX;
+        }
+        self.reached(match self.queues[&id].exclusive {
             Some(_) => "queue that ended with its consumer",
             None => "unused queue deleted",
         });
-        self.remove_queue(id);
+        let bindings = self.remove_queue(id) as usize;
         first.len()
+            + if self.has_short_entries() {
+                bindings
+            } else {
+                0
+            }
     }
 }
 

@@ -72,6 +72,9 @@ impl Model {
         if !by.is_empty() || (bindings > 0 && !c.with_bindings) {
             return Err(Rejection::ExchangeInUse { by, bindings });
         }
+        if let Some(part) = self.unbind_some(&c.namespace, |b| b.exchange == c.exchange) {
+            return Ok(part);
+        }
         let is_it = |e: &Exchange| e.namespace == c.namespace && e.name == c.exchange;
         self.exchanges.retain(|e| !is_it(e));
         Ok(Outcome::Unbound { bindings })

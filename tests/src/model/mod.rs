@@ -37,6 +37,7 @@ mod room;
 mod routes;
 mod settings;
 mod settle;
+mod short_entries;
 mod single_active;
 mod state;
 mod timers;
@@ -60,13 +61,19 @@ impl Model {
     /// every grant has `count` 1 (see [`normal`]).
     pub fn apply(&mut self, index: u64, entry: &Entry) -> (Vec<Outcome>, Vec<Event>) {
         self.cycles.clear();
-        (self.expired, self.shed) = (0, 0);
+        self.expired.clear();
+        self.handed_out.clear();
+        (self.shed, self.accepted, self.began_short) = (0, 0, self.has_short_entries());
         self.move_clocks(entry.stamps);
         self.deal_everywhere();
         let mut outcomes = Vec::new();
         for (place, command) in entry.commands.iter().enumerate() {
             let place = u32::try_from(place).expect("entries of tests are small");
             let answer = self.command(Position { index, place }, command);
+            if let Ok(Outcome::Published { accepted, .. }) = &answer {
+                let copies = accepted.iter().map(|a| (a.count * a.queues) as usize);
+                self.accepted += copies.sum::<usize>();
+            }
             outcomes.push(answer.unwrap_or_else(Outcome::Rejected));
             self.deal_everywhere();
         }

@@ -109,6 +109,9 @@ impl Model {
         if queues > 0 || exchanges > 0 {
             return Err(Rejection::NamespaceNotEmpty { queues, exchanges });
         }
+        if let Some(part) = self.forget_some_producers(&c.namespace) {
+            return Ok(part);
+        }
         let before = self.producers.len();
         self.producers.retain(|_, p| p.namespace != c.namespace);
         if self.producers.len() < before {
@@ -236,6 +239,9 @@ impl Model {
         let (id, messages) = (queue.id, queue.messages.len() as u64);
         if c.if_empty && messages > 0 {
             return Err(Rejection::QueueNotEmpty { messages });
+        }
+        if let Some(part) = self.delete_part_of_queue(id) {
+            return Ok(part);
         }
         let bindings = self.remove_queue(id);
         Ok(Outcome::Deleted { messages, bindings })

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{DeathReason, Offset, Overflow, QueueId, limits};
+use ticketrail_core::{DeathReason, Offset, Overflow, QueueId};
 
 use super::state::{Message, Model, Queue};
 
@@ -165,7 +165,7 @@ impl Model {
         let overfull: Vec<QueueId> = overfull.map(|queue| queue.id).collect();
         for id in overfull {
             while let Some(offset) = self.queues[&id].next_to_shed() {
-                if self.shed == limits::SHED_PER_ENTRY_MAX {
+                if self.shed == self.shed_max() {
                     self.reached("more was over the limits than one entry may give up");
                     break;
                 }

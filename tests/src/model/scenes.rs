@@ -4,6 +4,7 @@
 
 mod fanout;
 mod letters;
+mod parts;
 mod programs;
 mod stage;
 mod times;
@@ -26,7 +27,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 20] = [
+pub const SCENES: [(&str, Scene); 24] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -65,6 +66,16 @@ pub const SCENES: [(&str, Scene); 20] = [
         long_job,
     ),
     ("more copies than one publish may make", fanout::many_copies),
+    (
+        "more leases than one entry grants, or deletes",
+        parts::many_leases,
+    ),
+    ("more bindings than one entry deletes", parts::many_bindings),
+    (
+        "more producers than one entry deletes",
+        parts::many_producers,
+    ),
+    ("a few expire beside very many", parts::expiry_beside),
 ];
 
 fn all_namespaces() -> Played {

@@ -50,8 +50,14 @@ pub struct Model {
     pub(super) last_message: u64,
     pub(super) events: Vec<Event>,
     /// Messages that expired in this entry, and that queues over their limits gave up in it.
-    pub(super) expired: usize,
+    pub(super) expired: BTreeMap<QueueId, usize>,
+    /// Messages that consumers got in this entry, by queue.
+    pub(super) handed_out: BTreeMap<QueueId, usize>,
     pub(super) shed: usize,
+    /// Copies that the answers of this entry have accepted.
+    pub(super) accepted: usize,
+    /// This entry began with version 3 or a later one.
+    pub(super) began_short: bool,
     /// All ways that each `RoutingCycle` of this entry could have told.
     pub(super) cycles: Vec<Vec<Vec<String>>>,
     pub(super) places: BTreeMap<&'static str, u64>,

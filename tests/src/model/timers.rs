@@ -77,7 +77,8 @@ impl Model {
 
     /// When the next timer is due; now, if that has passed or something is left to do.
     pub fn next_deadline(&self) -> Option<LeaseTime> {
-        if self.next_parked().is_some() || self.has_to_shed() {
+        let goes_on = self.queues.keys().any(|id| self.left_to_hand_out(*id) == 0);
+        if self.next_parked().is_some() || self.has_to_shed() || goes_on {
             return Some(self.lease_now);
         }
         let left_ms = |at: WallTime| at.0.saturating_sub(self.wall_now.0);

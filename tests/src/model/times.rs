@@ -33,18 +33,25 @@ impl Model {
     /// Lets go what nobody may get any more, the oldest first.
     pub(super) fn expire(&mut self) {
         while let Some((_, queue, offset)) = self.next_over() {
-            if self.expired == limits::EXPIRED_PER_ENTRY_MAX {
-                self.reached("more expired than one entry may let go");
-                break;
-            }
-            self.expired += 1;
+            *self.expired.entry(queue).or_default() += 1;
             self.queue_mut(queue).became_ready = true;
             self.give_up(queue, offset, DeathReason::Expired, None);
+        }
+        if self
+            .queues
+            .values()
+            .any(|queue| !self.may_expire(queue.id) && self.is_behind(queue))
+        {
+            self.reached("more expired than one entry may let go");
         }
     }
 
     fn next_over(&self) -> Option<(WallTime, QueueId, Offset)> {
-        let over = self.queues.values().flat_map(|queue| {
+        let queues = self
+            .queues
+            .values()
+            .filter(|queue| self.may_expire(queue.id));
+        let over = queues.flat_map(|queue| {
             let over = queue.messages.iter().filter(|m| self.is_over(m));
             over.filter_map(|m| Some((m.expires_at?, queue.id, m.offset)))
         });

@@ -119,7 +119,7 @@ impl Broker {
     }
 
     async fn take_step(&self, step: &Step, deadline: Instant) -> Result<(), Problem> {
-        match self.inner.submit(&step.command, &[], deadline).await {
+        match self.write_whole(&step.command, deadline).await {
             Ok(_) => Ok(()),
             // Somebody else deleted it.
             Err(problem) if step.deletes() && is_gone(problem.reason()) => Ok(()),

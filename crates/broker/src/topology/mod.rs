@@ -3,6 +3,7 @@
 mod apply;
 mod changes;
 mod declared;
+mod deletion;
 mod known;
 mod others;
 mod plan;
@@ -108,7 +109,11 @@ impl Broker {
     ) -> Result<Written<()>, Problem> {
         let namespace = namespace_or_default(namespace).to_owned();
         let command = Command::DeleteNamespace(DeleteNamespace { namespace });
-        self.write(command, deadline, done).await
+        let Written { position, .. } = self.write_whole(&command, deadline).await?;
+        Ok(Written {
+            position,
+            value: (),
+        })
     }
 
     /// Makes a queue, or finds it made with the same settings, which writes nothing.
@@ -224,7 +229,7 @@ impl Broker {
     ///
     /// # Errors
     /// Not found; not empty (where `if_empty`). Whatever the error, a part of the messages may be gone
-    /// (not where `if_empty`).
+    /// (not where `if_empty`), and a part of many bindings.
     pub async fn delete_queue(
         &self,
         namespace: &str,
@@ -232,23 +237,12 @@ impl Broker {
         if_empty: bool,
         deadline: Instant,
     ) -> Result<Written<DeletedQueue>, Problem> {
-        let gone = match if_empty {
-            true => 0,
-            false => self.empty_queue(namespace, queue, deadline).await?,
-        };
         let command = Command::DeleteQueue(DeleteQueue {
             namespace: namespace_or_default(namespace).to_owned(),
             queue: queue.to_owned(),
             if_empty,
         });
-        self.write(command, deadline, |outcome| match *outcome {
-            Outcome::Deleted { messages, bindings } => Some(DeletedQueue {
-                messages: gone + messages,
-                bindings,
-            }),
-            _ => None,
-        })
-        .await
+        self.write_whole(&command, deadline).await
     }
 
     /// Removes the messages of a queue that has more than one command removes, but for those in flight; how many. That goes by

@@ -90,6 +90,7 @@ impl State {
             next_turn: 0,
             next_attempt: 0,
             alone_next: false,
+            is_handing_out: false,
             kept_free_until: None,
             active: None,
             allowance: None,

@@ -21,6 +21,9 @@ impl State {
         if !by.is_empty() || (bindings > 0 && !command.with_bindings) {
             return Err(Rejection::ExchangeInUse { by, bindings });
         }
+        if let Some(part) = self.delete_part_of_exchange(id) {
+            return Ok(part);
+        }
         self.remove_exchange(id);
         Ok(Outcome::Unbound { bindings })
     }

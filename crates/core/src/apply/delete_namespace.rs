@@ -17,7 +17,7 @@ impl State {
             "namespace",
             "not be `default`, which is always there",
         )?;
-        let Some(namespace) = self.namespaces.get_unmarked(name) else {
+        let Some(namespace) = self.namespaces.get(name) else {
             return Err(Rejection::NamespaceNotFound {
                 namespace: name.clone(),
             });
@@ -27,10 +27,12 @@ impl State {
         if queues + exchanges > 0 {
             return Err(Rejection::NamespaceNotEmpty { queues, exchanges });
         }
-        for producer in core::mem::take(&mut namespace.producers) {
+        if let Some(part) = self.delete_part_of_namespace(name) {
+            return Ok(part);
+        }
+        for producer in self.namespaces.remove(name).unwrap_or_default().producers {
             self.forget_producer(producer);
         }
-        self.namespaces.remove(name);
         let jobs = self.jobs.iter();
         let jobs = jobs.filter(|(_, job)| job.namespace == *name);
         for job in jobs.map(|(id, _)| *id).collect::<Vec<JobId>>() {

@@ -20,6 +20,9 @@ impl State {
         if command.if_empty && messages > 0 {
             return Err(Rejection::QueueNotEmpty { messages });
         }
+        if let Some(part) = self.delete_part_of_queue(id) {
+            return Ok(part);
+        }
         let bindings = self.remove_with_all(id);
         Ok(Outcome::Deleted { messages, bindings })
     }

@@ -14,6 +14,7 @@ mod create_namespace;
 mod create_queue;
 mod delete_binding;
 mod delete_exchange;
+mod delete_in_parts;
 mod delete_namespace;
 mod delete_producer;
 mod delete_queue;

@@ -160,6 +160,7 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         next_attempt: row.next_attempt,
         created_at_ms: row.created_at.map(|time| time.0),
         alone_next: row.alone_next,
+        is_handing_out: row.is_handing_out,
         kept_free_until_ms: row.kept_free_until.map(|time| time.0),
         active_session: row.active.map(|session| id128(session.0)),
         allowance: row.allowance.map(allowance),
@@ -279,6 +280,7 @@ fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
         next_turn: row.next_turn,
         next_attempt: row.next_attempt,
         alone_next: row.alone_next,
+        is_handing_out: row.is_handing_out,
         kept_free_until: row.kept_free_until_ms.map(LeaseTime),
         active: row
             .active_session

@@ -45,7 +45,7 @@ pub(super) fn many_copies() -> Played {
     stage.end()
 }
 
-fn exchange(name: &str, kind: ExchangeType) -> Command {
+pub(super) fn exchange(name: &str, kind: ExchangeType) -> Command {
     Command::CreateExchange(CreateExchange {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),
         exchange: name.to_owned(),

@@ -280,6 +280,7 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 18])
         next_turn: n[14],
         next_attempt: n[15],
         alone_next: n[1].is_multiple_of(2),
+        is_handing_out: n[1].is_multiple_of(3),
         kept_free_until: Some(LeaseTime(n[2])).filter(|time| time.0.is_multiple_of(3)),
         active: Some(SessionId(n[3].into())).filter(|id| id.0.is_multiple_of(3)),
         allowance: n[4].is_multiple_of(2).then_some(Allowance {

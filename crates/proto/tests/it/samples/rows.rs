@@ -312,6 +312,7 @@ pub(super) fn queue_row() -> QueueRow {
         next_turn: 14,
         next_attempt: 15,
         alone_next: false,
+        is_handing_out: false,
         kept_free_until: None,
         active: None,
         allowance: None,

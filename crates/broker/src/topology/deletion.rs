@@ -1,0 +1,74 @@
+//! Deletions that take several commands, between which others have their turn.
+
+use ticketrail_core::{Command, Outcome};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
+
+use super::{DeletedQueue, Written};
+use crate::broker::Broker;
+use crate::submit::RETRY_AFTER;
+
+impl Broker {
+    /// Repeats a command for as long as it deletes only a part; what went in all. The position is that of the last.
+    pub(crate) async fn write_whole(
+        &self,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<Written<DeletedQueue>, Problem> {
+        let mut gone = DeletedQueue {
+            messages: 0,
+            bindings: 0,
+        };
+        let mut has_begun = false;
+        loop {
+            let part = async {
+                if let Command::DeleteQueue(delete) = command
+                    && !delete.if_empty
+                {
+                    gone.messages += self
+                        .empty_queue(&delete.namespace, &delete.queue, deadline)
+                        .await?;
+                }
+                self.inner.submit(command, &[], deadline).await
+            };
+            let (position, outcome) = match part.await {
+                Err(problem) if has_begun => return Err(in_part(problem, gone)),
+                answered => answered?,
+            };
+            let (messages, bindings) = match outcome {
+                Outcome::PartlyDeleted { messages, bindings }
+                | Outcome::Deleted { messages, bindings } => (messages, bindings),
+                Outcome::Unbound { bindings } => (0, bindings),
+                _ => (0, 0),
+            };
+            gone.messages += messages;
+            gone.bindings += bindings;
+            if !matches!(outcome, Outcome::PartlyDeleted { .. }) {
+                return Ok(Written {
+                    position: Some(position),
+                    value: gone,
+                });
+            }
+            has_begun = true;
+        }
+    }
+}
+
+/// A problem with a later part: nobody may take it that nothing was done.
+fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
+    match problem.reason() {
+        Reason::NoLeader | Reason::OutcomeUnknown => {
+            let message =
+                "a part is deleted, and the rest was not in time; repeat this to delete it";
+            Problem::new(Reason::OutcomeUnknown, message).retry_after(RETRY_AFTER)
+        }
+        reason @ (Reason::QueueNotEmpty | Reason::ExchangeInUse | Reason::NamespaceNotEmpty) => {
+            let (why, bindings) = (problem.message(), gone.bindings);
+            let message = format!(
+                "it came into use when a part of it was deleted already, with {bindings} bindings: {why}"
+            );
+            Problem::new(reason, message)
+        }
+        _ => problem,
+    }
+}
