@@ -79,14 +79,20 @@ impl Pair {
             }
             Life::Scene if self.steps <= SCENE_ENTRIES => self.restore(),
             _ if self.steps.is_multiple_of(RESTORE_EVERY) => self.restore(),
-            _ => Ok(()),
+            _ => {
+                // A checkpoint may be taken in parts, with entries between them.
+                if (self.steps / RESTORE_EVERY).is_multiple_of(2) {
+                    self.store(self.steps % 8);
+                }
+                Ok(())
+            }
         }
     }
 
-    /// The net changes add up to the rows; a core made of them goes on as if nothing happened.
-    fn restore(&mut self) -> Result<(), Difference> {
+    /// Stores up to so many changed rows.
+    fn store(&mut self, rows_max: usize) {
         let stored = &mut self.rows;
-        self.core.drain_changes(|key, row| {
+        self.core.drain_some_changes(rows_max, |key, row| {
             // By way of their bytes, as on a disk.
             let key = decode_row_key(&encode_row_key(&key)).expect("a key reads back");
             match row.map(|row| decode_row(&encode_row(&row)).expect("a row reads back")) {
@@ -94,6 +100,11 @@ impl Pair {
                 None => drop(stored.remove(&key)),
             }
         });
+    }
+
+    /// The net changes add up to the rows; a core made of them goes on as if nothing happened.
+    fn restore(&mut self) -> Result<(), Difference> {
+        self.store(usize::MAX);
         let rows: BTreeMap<RowKey, Row> = self.core.rows().into_iter().collect();
         for (key, row) in &rows {
             equal_in(|| format!("row {key:?}"), &Some(row), &self.rows.get(key))?;
