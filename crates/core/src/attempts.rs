@@ -10,6 +10,7 @@ use crate::id::{Fence, LeaseTime, Offset, saturating_u32};
 use crate::limits::{ATTEMPT_MEMORY_MS, ATTEMPTS_MAX};
 use crate::queue::Queue;
 use crate::row::{AttemptRange, AttemptRow, LeaseRow};
+use crate::runs::RunReader;
 use crate::settled::fence_minus_offset;
 use crate::version::DEAD_LETTERS;
 
@@ -103,7 +104,8 @@ impl Queue {
     /// Those of an attempt's leases that are still held under the same fence.
     pub(crate) fn grants_of_attempt(&self, attempt: &AttemptRow) -> Vec<Grant> {
         let mut grants = Vec::new();
-        let tell = |first, part: &LeaseRow| self.tell(first, part, &mut grants);
+        let mut runs = RunReader::new(&self.messages.runs);
+        let tell = |first, part: &LeaseRow| self.tell(&mut runs, first, part, &mut grants);
         self.group.each_held(attempt, tell);
         grants
     }

@@ -104,12 +104,12 @@ impl Deadlines {
         });
     }
 
-    /// The first message that is due, by time and offset, among those in which `find` finds one: it gets neighbours, and says the first of them that
-    /// counts.
+    /// The first message that is due, by time and offset, among those that count. `find` tells the first one that does, at or after an
+    /// offset.
     pub(crate) fn first_due(
         &mut self,
         now: WallTime,
-        find: impl Fn(Offset, u64) -> Option<Offset>,
+        find: impl Fn(Offset) -> Option<Offset>,
         queue: QueueId,
         times: &mut QueueTimes,
     ) -> Option<(WallTime, Offset)> {
@@ -250,28 +250,34 @@ impl Inner {
     fn first_due(
         &mut self,
         now: WallTime,
-        find: &impl Fn(Offset, u64) -> Option<Offset>,
+        find: &impl Fn(Offset) -> Option<Offset>,
     ) -> Option<(WallTime, Offset)> {
         while let Some((at, chunk)) = self.by_time.first().copied()
             && at <= now
         {
-            let mut due: Option<(WallTime, Offset)> = None;
+            let mut due: Option<WallTime> = None;
             let mut later: Option<WallTime> = None;
+            let mut counts_from = Offset(0);
             for (first, span) in self.spans.chunks.in_chunk(chunk) {
-                let time = span.value;
+                let (time, end) = (span.value, first.plus(span.count));
                 if time > now {
                     later = Some(later.map_or(time, |later| later.min(time)));
-                } else if due.is_none_or(|(due, _)| time < due)
-                    && let Some(found) = find(first, span.count)
-                {
-                    due = Some((time, found));
+                    continue;
+                }
+                // `find` is dear. What is due before the chunk was passed over at an earlier look.
+                if time < at || end <= counts_from || due.is_some_and(|due| due <= time) {
+                    continue;
+                }
+                counts_from = find(first).unwrap_or(Offset(u64::MAX));
+                if counts_from < end {
+                    if time == at {
+                        return Some((at, counts_from));
+                    }
+                    due = Some(time);
                 }
             }
-            if due.is_some_and(|(time, _)| time == at) {
-                return due;
-            }
             // It was looked at too early. What is due and was not found is looked at again when somebody says so.
-            self.set_time(chunk, due.map(|(time, _)| time).or(later));
+            self.set_time(chunk, due.or(later));
         }
         None
     }
@@ -286,9 +292,7 @@ mod tests {
 
     fn take(deadlines: &mut Deadlines, times: &mut QueueTimes, now: u64) -> Vec<(u64, u64)> {
         let mut taken = vec![];
-        while let Some((at, offset)) =
-            deadlines.first_due(WallTime(now), |first, _| Some(first), Q, times)
-        {
+        while let Some((at, offset)) = deadlines.first_due(WallTime(now), Some, Q, times) {
             deadlines.remove(offset, offset.plus(1), Q, times);
             taken.push((at.0, offset.0));
         }
@@ -324,7 +328,7 @@ mod tests {
         let (mut deadlines, mut times) = (Deadlines::default(), QueueTimes::new());
         // Neighbours of equal time reach into the next chunk.
         deadlines.insert(Offset(250), 10, WallTime(5), Q, &mut times);
-        let nobody = |_: Offset, _: u64| None;
+        let nobody = |_: Offset| None;
         let now = WallTime(9);
         assert_eq!(deadlines.first_due(now, nobody, Q, &mut times), None);
         assert!(times.is_empty());

@@ -76,12 +76,9 @@ impl Queue {
         context: &mut ApplyContext,
     ) -> Option<(WallTime, Offset)> {
         let ready = &self.group.ready;
-        let is_ready = |first: Offset, count: u64| {
-            let (found, _) = ready.at_or_after(first)?;
-            (found < first.plus(count)).then_some(found)
-        };
+        let next_ready = |from| ready.at_or_after(from).map(|(found, _)| found);
         let expiries = &mut self.messages.expiries;
-        expiries.first_due(context.wall_now, is_ready, self.id, &mut context.expiries)
+        expiries.first_due(context.wall_now, next_ready, self.id, &mut context.expiries)
     }
 
     /// Whether it has messages that should have expired, but this entry has done enough of that: it grants nothing until they are gone.

@@ -17,6 +17,7 @@ use crate::messages::RunPart;
 use crate::queue::Queue;
 use crate::room::Room;
 use crate::row::LeaseRow;
+use crate::runs::RunReader;
 use crate::session::Session;
 use crate::version::{DEAD_LETTERS, SHORT_ENTRIES};
 
@@ -216,11 +217,20 @@ impl Queue {
     }
 
     /// A lease range told as grants.
-    pub(crate) fn tell(&self, first: Offset, lease: &LeaseRow, grants: &mut Vec<Grant>) {
+    pub(crate) fn tell(
+        &self,
+        runs: &mut RunReader<'_>,
+        first: Offset,
+        lease: &LeaseRow,
+        grants: &mut Vec<Grant>,
+    ) {
         let mut told = 0;
         while let Some(left) = lease.count.checked_sub(told).filter(|left| *left > 0) {
             let at = first.plus(u64::from(told));
-            let Some(run_part) = self.messages.run_part(at, u64::from(left)) else {
+            let Some(run_part) = runs
+                .at(at)
+                .and_then(|run| self.messages.part_of(run, at, u64::from(left)))
+            else {
                 return;
             };
             let part = LeaseRow {
@@ -236,6 +246,7 @@ impl Queue {
     /// What a session holds, in queue order.
     pub(crate) fn grants_held(&self, session: &Session) -> Vec<Grant> {
         let mut grants = Vec::new();
+        let mut runs = RunReader::new(&self.messages.runs);
         for first in &session.leases {
             if let Some(lease) = self.group.leases.get(first) {
                 let renewal = session.row.renewal;
@@ -248,7 +259,7 @@ impl Queue {
                         deadline: session.deadline_of(first_fence, lease.deadline),
                         ..*lease
                     };
-                    self.tell(first.plus(u64::from(skip)), &part, &mut grants);
+                    self.tell(&mut runs, first.plus(u64::from(skip)), &part, &mut grants);
                 }
             }
         }

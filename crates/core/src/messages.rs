@@ -138,7 +138,16 @@ impl Messages {
 
     /// How many of `max` messages from `first` on can be told together.
     pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
-        let (start, run) = self.runs.at(first)?;
+        self.part_of(self.runs.at(first)?, first, max)
+    }
+
+    /// The same, where their run is known, and where that begins.
+    pub(crate) fn part_of(
+        &self,
+        (start, run): (Offset, Run),
+        first: Offset,
+        max: u64,
+    ) -> Option<RunPart> {
         let mut end = start.plus(u64::from(run.count)).min(first.plus(max));
         if let Some((dead, _)) = self.deaths.first_in(first..) {
             end = end.min((*dead).max(first.plus(1)));

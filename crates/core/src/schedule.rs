@@ -31,7 +31,7 @@ impl State {
                 break;
             };
             let (scheduled, times) = (&mut queue.group.scheduled, &mut self.context.scheduled);
-            let found = scheduled.first_due(now, |first, _| Some(first), id, times);
+            let found = scheduled.first_due(now, Some, id, times);
             // Another queue may be first now: that the time of this one had come was an estimate.
             if let Some((at, offset)) = found
                 && at == due

@@ -52,8 +52,10 @@ impl Queue {
             return;
         };
         session.row.prefetch = prefetch;
+        let were_counted = session.row.prefetch_bytes.is_some();
         session.row.prefetch_bytes = prefetch_bytes;
         session.held_bytes = match prefetch_bytes {
+            Some(_) if were_counted => session.held_bytes,
             Some(_) => self.bytes_held(session),
             None => 0,
         };

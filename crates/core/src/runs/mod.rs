@@ -5,6 +5,7 @@
 //! so that a backlog costs a few bytes a publish and taking messages off it writes nothing.
 
 mod chunk;
+mod reader;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -14,6 +15,7 @@ use crate::row::{Run, RunSeries};
 use crate::tracked::Tracked;
 
 pub(crate) use chunk::RunChunk;
+pub(crate) use reader::RunReader;
 
 /// Messages of a range that came with one entry of the log, told by [`Runs::each_in`].
 pub(crate) struct EntryPart {
@@ -69,17 +71,7 @@ impl Runs {
 
     /// The run that holds this offset, and where it begins.
     pub(crate) fn at(&self, at: Offset) -> Option<(Offset, Run)> {
-        let (first, chunk) = self.chunks.last_in(..=at)?;
-        if at >= first.plus(chunk.messages) {
-            return None;
-        }
-        let mut all = chunk.series(*first);
-        let (first, series) = all.find(|(first, series)| at < first.plus(series.messages()))?;
-        let into = at.0.saturating_sub(first.0);
-        let count = u64::from(series.first.count);
-        let k = into.checked_div(count)?;
-        let start = first.plus(k.saturating_mul(count));
-        Some((start, series.run(saturating_u32(k))))
+        RunReader::new(self).at(at)
     }
 
     /// Tells the messages of `first..end` by the entries that they came with. False if some offset is in
