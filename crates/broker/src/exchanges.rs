@@ -12,9 +12,6 @@ use crate::broker::Broker;
 use crate::limits::ANSWER_BYTES_MAX;
 use crate::topology::{Written, done, namespace_or_default};
 
-/// Bindings between the same two ends that are compared with one that is declared; where there are more, the log says whether it
-/// is there.
-const ALIKE_MAX: usize = 1_000;
 /// What a binding takes of the room for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
 const ROOM_BYTES: usize = 1_024;
 
@@ -123,11 +120,7 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
         let namespace = namespace_or_default(namespace);
-        let is_there = |state: &State| {
-            let alike = bindings_between(state, namespace, &binding.exchange, &binding.to);
-            let mut alike = alike.take(ALIKE_MAX);
-            alike.any(|there| there.rule == binding.rule)
-        };
+        let is_there = |state: &State| state.has_binding(namespace, &binding);
         if self.is_surely(is_there, deadline).await? {
             return Ok(WAS_THERE);
         }

@@ -8,7 +8,7 @@
 //! up ([`Urgency::WithOthers`]) make none of their own for [`ACKS_HELD_MAX`].
 //!
 //! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
-//! the log has room for, or one larger command.
+//! the log has room for, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
 //! When something falls due and no traffic moves replicated time, an entry without commands (a
 //! tick) does; when nothing is pending an idle cluster writes nothing.
 
@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ticketrail_core::limits::ENTRY_EFFORT_MAX;
 use ticketrail_core::{LeaseTime, Stamps};
 use ticketrail_proto::stored;
 use ticketrail_raft::{Leadership, ProposeError, Replica, Watcher};
@@ -247,7 +248,8 @@ impl Proposer {
         // A quarter is more than the framing takes.
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
         let mut commands: Vec<Bytes> = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut effort) = (0, 0);
+        let effort_of = |command: &Bytes| self.effort(command, stamps.lease_now);
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
             if next.forward.term < reign.term {
                 continue;
@@ -261,6 +263,16 @@ impl Proposer {
                 let count = commands.len() + taken;
                 let fits = count < ENTRY_COMMANDS_MAX && bytes + command.len() <= bytes_max;
                 if !fits && count > 0 {
+                    break;
+                }
+                // A command that comes alone goes whatever it is, and is spared the look.
+                if count == 1 {
+                    effort = effort_of(commands.first().unwrap_or(&next.forward.commands[0]));
+                }
+                if count > 0 {
+                    effort += effort_of(command);
+                }
+                if effort > ENTRY_EFFORT_MAX {
                     break;
                 }
                 bytes += command.len();
@@ -280,6 +292,13 @@ impl Proposer {
         let mut payload = BytesMut::with_capacity(bytes + commands.len() * 8 + 32);
         stored::encode_entry(stamps, &commands, &mut payload);
         payload.freeze()
+    }
+
+    fn effort(&self, command: &Bytes, now: LeaseTime) -> u64 {
+        stored::decode_command(command.clone()).map_or(0, |stored| {
+            self.replica
+                .with_state(|state| state.effort(&stored.command, &stored, now))
+        })
     }
 }
 

@@ -36,6 +36,7 @@ mod dead_letter;
 mod deadlines;
 pub mod digest;
 mod due;
+mod effort;
 mod ending;
 pub mod event;
 pub mod exchange;

@@ -169,6 +169,10 @@ pub const DEATHS_MAX: usize = 32;
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
 pub const ROWS_PER_HOLD: usize = 5_000;
+/// The [`crate::State::effort`] of the commands that a leader puts into one entry, but for one that has more by itself.
+pub const ENTRY_EFFORT_MAX: u64 = 5_000;
+/// Messages that a node settles by one command.
+pub const SETTLED_PER_COMMAND_MAX: u32 = 5_000;
 /// Messages that may move between queues during one survey of live bodies.
 pub const SURVEY_MOVES_MAX: usize = 1 << 20;
 /// Spans of messages (ready, delayed, returned, settled) that begin among so many offsets are one row.

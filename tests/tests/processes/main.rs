@@ -41,6 +41,7 @@ mod exchanges;
 mod failover;
 mod full_disk;
 mod handlers;
+mod holds;
 mod kubernetes;
 mod leases;
 mod limits;

@@ -4,6 +4,7 @@
 mod letters;
 mod many;
 mod mended;
+mod parts;
 mod routing;
 
 use std::collections::BTreeMap;

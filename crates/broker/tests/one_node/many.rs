@@ -47,7 +47,7 @@ impl Node {
     }
 
     /// Leases so many messages of `q`, and tells what would acknowledge each.
-    async fn hold(&self, max_messages: u32) -> Vec<SettleRange> {
+    pub(crate) async fn hold(&self, max_messages: u32) -> Vec<SettleRange> {
         let request = ReceiveRequest {
             max_messages,
             ..receive_one()

@@ -41,6 +41,15 @@ impl State {
         Ok(Outcome::Declared { created: true })
     }
 
+    /// Whether a binding is there.
+    #[must_use]
+    pub fn has_binding(&self, namespace: &str, binding: &Binding) -> bool {
+        let id = self.find_exchange(namespace, &binding.exchange).ok();
+        let exchange = id.and_then(|id| self.exchanges.get(&id));
+        let both = exchange.zip(self.binding_row(namespace, binding).ok());
+        both.is_some_and(|(exchange, binding)| exchange.find(&binding).is_some())
+    }
+
     /// A binding as it is kept, with its ends as they are now.
     pub(super) fn binding_row(
         &self,

@@ -66,6 +66,15 @@ impl Arrows {
         })
     }
 
+    /// How many arrows the search for a [`Arrows::way`] to an exchange may look at, counted up to `max`.
+    pub(crate) fn looks_for_way(&self, to: ExchangeId, max: usize) -> usize {
+        if self.sources(to).next().is_none() {
+            return 0;
+        }
+        let first = (RouteTarget::Exchange(ExchangeId(0)), ExchangeId(0), 0);
+        self.0.range(first..).take(max).count()
+    }
+
     /// The exchanges on a way from one to another, both included; none if there is no way.
     pub(crate) fn way(&self, from: ExchangeId, to: ExchangeId) -> Option<Vec<ExchangeId>> {
         // Backwards, since exchanges are few beside the queues that they lead to.

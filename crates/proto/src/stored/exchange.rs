@@ -8,6 +8,7 @@ use ticketrail_core::{
 };
 
 use super::bodies::Bodies;
+use super::command::StoredCommand;
 use super::error::{DecodeError, required};
 use super::message::decode_message;
 use crate::store::{self, binding::To};
@@ -111,16 +112,26 @@ impl From<v1::header_value::Value> for v1::HeaderValue {
 /// for its consumer.
 impl MessageHeaders for Bodies {
     fn headers(&self, place: u32, item: u32) -> Headers {
-        let stored = self.get(place, item);
-        let message = stored.and_then(|stored| decode_message(stored.message.clone()).ok());
-        let headers = message.map(|message| message.headers).unwrap_or_default();
-        // An empty value is that of no type, and equals none that a binding can ask for.
-        let header = |header: v1::Header| {
-            let value = header.value.as_ref().and_then(header_value_bytes);
-            (header.key, value.unwrap_or_default())
-        };
-        headers.into_iter().map(header).collect()
+        headers_of(self.get(place, item).map(|stored| stored.message.clone()))
     }
+}
+
+/// The same for a command that is in no entry yet.
+impl MessageHeaders for StoredCommand {
+    fn headers(&self, _: u32, item: u32) -> Headers {
+        headers_of(self.messages.get(item as usize).cloned())
+    }
+}
+
+fn headers_of(message: Option<Bytes>) -> Headers {
+    let message = message.and_then(|message| decode_message(message).ok());
+    let headers = message.map(|message| message.headers).unwrap_or_default();
+    // An empty value is that of no type, and equals none that a binding can ask for.
+    let header = |header: v1::Header| {
+        let value = header.value.as_ref().and_then(header_value_bytes);
+        (header.key, value.unwrap_or_default())
+    };
+    headers.into_iter().map(header).collect()
 }
 
 #[cfg(test)]
