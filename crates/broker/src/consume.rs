@@ -587,7 +587,7 @@ fn detach_in_background(inner: &Arc<Inner>, session: SessionId, owner: Owner, ho
         });
         let result = detaching
             .inner()
-            .submit(&detach, &[], Instant::now() + DETACH_MAX)
+            .submit_whole(&detach, Instant::now() + DETACH_MAX)
             .await;
         if let Err(problem) = result
             && problem.reason() != Reason::SessionNotFound
@@ -672,6 +672,6 @@ impl ConsumerHandle {
     async fn steer(&self, command: Command, deadline: Instant) -> Result<(), Problem> {
         let turn = tokio::time::timeout_at(deadline, self.turn.acquire()).await;
         let _turn = turn.map_err(|_| not_proposed())?.map_err(|_| stopped())?;
-        self.inner.submit(&command, &[], deadline).await.map(drop)
+        self.inner.submit_whole(&command, deadline).await
     }
 }

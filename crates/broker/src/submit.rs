@@ -79,6 +79,16 @@ impl Inner {
         }
     }
 
+    /// Submits a command that changes a session, again while it ends only a part of it.
+    pub(crate) async fn submit_whole(
+        &self,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        while let (_, Outcome::PartlyDeleted { .. }) = self.submit(command, &[], deadline).await? {}
+        Ok(())
+    }
+
     /// Waits a moment, or for news of a leader, before a lost command is proposed again.
     pub(crate) async fn before_again(&self, deadline: Instant) -> Result<(), Problem> {
         let mut leadership = self.leadership.clone();

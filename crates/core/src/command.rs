@@ -697,6 +697,10 @@ pub struct SetPrefetch {
 /// attach again, after which the session ends and what it holds goes back as failed; a single active consumer has no time where
 /// another one is in line. Owner does not match: `SessionNotFound`, nothing changes. In its grace already: it goes on as it was,
 /// unless `release` ends it. Answer: `Done`.
+///
+/// From version 3 on a session that holds more than [`crate::limits::DELETED_PER_COMMAND_MAX`] messages gives back only so many, by their
+/// offsets, and stays with a prefetch of 0: `PartlyDeleted`. So it does in each entry when its grace after a goodbye is over, and keeps the
+/// message that it got first to the last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DetachConsumer {
     /// The session.

@@ -75,6 +75,10 @@ impl State {
                 }
             }
             Timer::Delay(queue, first) => self.end_one_delay(queue, first),
+            Timer::Grace(session) if self.left_in_order(session) && self.ends_in_parts(session) => {
+                self.give_back_part(session, self.first_held(session));
+                return limits::DELETED_PER_COMMAND_MAX;
+            }
             Timer::Grace(session) if self.left_in_order(session) => {
                 let held = self.context.sessions.get(&session);
                 let held = held.map_or(0, |session| session.held as usize);

@@ -77,9 +77,18 @@ impl ConsumerGroup {
     }
 
     fn joins_lease(&mut self, first: Offset, next: &LeaseRow) -> bool {
-        let Some((start, before)) = self.leases.last_in(..first) else {
+        let Some((start, total)) = self.lease_to_join(first, next) else {
             return false;
         };
+        if let Some(before) = self.leases.get_mut(&start) {
+            before.count = total;
+        }
+        true
+    }
+
+    /// Where the range begins that a lease would go on with, and how many they are together.
+    fn lease_to_join(&self, first: Offset, next: &LeaseRow) -> Option<(Offset, u32)> {
+        let (start, before) = self.leases.last_in(..first)?;
         let alike = start.plus(u64::from(before.count)) == first
             && fence_minus_offset(before.first_fence, *start)
                 == fence_minus_offset(next.first_fence, first)
@@ -87,14 +96,7 @@ impl ConsumerGroup {
             && before.deadline == next.deadline
             && before.delivery_count == next.delivery_count
             && before.granted_at == next.granted_at;
-        let (start, total) = (*start, before.count.checked_add(next.count));
-        let (Some(total), true) = (total, alike) else {
-            return false;
-        };
-        if let Some(before) = self.leases.get_mut(&start) {
-            before.count = total;
-        }
-        true
+        alike.then_some((*start, before.count.checked_add(next.count)?))
     }
 
     /// Cuts `count` leases from `from` on out of the range that begins at `start`, and gives them
@@ -164,6 +166,20 @@ impl ConsumerGroup {
         deadline: LeaseTime,
         context: &mut ApplyContext,
     ) {
+        // A whole range that stays by itself is changed in its place: a renewal may meet very many.
+        if let Some(whole) = self.leases.get(&start).copied()
+            && (start, whole.count) == (from, count)
+            && self
+                .lease_to_join(start, &LeaseRow { deadline, ..whole })
+                .is_none()
+            && let Some(lease) = self.leases.get_mut(&start)
+        {
+            lease.deadline = deadline;
+            let timer = Timer::Lease(self.queue, start);
+            context.timers.remove(&(whole.deadline, timer));
+            context.timers.insert((deadline, timer));
+            return;
+        }
         match self.cut_lease(start, from, count, context) {
             Some(lease) => self.put_lease(from, LeaseRow { deadline, ..lease }, context),
             None => context.halt("a lease is not where it was seen"),

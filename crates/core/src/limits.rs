@@ -75,7 +75,8 @@ pub const EXPIRED_BESIDES_MAX: usize = 4 * EXPIRED_PER_ENTRY_MAX;
 pub const EXPIRED_SHARE: usize = EXPIRED_PER_ENTRY_MAX / 10;
 /// Messages that one queue hands to its consumers in one entry, at most, from version 3 on.
 pub const HANDED_OUT_PER_ENTRY_MAX: u32 = 10_000;
-/// Bindings, messages in flight, consumers or producers that one deletion removes, at most, from version 3 on.
+/// Bindings, messages in flight, consumers or producers that one deletion removes, at most, from version 3 on. A session that ends gives
+/// back as many messages at once.
 pub const DELETED_PER_COMMAND_MAX: usize = 5_000;
 /// Fastest speed of a queue, a million messages a second.
 pub const RATE_MAX: u64 = 1_000_000_000;

@@ -39,7 +39,7 @@ pub enum Outcome {
         /// Bindings to it that went with it.
         bindings: u64,
     },
-    /// A queue, exchange or namespace has more than one command removes. A part of that is gone, and the same command again goes on.
+    /// A queue, exchange, namespace or session has more than one command removes. A part of that is gone, and the same command again goes on.
     PartlyDeleted {
         /// Messages that went.
         messages: u64,

@@ -8,6 +8,7 @@ use crate::id::{Fence, Offset, Owner, QueueId, SessionId, saturating_u32};
 use crate::limits;
 use crate::row::SessionRow;
 use crate::state::State;
+use crate::version::SHORT_ENTRIES;
 use crate::view::SessionView;
 
 /// The stored part, and what is derived from the queue's leases.
@@ -147,13 +148,63 @@ impl State {
             return;
         };
         let (owner, queue) = (session.row.owner, session.row.queue);
-        let Some(group) = self.queues.get(&queue).map(|queue| &queue.group) else {
+        if let Some(first) = self.first_held(id) {
+            self.take_from_ended(id, owner, queue, first, 1, false);
+        }
+    }
+
+    /// The message that a session got first.
+    pub(crate) fn first_held(&self, id: SessionId) -> Option<Offset> {
+        let session = self.context.sessions.get(&id)?;
+        let group = &self.queues.get(&session.row.queue)?.group;
+        let leases = session.leases.iter();
+        let leases =
+            leases.filter_map(|first| Some((group.leases.get(first)?.first_fence, *first)));
+        leases.min().map(|(_, first)| first)
+    }
+
+    /// Whether a session holds too much to give it back at once.
+    pub(crate) fn ends_in_parts(&self, id: SessionId) -> bool {
+        let session = self
+            .context
+            .sessions
+            .get(&id)
+            .filter(|_| self.has(SHORT_ENTRIES));
+        session.is_some_and(|session| session.held > limits::DELETED_PER_COMMAND_MAX as u64)
+    }
+
+    /// Lets such a session get nothing more, and give back a part without penalty. It keeps `kept`, at which one of its ranges begins.
+    pub(crate) fn give_back_part(&mut self, id: SessionId, kept: Option<Offset>) {
+        let Some(session) = self.context.sessions.get(&id) else {
             return;
         };
-        let leases = session.leases.iter();
-        let leases = leases.filter_map(|first| Some((group.leases.get(first)?.first_fence, first)));
-        if let Some(first) = leases.min().map(|(_, first)| *first) {
-            self.take_from_ended(id, owner, queue, first, 1, false);
+        let (row, mut left) = (session.row, limits::DELETED_PER_COMMAND_MAX);
+        let starts: alloc::vec::Vec<Offset> =
+            session.leases.iter().copied().take(left + 1).collect();
+        if let Some((queue, context)) = self.change(row.queue) {
+            queue.set_prefetch(id, 0, row.prefetch_bytes, context);
+        }
+        for start in starts {
+            let Some((queue, context)) = self.change(row.queue) else {
+                return;
+            };
+            let skip = u32::from(kept == Some(start));
+            let count = queue
+                .group
+                .leases
+                .get(&start)
+                .map_or(0, |lease| lease.count - skip);
+            let (first, count) = (
+                start.plus(skip.into()),
+                count.min(saturating_u32(left as u64)),
+            );
+            if count > 0
+                && let Some(lease) = queue.end_leases(start, first, count, context)
+            {
+                queue.take_back(first, &lease, 0, context);
+                self.tell_lost(id, row.owner, row.queue, first, count);
+                left -= count as usize;
+            }
         }
     }
 

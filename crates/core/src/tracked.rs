@@ -134,6 +134,13 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         Some(old)
     }
 
+    /// Leaves it to the caller to tell that a key was removed just now; whether anybody must be told.
+    pub(crate) fn hand_over_removal(&mut self, key: &K) -> bool {
+        self.0
+            .as_mut()
+            .is_some_and(|inner| inner.dirty.remove(key).is_some())
+    }
+
     /// Puts in what is stored already. False if the key was taken.
     pub(crate) fn load(&mut self, key: K, value: V) -> bool {
         self.inner().map.insert(key, value).is_none()

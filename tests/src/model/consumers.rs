@@ -131,6 +131,12 @@ impl Model {
 
     pub(super) fn detach(&mut self, c: &DetachConsumer) -> Answer {
         self.owned(c.session, c.owner)?;
+        if c.release && self.give_back_part(c.session, None) {
+            return Ok(Outcome::PartlyDeleted {
+                messages: 0,
+                bindings: 0,
+            });
+        }
         if c.release {
             self.tell_lost(c.session);
             self.give_back(c.session);
@@ -226,7 +232,7 @@ impl Model {
     }
 
     /// What it held goes back as if it had never been granted.
-    fn give_back(&mut self, session: SessionId) {
+    pub(super) fn give_back(&mut self, session: SessionId) {
         let id = self.sessions[&session].queue;
         for offset in self.queues[&id].held_by(session) {
             self.release(id, offset, 0);
@@ -241,6 +247,9 @@ impl Model {
         if self.sessions[&session].in_order {
             let held = self.queues[&queue].held_by(session).len();
             let begun = self.queues[&queue].first_held(session);
+            if self.give_back_part(session, begun) {
+                return most;
+            }
             if let Some(offset) = begun {
                 self.fail_one(session, offset);
             }

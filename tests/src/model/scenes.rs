@@ -27,7 +27,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 24] = [
+pub const SCENES: [(&str, Scene); 25] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -76,6 +76,7 @@ pub const SCENES: [(&str, Scene); 24] = [
         parts::many_producers,
     ),
     ("a few expire beside very many", parts::expiry_beside),
+    ("a session that ends in parts", parts::large_session),
 ];
 
 fn all_namespaces() -> Played {

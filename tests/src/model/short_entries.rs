@@ -2,7 +2,7 @@
 
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits::{self, DELETED_PER_COMMAND_MAX as PART};
-use ticketrail_core::{Binding, Destination, Outcome, QueueId};
+use ticketrail_core::{Binding, Destination, Offset, Outcome, QueueId, SessionId};
 
 use super::state::{Model, Standing};
 
@@ -72,6 +72,23 @@ impl Model {
             return Some(deleted(0, 0));
         }
         self.unbind_some_of_queue(id)
+    }
+
+    /// False where the session can give back all at once.
+    pub(super) fn give_back_part(&mut self, session: SessionId, kept: Option<Offset>) -> bool {
+        let id = self.sessions[&session].queue;
+        let held = self.queues[&id].held_by(session);
+        if !self.is_too_many(held.len()) {
+            return false;
+        }
+        self.sessions.get_mut(&session).expect("just seen").prefetch = 0;
+        self.leave_line(session);
+        for offset in held.into_iter().filter(|at| Some(*at) != kept).take(PART) {
+            self.tell_lost_one(session, offset);
+            self.release(id, offset, 0);
+            self.end_lease(id, Some(session));
+        }
+        true
     }
 
     pub(super) fn unbind_some_of_queue(&mut self, id: QueueId) -> Option<Outcome> {

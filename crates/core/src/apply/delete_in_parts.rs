@@ -1,5 +1,5 @@
 //! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function here answers none,
-//! and changes nothing, where all can go at once.
+//! and changes nothing, where all can go at once. Rows are noted as gone part by part, or the last command would have to list them all.
 
 use alloc::vec::Vec;
 
@@ -7,7 +7,7 @@ use crate::event::SessionEnd;
 use crate::id::{ExchangeId, QueueId, saturating_u32};
 use crate::limits::DELETED_PER_COMMAND_MAX;
 use crate::outcome::Outcome;
-use crate::row::RouteTarget;
+use crate::row::{RouteTarget, RowKey};
 use crate::state::State;
 use crate::version::SHORT_ENTRIES;
 
@@ -24,6 +24,14 @@ impl State {
         let numbers = self.exchanges.get(&id)?.bindings.keys();
         for number in self.part_of(numbers.copied())? {
             self.remove_binding(id, number);
+            if self
+                .exchanges
+                .get_unmarked(&id)?
+                .bindings
+                .hand_over_removal(&number)
+            {
+                self.context.gone.push(RowKey::Binding(id, number));
+            }
         }
         Some(deleted(0, PART))
     }
@@ -64,6 +72,9 @@ impl State {
             let (first, lease) = queue.group.leases.first()?;
             let (first, count) = (*first, lease.count.min(left));
             let lease = queue.end_leases(first, first, count, context)?;
+            if queue.group.leases.hand_over_removal(&first) {
+                context.gone.push(RowKey::Lease(id, first));
+            }
             queue.forget(first, u64::from(count), context);
             queue.counters.purged = queue.counters.purged.saturating_add(u64::from(count));
             if let Some(holder) = lease.session

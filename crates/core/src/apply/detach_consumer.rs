@@ -14,6 +14,13 @@ impl State {
             return Err(Rejection::SessionNotFound);
         };
         let connected = session.connected();
+        if command.release && self.ends_in_parts(command.session) {
+            self.give_back_part(command.session, None);
+            return Ok(Outcome::PartlyDeleted {
+                messages: 0,
+                bindings: 0,
+            });
+        }
         if command.release {
             self.end_session(command.session, SessionEnd::Closed, true);
         } else if connected {

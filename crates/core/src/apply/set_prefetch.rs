@@ -41,7 +41,7 @@ pub(super) fn check_prefetch_bytes(bytes: Option<u64>) -> Result<(), Rejection> 
 
 impl Queue {
     /// Lets a connected consumer hold so much from now on.
-    pub(super) fn set_prefetch(
+    pub(crate) fn set_prefetch(
         &mut self,
         id: SessionId,
         prefetch: u32,

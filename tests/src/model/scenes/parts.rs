@@ -1,19 +1,22 @@
 //! What takes several entries from version 3 on.
 
 use ticketrail_core::command::{
-    CreateBinding, CreateNamespace, DeleteExchange, DeleteNamespace, DeleteQueue, OpenProducer,
+    AttachConsumer, CreateBinding, CreateNamespace, DeleteExchange, DeleteNamespace, DeleteQueue,
+    DetachConsumer, OpenProducer,
 };
 use ticketrail_core::limits::{
-    DEFAULT_NAMESPACE, DELETED_PER_COMMAND_MAX, HANDED_OUT_PER_ENTRY_MAX,
+    DEFAULT_NAMESPACE, DELETED_PER_COMMAND_MAX, HANDED_OUT_PER_ENTRY_MAX, LEASE_MS_MAX,
+    SESSION_GRACE_MS,
 };
 use ticketrail_core::{
     Binding, BindingRule, Command, Destination, ExchangeType, Outcome, ProducerId, QueueSettings,
+    SessionId,
 };
 
 use super::super::compare::Difference;
 use super::Played;
 use super::fanout::exchange;
-use super::stage::{Stage, attach, publish};
+use super::stage::{Stage, attach, owner, publish};
 
 pub(super) fn many_leases() -> Played {
     let mut stage = Stage::new()?;
@@ -34,6 +37,36 @@ pub(super) fn many_leases() -> Played {
         if_empty: false,
     };
     assert_eq!(parts(&mut stage, &Command::DeleteQueue(delete))?, 3);
+    stage.end()
+}
+
+pub(super) fn large_session() -> Played {
+    let mut stage = Stage::new()?;
+    stage.queue("orders", QueueSettings::default())?;
+    stage.play(vec![
+        publish("orders", 501, None);
+        DELETED_PER_COMMAND_MAX / 500
+    ])?;
+    for (release, commands) in [(true, 2), (false, 1)] {
+        stage.one(Command::AttachConsumer(AttachConsumer {
+            lease_ms: Some(LEASE_MS_MAX),
+            ..attach("orders", 1, 1, 9_000)
+        }))?;
+        let detach = DetachConsumer {
+            session: SessionId(1),
+            owner: owner(1),
+            release,
+            in_order: true,
+        };
+        assert_eq!(
+            parts(&mut stage, &Command::DetachConsumer(detach))?,
+            commands
+        );
+    }
+    for (ms, left) in [(SESSION_GRACE_MS, 1), (1, 0)] {
+        stage.sleep(ms)?;
+        assert_eq!(stage.pair.model.sessions.len(), left);
+    }
     stage.end()
 }
 
