@@ -315,7 +315,9 @@ mod tests {
             ready.take_next(1, false);
         }
         assert_eq!(order, [(31, 4), (9, 1), (9, 3), (USUAL, 0), (0, 2)]);
-        ready.drain_changes(QueueId(1), &mut |key, _| panic!("{key:?} was never stored"));
+        ready.drain_changes(&mut 100, QueueId(1), &mut |key, _| {
+            panic!("{key:?} was never stored")
+        });
         assert!(ready.others.is_none());
     }
 

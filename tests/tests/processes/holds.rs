@@ -17,7 +17,6 @@ fn size() -> usize {
 
 async fn start() -> Cluster {
     let cluster = Cluster::builder().nodes(1).start().await;
-    cluster.has_newest_version().await;
     cluster.queue("beside").create().await;
     cluster
 }
