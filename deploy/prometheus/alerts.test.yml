@@ -269,7 +269,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ticketrail, instance: a}
             exp_annotations:
-              summary: "a knows of no majority: it is cut off, or the cluster has no leader"
+              summary: "a answers no calls: it is cut off from its leader, or the cluster has none"
 
   - name: a backlog that nobody works on, and a paused one
     interval: 1m

@@ -22,7 +22,14 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} knows of no majority: it is cut off, or the cluster has no leader"
+          summary: "{{ $labels.instance }} answers no calls: it is cut off from its leader, or the cluster has none"
+
+      - alert: TicketrailNotWell
+        expr: ticketrail_ready == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not well: stop no other node. `ticketrail cluster status` says why"
 
       - alert: TicketrailLeaderChanges
         expr: increase(ticketrail_raft_leader_changes_total[15m]) > 5
@@ -36,6 +43,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.peer }} is {{ $value }} entries behind the leader"
+
+      - alert: TicketrailReplicaOverdue
+        # However few entries they are.
+        expr: max by (job, peer) (ticketrail_raft_peer_overdue_entries) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} does not catch up: its leader waits for {{ $value }} entries. Stop no other node"
 
       - alert: TicketrailDiverged
         expr: increase(ticketrail_digests_differ_total[15m]) > 0

@@ -401,6 +401,19 @@ fn caught(planted: Planted, only: &'static [Fault], seeds: u64, signs: &[&str]) 
     assert!(found.is_some(), "no seed of {seeds} caught {planted:?}");
 }
 
+#[test]
+fn a_node_that_hears_its_leader_and_cannot_reach_it_says_so() {
+    let only = &[Fault::LeaderUnreachable];
+    for seed in 1..=number("TICKETRAIL_SIM_SEEDS", 2) {
+        clean(Options {
+            only,
+            traced: false,
+            ..Options::new(seed)
+        });
+    }
+    caught(Planted::WayUntried, only, 2, &["cannot reach its leader"]);
+}
+
 /// The bug for which `enable_leader_restore` is off: a leader that restarts in its old term uses log
 /// ids again of entries which its crash took and its followers have.
 #[test]

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::announce::announce;
 use crate::bodies::{BROWSED_BYTES_MAX, Bodies, DELIVERED_BYTES_MAX};
 use crate::farewell::Farewell;
+use crate::health::{self, Observed};
 use crate::hub::Hub;
 use crate::lane::{Intake, Lane, LaneSenders, lanes};
 use crate::lost_nodes::{PeerProcess, Peers, watch_for_lost_nodes};
@@ -104,6 +105,8 @@ pub(crate) struct Inner {
     /// See [`crate::farewell`].
     pub(crate) farewell: Farewell,
     pub(crate) suggestions: Suggestions,
+    /// See [`crate::health`].
+    pub(crate) observed: std::sync::Mutex<Observed>,
     /// See [`crate::needed_version`]: the next version of the state machine waits for a member that is away.
     pub(crate) waited_in_vain: AtomicBool,
     pub(crate) forwarder: LaneSenders<Proposal>,
@@ -154,6 +157,7 @@ impl Broker {
             peers: Arc::new(peers),
             farewell: Farewell::default(),
             suggestions: Suggestions::default(),
+            observed: std::sync::Mutex::default(),
             waited_in_vain: AtomicBool::new(false),
             routes,
             waiting: PerLane {
@@ -211,6 +215,10 @@ impl Broker {
         spawn("word of what is given up", given_up.boxed());
         let letters = crate::dead_letters::work(Arc::clone(&inner));
         spawn("work on dead letters", letters.boxed());
+        let looks = health::watch(Arc::clone(&inner));
+        spawn("watch over health", looks.boxed());
+        let tries = health::try_the_leader(Arc::clone(&inner), link);
+        spawn("watch over the way to the leader", tries.boxed());
         Ok(Self {
             inner,
             tasks: Arc::new(tokio::sync::Mutex::new(tasks)),

@@ -11,7 +11,8 @@
 //! one's own applied state, and a command whose term ended without it is known to be lost and is
 //! tried again ([`submit`]).
 //!
-//! What is let in, and what is refused while a node is short of something, says [`Admission`].
+//! What is let in, and what is refused while a node is short of something, says [`Admission`]. Whether a node is well
+//! says [`Broker::health`].
 //!
 //! A protocol reads requests and writes answers; what lies between is here. It says what a call does
 //! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]), holds names and other fields to what
@@ -39,6 +40,7 @@ mod exchanges;
 mod explain_route;
 mod farewell;
 mod given_up_log;
+mod health;
 mod hub;
 mod in_flight;
 mod lane;
@@ -75,6 +77,7 @@ pub use counts::BrokerFigures;
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, MessageFilter};
 pub use deliver::{Deliveries, Delivery};
 pub use explain_route::ExplainedRoute;
+pub use health::{Health, Unwell, has_quorum};
 pub use leases::LeaseHolders;
 pub use lost_nodes::PeerProcess;
 pub use members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};

@@ -31,6 +31,10 @@ pub trait Link: Send + Sync + 'static {
         leader: NodeId,
         forward: Forward,
     ) -> BoxFuture<'static, Result<(), LinkError>>;
+
+    /// Tries the way to `leader`, for two seconds at most, and changes nothing. `Ok`: its [`crate::Broker::overdue_entries`] of this node.
+    /// Else why it was not reached.
+    fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>>;
 }
 
 /// Commands for a leader.
@@ -195,6 +199,10 @@ mod tests {
     struct Silent(AtomicUsize);
 
     impl Link for Silent {
+        fn reach(&self, _: NodeId) -> BoxFuture<'static, Result<u64, String>> {
+            Box::pin(std::future::pending())
+        }
+
         fn forward(&self, _: NodeId, _: Forward) -> BoxFuture<'static, Result<(), LinkError>> {
             self.0.fetch_add(1, Ordering::Relaxed);
             Box::pin(std::future::pending())
@@ -205,6 +213,10 @@ mod tests {
     struct Says(Result<(), LinkError>);
 
     impl Link for Says {
+        fn reach(&self, _: NodeId) -> BoxFuture<'static, Result<u64, String>> {
+            Box::pin(std::future::pending())
+        }
+
         fn forward(&self, _: NodeId, _: Forward) -> BoxFuture<'static, Result<(), LinkError>> {
             Box::pin(std::future::ready(self.0))
         }

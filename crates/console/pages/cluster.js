@@ -68,7 +68,7 @@ export function clusterPage() {
       h("th", { scope: "row" }, `node ${node.id}`), h("td", {}, node.up ? (node.id === leader ? h("b", {}, "leader") : node.role) : h("span", { class: "bad", title: node.remark }, "no answer")),
       h("td", { class: "wide" }, node.address), h("td", { class: "number" }, node.lag_entries === null ? "–" : count(node.lag_entries)),
       h("td", { class: "number wide" }, bytes(node.disk_taken_bytes)), h("td", { class: "number wide" }, bytes(node.disk_free_bytes)),
-      h("td", {}, node.up ? h("small", {}, node.remark) : null, buttonsOf(node)))));
+      h("td", {}, node.up ? h("small", { class: node.why_not_well ? "bad" : "" }, node.remark || (node.why_not_well ? `not well: ${node.why_not_well} ` : "")) : null, buttonsOf(node)))));
     const seen = new Map([...past.events, ...live.events].map((event) => [`${event.at} ${event.text}`, event]));
     const all = [...seen.values()].sort((one, other) => one.at - other.at);
     speed.show([...past.samples, now()], all);

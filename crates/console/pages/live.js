@@ -12,7 +12,7 @@
  */
 /**
  * @typedef {object} ClusterNode
- * @property {number} id @property {string | null} role @property {boolean} up @property {string} remark
+ * @property {number} id @property {string | null} role @property {boolean} up @property {string} remark @property {string | null} why_not_well
  * @property {string} address @property {string} version @property {number | null} applied_index
  * @property {number | null} lag_entries @property {number | null} disk_taken_bytes @property {number | null} disk_free_bytes
  */

@@ -136,7 +136,7 @@ export function overviewPage() {
       total("oldest waiting", Number.isFinite(oldest) ? about((live.at - oldest) / 1000) : "–"),
       total("dead letters", dead > 0 ? h("a", { class: "bad", href: "/dead-letters" }, count(dead)) : "0"));
     showNeeds(queues, targets);
-    refill(nodes, live.cluster.nodes.map((node) => h("li", { class: node.up ? "up" : "down" },
+    refill(nodes, live.cluster.nodes.map((node) => h("li", { class: node.up ? (node.why_not_well ? "up unwell" : "up") : "down" },
       h("a", { href: "/cluster" }, `node ${node.id}`), " ",
       node.up ? (node.id === live.cluster.leader ? "leads" : (node.role ?? "")) : "does not answer",
       h("small", {}, node.up ? `${node.lag_entries ? `${many(node.lag_entries, "entry").replace("entrys", "entries")} behind, ` : ""}${bytes(node.disk_free_bytes)} free` : ""))));
@@ -163,6 +163,8 @@ export function overviewPage() {
     found.sort((one, other) => Number(other.grave) - Number(one.grave));
     const down = live.cluster.nodes.filter((node) => !node.up);
     const told = down.map((node) => h("li", { class: "grave" }, h("b", {}, `node ${node.id}`), " does not answer ", h("a", { href: "/cluster" }, "See the cluster")));
+    const unwell = live.cluster.nodes.filter((node) => node.up && node.why_not_well);
+    told.push(...unwell.map((node) => h("li", { class: "grave" }, h("b", {}, `node ${node.id}`), ` is not well: ${node.why_not_well} `, h("a", { href: "/cluster" }, "See the cluster"))));
     if (live.cluster.publishes_refused) told.unshift(h("li", { class: "grave" }, h("b", {}, "Nobody can publish: "), live.cluster.publishes_refused));
     told.push(...found.slice(0, TOLD_MAX).map((one) => h("li", { class: one.grave ? "grave" : "" }, one.text, " ", h("a", { href: one.link }, one.what))));
     if (found.length > TOLD_MAX) told.push(h("li", {}, h("a", { href: "/queues" }, `${count(found.length - TOLD_MAX)} more`)));

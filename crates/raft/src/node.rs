@@ -310,6 +310,7 @@ impl<R: Runtime> Engine for Node<R> {
     fn status(&self) -> Status {
         let metrics = self.metrics();
         let is_leader = metrics.state.is_leader();
+        let durable_index = self.log.state().durable_index;
         let contact = self.shared.since_leader_contact().filter(|_| !is_leader);
         let applied = self.shared.lock();
         Status {
@@ -318,6 +319,7 @@ impl<R: Runtime> Engine for Node<R> {
             voted_for: Some(NodeId(metrics.vote.leader_id().voted_for)).filter(|id| id.0 != 0),
             leader: metrics.current_leader.map(NodeId),
             last_log_index: metrics.last_log_index,
+            durable_index,
             committed_index: metrics.cluster_committed.map(|id| id.index),
             applied_index: applied.last.map(|id| id.index),
             snapshot_index: metrics.snapshot.map(|id| id.index),

@@ -34,6 +34,8 @@ pub struct Status {
     pub leader: Option<NodeId>,
     /// The last entry of its log.
     pub last_log_index: Option<u64>,
+    /// The last entry that is synced to its disk.
+    pub durable_index: Option<u64>,
     /// The last entry that it knows to be committed.
     pub committed_index: Option<u64>,
     /// The last entry that it has applied.

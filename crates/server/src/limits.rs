@@ -109,6 +109,10 @@ pub(crate) const STRANGER_TELL: Duration = Duration::from_secs(60);
 pub(crate) const STRANGERS_TOLD_MAX: usize = 16;
 /// How long the number of a node that comes in may take to be looked up at the address that it is known at: within [`HELLO_WAIT_MAX`].
 pub(crate) const HOLDER_WAIT_MAX: Duration = Duration::from_millis(500);
+/// How long a node that is to vote tries its way to the leader that asks: within [`HELLO_WAIT_MAX`].
+pub(crate) const WAY_BACK_WAIT_MAX: Duration = Duration::from_millis(500);
+/// A node that joins says so when it has not reached its leader for so long.
+pub(crate) const JOIN_UNREACHED_TELL: Duration = Duration::from_secs(2);
 /// A first member whose own address does not lead to it takes part all the same after so long: some networks have no way back.
 pub(crate) const OWN_ADDRESS_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node without a leader asks this often whether it still belongs to the cluster.
@@ -127,8 +131,6 @@ pub(crate) const BACKUP_PIECE_BYTES: usize = 1 << 20;
 pub(crate) const ADDRESS_BYTES_MAX: usize = 255;
 /// The reported health is looked at so often.
 pub(crate) const HEALTH_LOOK: Duration = Duration::from_millis(250);
-/// Without a sign of a quorum for so long, a node is not serving.
-pub(crate) const QUORUM_SILENCE_MAX: Duration = Duration::from_secs(1);
 /// A node that hears of no quorum for so long, which is longer than any election, sends its clients
 /// elsewhere.
 pub(crate) const QUORUM_LOST_AFTER: Duration = Duration::from_secs(3);
@@ -153,9 +155,6 @@ pub(crate) const LAST_FRAMES_MAX: Duration = Duration::from_secs(10);
 pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
 /// What a client waits before it tries again after this node stopped.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(100);
-
-/// Entries that a node may be behind what it knows to be committed and still is ready.
-pub(crate) const READY_BEHIND_MAX: u64 = 10_000;
 
 /// Queues with series of their own, where the configuration does not say.
 pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;

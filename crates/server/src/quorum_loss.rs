@@ -1,11 +1,12 @@
-//! A node that hears of no majority: it can do nothing for its clients, which others may serve.
+//! A node that hears of no majority, cannot reach its leader or gets nothing from it: it can do nothing for its clients,
+//! which others may serve.
 
 use std::sync::Arc;
 
+use ticketrail_broker::Unwell;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 
-use crate::health::has_quorum;
 use crate::limits;
 use crate::node::Node;
 
@@ -25,7 +26,7 @@ impl QuorumLoss {
     pub(crate) fn set(&self, is_lost: bool) {
         let changed = |known: &mut bool| std::mem::replace(known, is_lost) != is_lost;
         match (self.0.send_if_modified(changed), is_lost) {
-            (true, true) => tracing::warn!("no majority of the nodes is there"),
+            (true, true) => tracing::warn!("no majority of the nodes is there for this node"),
             (true, false) => tracing::info!("a majority of the nodes is there again"),
             (false, _) => {}
         }
@@ -64,16 +65,25 @@ impl QuorumLoss {
 impl Node {
     /// Refuses at once what would only wait in vain; nothing was done.
     pub(crate) fn check_quorum(&self) -> Result<(), Problem> {
-        let has_quorum = || has_quorum(&self.broker.replica().status());
-        match self.quorum_loss.is_still(has_quorum) {
-            true => Err(self.towards(Problem::no_leader(limits::RETRY_AFTER))),
-            false => Ok(()),
+        if !self.quorum_loss.is_still(|| self.broker.health().serving) {
+            return Ok(());
         }
+        let problem = match self.broker.health().unwell {
+            None | Some(Unwell::NoLeader | Unwell::NoMajority) => {
+                Problem::no_leader(limits::RETRY_AFTER)
+            }
+            Some(why) => {
+                let message =
+                    format!("nothing was done, try another node; this one is not well: {why}");
+                Problem::new(Reason::NoLeader, message).retry_after(limits::RETRY_AFTER)
+            }
+        };
+        Err(self.towards(problem))
     }
 
     /// What is told to a stream whose node lost its quorum.
     pub(crate) fn lost_quorum(&self) -> Problem {
-        let message = "this node hears of no majority; whether what is not answered was done is not known: \
+        let message = "this node is cut off from the majority; whether what is not answered was done is not known: \
              repeat it at another node with the same sequences or receipts";
         let problem = Problem::new(Reason::OutcomeUnknown, message);
         self.towards(problem.retry_after(limits::RETRY_AFTER))

@@ -20,6 +20,8 @@ pub struct Behaviour {
     pub drop_answers: bool,
     /// Each piece of data waits so long, in both directions.
     pub delay: Duration,
+    /// A connection breaks at a piece of more than 16 KiB: heartbeats get through, and large entries do not.
+    pub small_only: bool,
 }
 
 impl Behaviour {
@@ -28,6 +30,7 @@ impl Behaviour {
         cut: false,
         drop_answers: false,
         delay: Duration::ZERO,
+        small_only: false,
     };
     /// Nothing gets through.
     pub const CUT: Self = Self {
@@ -144,6 +147,9 @@ async fn copy(
             return;
         };
         let now = *behaviour.borrow();
+        if now.small_only && count > 16 << 10 {
+            return;
+        }
         if !now.delay.is_zero() {
             sleep(now.delay).await;
         }

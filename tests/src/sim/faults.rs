@@ -59,6 +59,8 @@ pub enum Fault {
     SnapshotKills,
     /// A process may open no more files. No seed draws it: it must be asked for.
     TooFewFiles,
+    /// A node hears and answers its leader, and cannot call it. No seed draws it: it is judged where nothing else is wrong.
+    LeaderUnreachable,
 }
 
 const FAULTS: [Fault; 23] = [
@@ -210,6 +212,7 @@ impl World {
             Fault::Members => self.change_members().await,
             Fault::DiskLost => self.lose_disk().await,
             Fault::SnapshotKills => self.kill_in_snapshots().await,
+            Fault::LeaderUnreachable => self.bar_from_leader(node).await,
         }
     }
 

@@ -21,4 +21,5 @@ mod port;
 pub mod run;
 mod runtime;
 mod snapshots;
+mod unreachable;
 mod world;

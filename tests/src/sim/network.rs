@@ -80,6 +80,8 @@ struct State {
     dice: Dice,
     nodes: BTreeMap<u64, Reachable>,
     cut: BTreeSet<Way>,
+    /// Calls are lost on this way, and answers are not.
+    barred: Option<Way>,
     /// When the last message of a way arrives.
     arrival: BTreeMap<Way, Instant>,
     /// What is on a connection that keeps the order, and when its last message arrives.
@@ -150,6 +152,7 @@ impl Network {
                 dice,
                 nodes: BTreeMap::new(),
                 cut: BTreeSet::new(),
+                barred: None,
                 arrival: BTreeMap::new(),
                 lanes: BTreeMap::new(),
                 weather: FAIR,
@@ -196,6 +199,22 @@ impl Network {
 
     pub(crate) fn mend(&self, way: Way) {
         self.lock().cut.remove(&way);
+    }
+
+    pub(crate) fn bar(&self, way: Option<Way>) {
+        self.lock().barred = way;
+    }
+
+    pub(crate) fn is_barred(&self, way: Way) -> bool {
+        self.lock().barred == Some(way)
+    }
+
+    /// Whom a call would reach now, and be answered by. It draws no dice, so that tries of the way leave the weather of a seed alone.
+    pub(crate) fn reached(&self, way: Way) -> Option<Reachable> {
+        let is_cut = |way| self.lock().cut.contains(&way);
+        let is_open = !is_cut(way) && !is_cut((way.1, way.0)) && !self.is_barred(way);
+        let is_untried = self.planted == Some(Planted::WayUntried);
+        self.node(way.1).filter(|_| is_open || is_untried)
     }
 
     pub(crate) fn heal(&self) {
@@ -326,7 +345,7 @@ impl Network {
         let delay_us = state.dice.between(50, weather.delay_us_max);
         // A connection loses nothing but itself, so a loss is rarer.
         let lost = state.dice.percent(weather.lost_percent / 3);
-        if lost || state.cut.contains(&way) {
+        if lost || state.cut.contains(&way) || state.barred == Some(way) {
             state.carried.lost += 1;
             return answered;
         }

@@ -24,6 +24,8 @@ pub enum Planted {
     HalfEntry,
     /// Reads see what a node happens to have applied.
     StaleReads,
+    /// A node takes a leader that it hears for one that it reaches.
+    WayUntried,
 }
 
 /// The node that leaves something out.

@@ -39,7 +39,10 @@ impl Transport for Port {
             wall_ms: self.wall.now_ms(),
             knows: self.knows,
         };
-        let arrivals = self.network.arrivals(way);
+        let arrivals = match self.network.is_barred(way) {
+            true => Vec::new(),
+            false => self.network.arrivals(way),
+        };
         if let Some(again) = arrivals.get(1) {
             let (unheard, _) = oneshot::channel();
             let again = self
@@ -73,6 +76,19 @@ impl Transport for Port {
 }
 
 impl Link for Port {
+    fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>> {
+        let overdue = self.network.reached((self.from, leader.0)).map(|node| {
+            let status = node.broker.replica().status();
+            node.broker.overdue_entries(&status, NodeId(self.from))
+        });
+        Box::pin(async move {
+            if overdue.is_none() {
+                tokio::time::sleep(FORWARD_WAIT).await;
+            }
+            overdue.ok_or_else(|| "no answer in time".to_owned())
+        })
+    }
+
     fn forward(
         &self,
         leader: NodeId,

@@ -230,6 +230,7 @@ impl World {
         }
         self.drain(operator).await;
         self.jobs_end(operator).await;
+        self.all_get_well().await;
         for node in self.network.running() {
             let status = node.broker.replica().status();
             if node.life.panicked() {

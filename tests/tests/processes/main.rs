@@ -69,6 +69,7 @@ mod systemd;
 mod times;
 mod top;
 mod upgrade;
+mod well;
 
 use std::env;
 use std::io::{self, Write as _};

@@ -180,7 +180,7 @@ impl Inner {
         voters.insert(node);
         self.soon(deadline, |status| {
             caught_up(status, node)?;
-            quorum::check(status, &voters)
+            quorum::check(&self.without_laggards(status), &voters)
         })
         .await?;
         self.step(MemberChange::Promote(node), deadline).await?;
@@ -195,8 +195,10 @@ impl Inner {
         }
         let mut voters = quorum::voters(&status);
         voters.remove(&node);
-        self.soon(deadline, |status| quorum::check(status, &voters))
-            .await?;
+        self.soon(deadline, |status| {
+            quorum::check(&self.without_laggards(status), &voters)
+        })
+        .await?;
         if node == status.node_id {
             self.hand_over(None, deadline).await?;
             return Err(Problem::not_leader(None));

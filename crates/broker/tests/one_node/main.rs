@@ -56,6 +56,10 @@ impl Transport for Alone {
 }
 
 impl Link for Alone {
+    fn reach(&self, _: NodeId) -> BoxFuture<'static, Result<u64, String>> {
+        Box::pin(std::future::pending())
+    }
+
     fn forward(&self, _: NodeId, _: Forward) -> BoxFuture<'static, Result<(), LinkError>> {
         Box::pin(async { Err(LinkError::NotTaken) })
     }

@@ -20,6 +20,18 @@ pub(crate) fn state(state: &NodeState) -> String {
     }
 }
 
+/// The same for a table, which has no room for the reason.
+pub(crate) fn state_cell(how: &NodeState, why_not_well: Option<&str>) -> String {
+    match (how, why_not_well) {
+        (NodeState::Up, Some(_)) => "up, not well".to_owned(),
+        _ => state(how),
+    }
+}
+
+pub(crate) fn not_well(node_id: u64, why: &str) -> String {
+    format!("node {node_id} is not well: {why}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

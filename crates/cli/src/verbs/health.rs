@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde_json::{Value, json};
-use ticketrail_client::proto::PublishesRefused;
+use ticketrail_client::proto::{GetClusterResponse, PublishesRefused};
 use ticketrail_client::{Client, ClientOptions, Error, HealthOf};
 use tokio::time::sleep;
 
@@ -23,6 +23,8 @@ struct Said {
     is_well: Result<bool, Error>,
     /// It is well, and takes no messages all the same.
     refuses: Option<PublishesRefused>,
+    /// Why it is not well, where it says.
+    why: Option<String>,
 }
 
 pub(super) async fn run(context: &Context, args: Health) -> Result {
@@ -42,8 +44,12 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
         let refuses = one.refuses.as_ref().map_or(Value::Null, refused_json);
         let object = json!({
             "endpoint": one.endpoint, well: one.is_well(), "state": state, "publishes_refused": refuses,
+            "why_not_well": one.why,
         });
-        let sentence = format!("{} is {state}", one.endpoint);
+        let sentence = match &one.why {
+            Some(why) => format!("{} is {state}: {why}", one.endpoint),
+            None => format!("{} is {state}", one.endpoint),
+        };
         context.show.done(&sentence, &object)?;
         if !one.is_well() {
             unwell.push(one.endpoint);
@@ -65,27 +71,32 @@ async fn look(context: &Context, of: HealthOf) -> Vec<Said> {
         let options = ClientOptions::new()
             .timeout(timeout)
             .unreachable_max(Duration::ZERO);
-        let (is_well, refuses) = match options.connect_lazy([endpoint]) {
+        let (is_well, seen) = match options.connect_lazy([endpoint]) {
             Ok(client) => ask(&client, of).await,
             Err(error) => (Err(error), None),
+        };
+        let (refuses, why) = match (&is_well, seen) {
+            (Ok(true), Some(seen)) => (seen.publishes_refused, None),
+            (_, seen) => (None, seen.map(|seen| seen.why_not_well)),
         };
         Said {
             endpoint: endpoint.to_owned(),
             is_well,
             refuses,
+            why: why.filter(|why| !why.is_empty()),
         }
     });
     join_all(asked).await
 }
 
-async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<PublishesRefused>) {
+async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetClusterResponse>) {
     let is_well = client.health(of).await;
-    let refuses = match (&is_well, of) {
-        // Whoever cannot say more is well all the same.
-        (Ok(true), HealthOf::Readiness) => client.cluster().await.ok(),
+    let seen = match (&is_well, of) {
+        // Whoever cannot say more has answered all the same.
+        (Ok(_), HealthOf::Readiness) => client.cluster().await.ok(),
         _ => None,
     };
-    (is_well, refuses.and_then(|seen| seen.publishes_refused))
+    (is_well, seen)
 }
 
 impl Said {

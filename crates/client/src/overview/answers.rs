@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_proto::v1::{GetClusterResponse, PublishesRefused};
+use ticketrail_proto::v1::{GetClusterResponse, Node, PublishesRefused};
 
 use super::node::KnownNode;
 use crate::error::{Error, Result};
@@ -84,17 +84,32 @@ impl Answers {
                 known.endpoint = Some(&one.endpoint);
             }
         }
+        for known in nodes.values_mut().filter(|known| known.error.is_none()) {
+            known.why_not_well = self.why_not_well(known.node_id);
+        }
         nodes.into_values().collect()
+    }
+
+    /// Why a node is not well, as it says itself, else as its leader finds.
+    pub fn why_not_well(&self, node_id: u64) -> Option<&str> {
+        let own = self.seen().filter(|seen| seen.answering_node_id == node_id);
+        let found = self.by_leader(node_id).map(|node| &node.leader_finding);
+        let mut said = own.map(|seen| &seen.why_not_well).chain(found);
+        said.find(|why| !why.is_empty()).map(String::as_str)
     }
 
     /// Entries of the leader's log that a node is not known to hold; none where no leader answered.
     pub fn lag_entries(&self, node_id: u64) -> Option<u64> {
+        self.by_leader(node_id)?.lag_entries
+    }
+
+    /// A member, as the newest leader that answered sees it.
+    fn by_leader(&self, node_id: u64) -> Option<&Node> {
         let of_leader = self
             .seen()
             .filter(|seen| seen.leader_node_id == seen.answering_node_id);
         let newest = of_leader.max_by_key(|seen| seen.term)?;
-        let node = newest.nodes.iter().find(|node| node.node_id == node_id)?;
-        node.lag_entries
+        newest.nodes.iter().find(|node| node.node_id == node_id)
     }
 }
 
@@ -103,7 +118,7 @@ mod tests {
     use super::*;
     use crate::error::CONNECT_FAILED;
     use crate::overview::NodeState;
-    use ticketrail_proto::v1::{Node, NodeRole};
+    use ticketrail_proto::v1::NodeRole;
     use tonic::Code;
 
     /// What node `id` sees in this term: three members, of which the first leads.

@@ -26,6 +26,8 @@ pub struct NodeRow {
     pub disk_free_bytes: Option<u64>,
     /// Whether it answers, and why not.
     pub state: NodeState,
+    /// See [`KnownNode::why_not_well`].
+    pub why_not_well: Option<String>,
 }
 
 impl NodeRow {
@@ -47,6 +49,7 @@ impl NodeRow {
             disk_taken_bytes: disk.map(taken),
             disk_free_bytes: disk.map(|disk| disk.free_bytes),
             state: node.state(),
+            why_not_well: node.why_not_well.map(str::to_owned),
         }
     }
 }
@@ -89,6 +92,8 @@ pub struct KnownNode<'a> {
     pub error: Option<&'a Error>,
     /// Where it was asked; none where it was not.
     pub endpoint: Option<&'a str>,
+    /// Why no other node should stop now, as it says itself, else as its leader finds. None where it is well, or down.
+    pub why_not_well: Option<&'a str>,
 }
 
 impl<'a> KnownNode<'a> {

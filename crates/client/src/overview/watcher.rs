@@ -107,6 +107,7 @@ impl Watcher {
             seen.leader_node_id = None;
             for node in &mut seen.nodes {
                 (node.role, node.state) = (None, NodeState::Silent);
+                node.why_not_well = None;
             }
             return false;
         };

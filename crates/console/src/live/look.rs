@@ -50,6 +50,8 @@ pub(super) struct Node {
     pub(super) up: bool,
     /// How it is, where that is worth a word.
     remark: String,
+    /// Why no other node should stop now.
+    why_not_well: Option<String>,
     address: String,
     version: String,
     applied_index: Option<u64>,
@@ -229,6 +231,7 @@ fn node(row: &NodeRow) -> Node {
         role: row.role.map(role),
         up: row.state.is_up(),
         remark,
+        why_not_well: row.why_not_well.clone(),
         address: row.client_address.clone(),
         version: row.server_version.clone(),
         applied_index: row.applied_index,

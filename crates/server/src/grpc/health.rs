@@ -2,23 +2,20 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures::{Stream, StreamExt};
-use ticketrail_raft::{Replica, Status as Replicated};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 use tonic_health::ServingStatus;
+use tonic_health::pb::health_check_response::ServingStatus as Answered;
 use tonic_health::pb::health_server::{Health as HealthService, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use tonic_health::server::{HealthReporter, HealthService as TonicHealth};
 
-use crate::health::Health;
 use crate::limits;
 use crate::node::SharedNode;
-use crate::quorum_loss::QuorumLoss;
-use crate::stopping::Stopping;
 
 /// Says that the process lives, whatever the cluster does.
 const LIVENESS: &str = "liveness";
-/// Says whether clients should be sent here: serving, and caught up.
+/// Says whether clients should be sent here: the node is well.
 const READINESS: &str = "readiness";
 /// The names that say whether requests are served: the whole server, and each service.
 const SERVING: &[&str] = &[
@@ -44,7 +41,17 @@ impl HealthService for EndingHealth {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
-        self.inner.check(request).await
+        if request.get_ref().service != READINESS {
+            return self.inner.check(request).await;
+        }
+        // As it is now, and as `/readyz` and `GetCluster` tell it: what was reported is a moment old.
+        let status = match self.node.health().unwell {
+            None => Answered::Serving,
+            Some(_) => Answered::NotServing,
+        };
+        Ok(Response::new(HealthCheckResponse {
+            status: status.into(),
+        }))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
@@ -78,36 +85,33 @@ pub(crate) async fn health(
     (reporter, service)
 }
 
-/// Reports NOT_SERVING while this node knows of no quorum, until the node stops; and tells its streams
+/// Reports NOT_SERVING while this node can answer no calls, until the node stops; and tells its streams
 /// and calls when that lasts.
-pub(crate) async fn watch(
-    reporter: HealthReporter,
-    replica: Replica,
-    quorum_loss: QuorumLoss,
-    stopping: Stopping,
-) {
-    let mut leadership = replica.leadership();
+pub(crate) async fn watch(reporter: HealthReporter, node: SharedNode) {
+    let mut leadership = node.broker.leadership();
     let mut look = tokio::time::interval(limits::HEALTH_LOOK);
-    let mut reported = Health::of(&Replicated::default(), true);
+    let (mut was_serving, mut was_ready) = (false, false);
     let mut last_quorum = Instant::now();
     loop {
         tokio::select! {
             changed = leadership.changed() => if changed.is_err() { break },
             _ = look.tick() => {}
-            () = stopping.refuses() => break,
+            () = node.stopping.refuses() => break,
         }
-        let health = Health::of(&replica.status(), false);
+        let health = node.broker.health();
+        let ready = health.unwell.is_none();
         if health.serving {
             last_quorum = Instant::now();
         }
-        quorum_loss.set(last_quorum.elapsed() >= limits::QUORUM_LOST_AFTER);
-        if health.serving != reported.serving {
+        node.quorum_loss
+            .set(last_quorum.elapsed() >= limits::QUORUM_LOST_AFTER);
+        if health.serving != was_serving {
             report(&reporter, SERVING, health.serving).await;
         }
-        if health.ready != reported.ready {
-            report(&reporter, &[READINESS], health.ready).await;
+        if ready != was_ready {
+            report(&reporter, &[READINESS], ready).await;
         }
-        reported = health;
+        (was_serving, was_ready) = (health.serving, ready);
     }
     report(&reporter, SERVING, false).await;
     report(&reporter, &[READINESS], false).await;

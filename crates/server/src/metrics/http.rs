@@ -21,7 +21,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::text;
 use super::{Connections, Watched};
-use crate::health::Health;
 use crate::host::files::Caller;
 use crate::limits;
 use crate::listen::{Door, accept};
@@ -152,9 +151,7 @@ fn healthz(watched: &Watched) -> Response<Body> {
 
 /// Clients are served here.
 fn readyz(watched: &Watched) -> Response<Body> {
-    let node = &watched.node;
-    let status = node.broker.replica().status();
-    match Health::of(&status, node.stopping.is_refusing()).why_not_ready {
+    match watched.node.health().unwell {
         None => plain(StatusCode::OK, "ready\n"),
         Some(why) => plain(
             StatusCode::SERVICE_UNAVAILABLE,

@@ -158,9 +158,11 @@ metrics! {
     LAST_BACKUP = Gauge "ticketrail_last_backup_timestamp_seconds" []
         "When this node last gave a whole backup to a client, seconds since 1970; not there where it never did.";
     SERVING = Gauge "ticketrail_serving" []
-        "1 while this node knows of a leader that a majority follows.";
+        "1 while this node knows of a leader that a majority follows, reaches it, and is not stuck.";
     READY = Gauge "ticketrail_ready" []
-        "1 while it is serving, has applied what it knows to be committed, and does not stop.";
+        "1 while it is well: it is serving, holds what was committed 3 s ago, and does not stop.";
+    UNWELL = Gauge "ticketrail_unwell" ["why"]
+        "1 while it is not well, with the reason in a word; absent while it is well.";
     IS_LEADER = Gauge "ticketrail_raft_is_leader" []
         "1 on the leader, while a majority answers it.";
     LEADER_ID = Gauge "ticketrail_raft_leader_id" []
@@ -189,6 +191,8 @@ metrics! {
         "Members of the cluster, by whether they vote.";
     PEER_LAG = Gauge "ticketrail_raft_peer_lag_entries" ["peer"]
         "On the leader: entries that a peer does not have on its disk yet.";
+    PEER_OVERDUE = Gauge "ticketrail_raft_peer_overdue_entries" ["peer"]
+        "On the leader: entries older than 3 s that a peer has not acknowledged.";
     PEER_ANSWER_AGE = Gauge "ticketrail_raft_peer_answer_age_seconds" ["peer"]
         "On the leader: since a peer last answered, or since this node leads where it has not yet.";
     PEER_SILENCE = Gauge "ticketrail_peer_silence_seconds" ["peer"]

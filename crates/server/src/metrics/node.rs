@@ -1,6 +1,6 @@
 //! The numbers of the node itself: Raft, the disk, clients, the process.
 
-use ticketrail_broker::{Admission, Bound, BrokerFigures};
+use ticketrail_broker::{Admission, Bound, BrokerFigures, Health, has_quorum};
 use ticketrail_core::NodeId;
 use ticketrail_raft::Status;
 use tonic::Code;
@@ -11,7 +11,6 @@ use super::replica;
 use super::scrape::Watched;
 use super::text::Text;
 use crate::data_folder::DataFolder;
-use crate::health::{Health, has_quorum};
 
 const MS: f64 = 1e3;
 const NS: f64 = 1e9;
@@ -27,8 +26,7 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     let node = &watched.node;
     let replica = node.broker.replica();
     let status = replica.status();
-    let health = Health::of(&status, node.stopping.is_refusing());
-    health_of(&health, text);
+    health_of(&node.health(), text);
     raft(&status, text);
     peers(watched, &status, text);
     replica::write(replica, text);
@@ -43,7 +41,11 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
 
 fn health_of(health: &Health, text: &mut Text) {
     text.one(&n::SERVING, u8::from(health.serving));
-    text.one(&n::READY, u8::from(health.ready));
+    text.one(&n::READY, u8::from(health.unwell.is_none()));
+    text.begin(&n::UNWELL);
+    if let Some(why) = &health.unwell {
+        text.sample(&n::UNWELL, &[why.word()], 1);
+    }
 }
 
 fn raft(status: &Status, text: &mut Text) {
@@ -83,6 +85,11 @@ fn peers(watched: &Watched, status: &Status, text: &mut Text) {
     for (id, member) in others().filter(|_| is_leader) {
         let lag = last.saturating_sub(member.matched_index.unwrap_or_default());
         text.sample(&n::PEER_LAG, &[&id.0.to_string()], lag);
+    }
+    text.begin(&n::PEER_OVERDUE);
+    for (id, _) in others().filter(|_| is_leader) {
+        let overdue = watched.node.broker.overdue_entries(status, *id);
+        text.sample(&n::PEER_OVERDUE, &[&id.0.to_string()], overdue);
     }
     text.begin(&n::PEER_ANSWER_AGE);
     for (id, silence) in watched.node.broker.silences() {

@@ -37,7 +37,13 @@ impl PeerEndpoint {
             Known::OtherDisk => Standing::OtherDisk,
             Known::Retired => Standing::Retired,
         };
-        let mut members = self.broker.replica().status().members;
+        let why_no_way_back = match request.try_way_back {
+            true => self.peers.why_no_way_to(sender).await,
+            false => String::new(),
+        };
+        let status = self.broker.replica().status();
+        let overdue_entries = self.broker.overdue_entries(&status, sender);
+        let mut members = status.members;
         let known_at = members.remove(&sender).map(|member| member.address);
         let is_up_there = match &known_at {
             Some(address) if standing == Standing::OtherDisk => {
@@ -58,6 +64,8 @@ impl PeerEndpoint {
                 client_address: address.client,
             }),
             is_up_there,
+            overdue_entries,
+            why_no_way_back,
             metrics_address: self.peers.metrics_address().unwrap_or_default().to_owned(),
         })
     }

@@ -95,6 +95,7 @@ impl Peers {
             disk_id: disk_bytes(self.disk()),
             welcome_disk_id: welcome.map(disk_bytes).unwrap_or_default(),
             members: welcome.map(|_| self.members()).unwrap_or_default(),
+            try_way_back: false,
         };
         let answer = timeout(limits::HELLO_WAIT_MAX, client.hello(request)).await;
         let answer = answer

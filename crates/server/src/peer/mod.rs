@@ -14,6 +14,7 @@ mod header;
 mod pause;
 mod peers;
 mod pipeline;
+mod reach;
 mod wire;
 
 pub(crate) use ask::Greeting;
@@ -21,3 +22,4 @@ pub(crate) use door::without_pipelines;
 pub(crate) use endpoint::PeerEndpoint;
 pub(crate) use header::Me;
 pub(crate) use peers::Peers;
+pub(crate) use reach::Occupant;

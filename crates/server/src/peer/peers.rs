@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -53,6 +54,7 @@ struct PeerLink {
     client: PeerServiceClient<Channel>,
     entries: PeerPipeline<AppendEntriesRequest, AppendEntriesResponse>,
     forwards: PeerPipeline<ForwardRequest, ForwardResponse>,
+    forwards_answered: AtomicU64,
     pause: Arc<Pause>,
     seen: Mutex<Option<Seen>>,
 }
@@ -149,6 +151,12 @@ impl Peers {
     /// To ask a peer something.
     pub(super) fn client(&self, node: NodeId) -> Option<PeerServiceClient<Channel>> {
         Some(self.link(node)?.client.clone())
+    }
+
+    /// How often a peer has answered forwarded commands.
+    pub(super) fn forwards_answered(&self, node: NodeId) -> Option<u64> {
+        let link = self.link(node).or_else(|| self.new_link(node))?;
+        Some(link.forwards_answered.load(Ordering::Relaxed))
     }
 
     /// This node's wall clock.
@@ -309,6 +317,7 @@ impl PeerLink {
             client,
             entries: PeerPipeline::start(address, Kind::Entries, Arc::clone(&pause)),
             forwards: PeerPipeline::start(address, Kind::Forwards, Arc::clone(&pause)),
+            forwards_answered: AtomicU64::new(0),
             pause,
             seen: Mutex::default(),
         })
@@ -455,6 +464,11 @@ fn pipeline_error(target: NodeId, error: PipelineError) -> TransportError {
 }
 
 impl Link for Peers {
+    fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>> {
+        let peers = self.clone();
+        async move { peers.try_ways_to(leader).await }.boxed()
+    }
+
     fn forward(
         &self,
         leader: NodeId,
@@ -485,6 +499,7 @@ impl Link for Peers {
             {
                 return Err(LinkError::Broken);
             }
+            link.forwards_answered.fetch_add(1, Ordering::Relaxed);
             match answer.result {
                 Some(forward_response::Result::Taken(_)) => Ok(()),
                 Some(forward_response::Result::NotProposed(_)) => Err(LinkError::NotTaken),

@@ -255,15 +255,9 @@ impl Running {
             .serve_with_incoming_shutdown(connections, self.stop_peers.clone().cancelled_owned());
         self.peer_tasks.spawn(ended("peers", peers));
 
-        let replica = self.node.broker.replica().clone();
-
         let (reporter, health) = grpc::health(&self.node).await;
-        self.client_tasks.spawn(grpc::watch_health(
-            reporter,
-            replica,
-            self.node.quorum_loss.clone(),
-            self.node.stopping.clone(),
-        ));
+        let watch = grpc::watch_health(reporter, Arc::clone(&self.node));
+        self.client_tasks.spawn(watch);
         let stopping = self.node.stopping.clone();
         let clients = grpc::routes(&self.node, health, reflection)?.serve_with_incoming_shutdown(
             accept(listeners.clients, self.kill.clone(), door),

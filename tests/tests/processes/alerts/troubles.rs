@@ -171,8 +171,16 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
         "TicketrailNodeDown",
         "TicketrailPeerSilent",
         "TicketrailReplicaLag",
+        "TicketrailReplicaOverdue",
     ];
     let publish = async || send(&cluster, vec![item("idle", "x")]).await;
+    let overdue = format!("ticketrail_raft_peer_overdue_entries{{peer=\"{away}\"}}");
+    until("entries to be overdue", secs(30), async || {
+        publish().await;
+        let entries = number(watch, cluster.leader().await, &overdue).await;
+        (entries > 0.0).then_some(()).ok_or(entries)
+    })
+    .await;
     watch.trouble(&fires, publish).await;
 
     // Its log ends where the leader's does not begin any more, and it has no room for a snapshot.
@@ -198,7 +206,7 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
         watch,
         away,
         "ticketrail_snapshot_failures_total",
-        &["TicketrailSnapshotsFail"],
+        &["TicketrailSnapshotsFail", "TicketrailNotWell"],
     )
     .await;
     cluster.clear_fault(away, "snapshots-full");

@@ -116,15 +116,29 @@ fn verdict(answers: &Answers, node: u64) -> Verdict {
 /// Why a voter would not help now.
 fn why_missing(member: &Node, answers: &Answers) -> Option<String> {
     let id = member.node_id;
+    let own = answers.seen().find(|seen| seen.answering_node_id == id);
+    let unwell = answers.why_not_well(id);
+    let unwell = unwell.map(|why| show::node::not_well(id, why));
     let silence = show::duration(member.last_contact.as_ref());
     if silence.is_none_or(|silence| silence >= SILENCE_MAX) {
-        return Some(format!("node {id} does not answer its leader"));
+        let silent = format!("node {id} does not answer its leader");
+        return own.and(unwell).or(Some(silent));
+    }
+    if unwell.is_some() {
+        return unwell;
     }
     let lag = member.lag_entries.unwrap_or_default();
     if member.fetching.is_some() || lag > LAG_MAX {
         return Some(format!("node {id} is {} entries behind", show_count(lag)));
     }
-    let own = answers.seen().find(|seen| seen.answering_node_id == id)?;
+    let Some(own) = own else {
+        // Only the node knows whether it reaches its leader.
+        let address = &member.client_address;
+        return Some(format!(
+            "node {id} cannot be asked at `{address}` whether it is well; if it is reached elsewhere, name that in --endpoints"
+        ));
+    };
+    // Releases up to 0.2.0 do not say that they are not well.
     let behind = own.commit_index.saturating_sub(own.applied_index);
     (behind > BEHIND_MAX).then(|| {
         format!(

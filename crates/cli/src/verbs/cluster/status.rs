@@ -138,7 +138,7 @@ fn table(answers: &Answers) -> String {
                 .lag_entries(row.node_id)
                 .map_or_else(|| "-".to_owned(), show_count),
             own(&|seen| seen.server_version.clone()),
-            node::state(&row.state()),
+            node::state_cell(&row.state(), row.why_not_well),
         ]);
     }
     show::lines(&table)
@@ -208,7 +208,7 @@ fn disk_json(disk: &DiskUse) -> Value {
     })
 }
 
-/// What the table does not say: endpoints that are no known node, and a majority that is missing.
+/// What the table does not say: endpoints that are no known node, why nodes are not well, and a majority that is missing.
 fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     let rows = answers.nodes();
     let shown: Vec<_> = rows.iter().filter_map(|row| row.endpoint).collect();
@@ -220,6 +220,9 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             }
             _ => {}
         }
+    }
+    for row in &rows {
+        remarks.extend(row.why_not_well.map(|why| node::not_well(row.node_id, why)));
     }
     if newest.changing_voters {
         let told = "the voters are being changed: the old and the new ones decide together";
@@ -256,6 +259,7 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
                 "node_id": row.node_id,
                 "role": node::role(row.role()),
                 "up": row.own.is_some(),
+                "why_not_well": row.why_not_well,
                 "error": row.error.map(|error| error.reason()),
                 "endpoint": row.endpoint,
                 "client_address": row.node.map(|node| &node.client_address),

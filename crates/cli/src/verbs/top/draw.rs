@@ -186,6 +186,10 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
             error.reason()
         ));
     }
+    for node in &seen.nodes {
+        let why = node.why_not_well.as_deref();
+        remarks.extend(why.map(|why| show::node::not_well(node.node_id, why)));
+    }
     let parked = seen.queues.iter();
     let parked = parked.map(|queue| (queue.name.as_str(), queue.parked));
     remarks.extend(parked::summary(parked));
@@ -229,10 +233,11 @@ fn node_cells(node: &NodeRow) -> (Vec<String>, Style) {
         count(node.lag_entries),
         bytes(node.disk_taken_bytes),
         bytes(node.disk_free_bytes),
-        show::node::state(&node.state),
+        show::node::state_cell(&node.state, node.why_not_well.as_deref()),
     ];
     let style = match (node.state.is_up(), node.role) {
         (false, _) => Style::new().fg(Color::Red),
+        _ if node.why_not_well.is_some() => Style::new().fg(Color::Yellow),
         (true, Some(NodeRole::Leader)) => Style::new().add_modifier(Modifier::BOLD),
         (true, _) => Style::new(),
     };

@@ -34,6 +34,7 @@ fn node(node: &NodeRow) -> Value {
         "disk_taken_bytes": node.disk_taken_bytes,
         "disk_free_bytes": node.disk_free_bytes,
         "up": node.state.is_up(),
+        "why_not_well": node.why_not_well,
         "state": show::node::state(&node.state),
     })
 }

@@ -204,6 +204,7 @@ fn membership() {
             disk_id: disk_id.clone(),
             welcome_disk_id: disk_id.clone(),
             members: Vec::new(),
+            ..HelloRequest::default()
         },
     );
     golden(
@@ -217,6 +218,7 @@ fn membership() {
                 peer_address: "c:7500".to_owned(),
                 client_address: String::new(),
             }],
+            ..HelloRequest::default()
         },
     );
     golden(
@@ -229,6 +231,7 @@ fn membership() {
             known_at: None,
             is_up_there: false,
             metrics_address: String::new(),
+            ..HelloResponse::default()
         },
     );
     golden(
@@ -245,6 +248,7 @@ fn membership() {
             }),
             is_up_there: true,
             metrics_address: "b:7600".to_owned(),
+            ..HelloResponse::default()
         },
     );
     golden(

@@ -7,7 +7,7 @@ mod members;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use ticketrail_broker::{ClusterView, MembersRequest};
+use ticketrail_broker::{ClusterView, MembersRequest, Unwell, has_quorum};
 use ticketrail_core::{NodeId, WallTime};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_server::ClusterService;
@@ -18,7 +18,6 @@ use self::members::Watched;
 use super::call::Deadline;
 use super::convert::{self, duration_to_proto};
 use super::stream::Frames;
-use crate::health::has_quorum;
 use crate::members::Wanted;
 use crate::node::SharedNode;
 
@@ -156,6 +155,7 @@ impl Cluster {
             disk: self.disk(&view.status),
             publishes_refused: self.publishes_refused(),
             next_node_id: view.next_node.0,
+            why_not_well: words(self.0.health().unwell),
         }
     }
 
@@ -233,6 +233,7 @@ impl Cluster {
             last_contact: contact.map(|ms| duration_to_proto(Duration::from_millis(ms))),
             matched_index: matched.unwrap_or_default(),
             voter: member.voter,
+            leader_finding: words(self.0.broker.finding(&view.status, id)),
             lag_entries: lag_entries(&view.status, id, member),
             fetching: fetching.map(|progress| v1::SnapshotProgress {
                 bytes_done: progress.bytes_done,
@@ -243,6 +244,10 @@ impl Cluster {
                 .unwrap_or_default(),
         }
     }
+}
+
+fn words(unwell: Option<Unwell>) -> String {
+    unwell.map(|why| why.to_string()).unwrap_or_default()
 }
 
 /// Entries that a member is not known to hold; the leader alone knows.

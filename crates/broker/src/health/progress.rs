@@ -1,0 +1,136 @@
+//! Lag as a time: what was there a while ago is due now. A count of entries cannot tell a busy node from one that is stuck in a quiet
+//! cluster.
+
+use std::collections::VecDeque;
+
+use ticketrail_core::NodeId;
+use ticketrail_raft::Status;
+
+use super::{PATIENCE_LOOKS, has_quorum, leads};
+
+/// How far a node was at its last looks.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// The oldest first.
+    looks: VecDeque<Look>,
+    /// What was committed when it came to hear of a leader, after a start or a while without one. That is due at once.
+    first_commit: Option<u64>,
+}
+
+/// Indexes of the log at one moment.
+#[derive(Clone, Copy, Debug)]
+struct Look {
+    has_quorum: bool,
+    fetches: bool,
+    leads_in_term: Option<u64>,
+    written: u64,
+    durable: u64,
+    committed: u64,
+    applied: u64,
+}
+
+impl Progress {
+    /// One more look.
+    pub(super) fn note(&mut self, status: &Status) {
+        if self.looks.len() > PATIENCE_LOOKS {
+            self.looks.pop_front();
+        }
+        self.looks.push_back(Look::at(status));
+        if self.looks.iter().all(|look| !look.has_quorum) {
+            self.first_commit = None;
+        }
+    }
+
+    /// Before each judgement, which may come sooner than a look.
+    pub(super) fn note_first_commit(&mut self, status: &Status) {
+        if self.first_commit.is_none() && has_quorum(status) {
+            self.first_commit = status.committed_index;
+        }
+    }
+
+    /// It lacks some of what was committed while it was away.
+    pub(super) fn catches_up(&self, status: &Status) -> bool {
+        let held = Look::at(status).held();
+        self.first_commit.is_none_or(|due| held < due)
+    }
+
+    /// It lacks some of what is due.
+    pub(super) fn lags(&self, status: &Status) -> bool {
+        self.compare(status, |then, now| now.held() < then.committed)
+    }
+
+    /// Something was to be applied all the while, and nothing was.
+    pub(super) fn is_stuck(&self, status: &Status) -> bool {
+        let could = |look: &Look| look.has_quorum && !look.fetches;
+        self.compare(status, |then, now| {
+            now.applied < then.committed && now.applied == then.applied && could(then) && could(now)
+        })
+    }
+
+    /// Something was to be synced all the while, and nothing was.
+    pub(super) fn disk_hangs(&self, status: &Status) -> bool {
+        self.compare(status, |then, now| {
+            now.durable < then.written.min(now.written) && now.durable == then.durable
+        })
+    }
+
+    /// As the leader: something was to be committed all the while, and nothing was.
+    pub(super) fn commits_nothing(&self, status: &Status) -> bool {
+        self.compare(status, |then, now| {
+            now.leads_since(then) && now.committed < then.written && now.committed == then.committed
+        })
+    }
+
+    /// As the leader: entries that are due, and that another member has not acknowledged.
+    pub(super) fn overdue_of(&self, status: &Status, node: NodeId) -> u64 {
+        let member = status.members.get(&node).filter(|_| node != status.node_id);
+        match (self.then(), member) {
+            (Some(then), Some(member)) if Look::at(status).leads_since(then) => {
+                let matched = member.matched_index.unwrap_or_default();
+                then.written.saturating_sub(matched)
+            }
+            _ => 0,
+        }
+    }
+
+    fn compare(&self, status: &Status, is_so: impl Fn(&Look, &Look) -> bool) -> bool {
+        let now = Look::at(status);
+        self.then().is_some_and(|then| is_so(then, &now))
+    }
+
+    /// The look of a while ago; none in a process that is younger.
+    fn then(&self) -> Option<&Look> {
+        let is_old = self.looks.len() > PATIENCE_LOOKS;
+        self.looks.front().filter(|_| is_old)
+    }
+}
+
+/// Entries that a node knows to be committed, and does not hold.
+pub(super) fn missing(status: &Status) -> u64 {
+    let now = Look::at(status);
+    now.committed.saturating_sub(now.held())
+}
+
+impl Look {
+    fn at(status: &Status) -> Self {
+        let index = Option::unwrap_or_default;
+        Self {
+            has_quorum: has_quorum(status),
+            fetches: status.fetching.is_some(),
+            leads_in_term: leads(status).then_some(status.term),
+            written: index(status.last_log_index),
+            durable: index(status.durable_index.max(status.purged_index)),
+            committed: index(status.committed_index),
+            applied: index(status.applied_index),
+        }
+    }
+
+    /// What others have committed may be applied here before it is on this disk.
+    fn held(&self) -> u64 {
+        self.applied.min(self.durable)
+    }
+
+    fn leads_since(&self, then: &Self) -> bool {
+        self.leads_in_term.is_some() && self.leads_in_term == then.leads_in_term
+    }
+}

@@ -1,0 +1,98 @@
+//! Why a node is not well, in the words that every tool shows.
+
+use ticketrail_core::NodeId;
+
+/// Why a node is not well.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unwell {
+    /// It was asked to stop.
+    #[error("this node stops")]
+    Stops,
+    /// Entries wait for a sync, and none ends.
+    #[error("its disk hangs: what was written seconds ago is not synced")]
+    DiskHangs,
+    /// There is an election, or no majority for one.
+    #[error("no leader is known")]
+    NoLeader,
+    /// It leads and no majority answers, or its leader is silent.
+    #[error("no majority was heard of lately")]
+    NoMajority,
+    /// The way from the leader is open, and the way there is not.
+    #[error(
+        "it hears its leader, node {leader}, and cannot reach it at `{address}` ({why}): open the way there, or correct that address \
+         with `ticketrail cluster add {leader}`"
+    )]
+    LeaderUnreachable {
+        /// Who leads.
+        leader: NodeId,
+        /// Where it is looked for.
+        address: String,
+        /// What became of the last try.
+        why: String,
+    },
+    /// Its first try of the way to the leader has not ended.
+    #[error("it has not reached its leader yet")]
+    LeaderUntried,
+    /// The leader's log begins behind its own.
+    #[error("it fetches a snapshot")]
+    Fetches,
+    /// It hears of commits, and applies nothing.
+    #[error("it hears its leader and gets no further: it is {} behind", count(*.entries))]
+    Stuck {
+        /// Committed, and not here.
+        entries: u64,
+    },
+    /// It gets further, and lacks what was committed a while ago.
+    #[error("it lags by more than {} s: it is {} behind", super::PATIENCE.as_secs(), count(*.entries))]
+    Lags {
+        /// Committed, and not here.
+        entries: u64,
+    },
+    /// It was away, and has just come back.
+    #[error("it still applies what was committed before")]
+    CatchesUp,
+    /// It leads, and a majority answers heartbeats alone.
+    #[error("it leads, and no majority stores its entries")]
+    CommitsNothing,
+    /// Its leader says so, whatever the node holds.
+    #[error("its leader has waited for seconds for it to acknowledge {}", count(*.entries))]
+    Unacknowledged {
+        /// That are overdue.
+        entries: u64,
+    },
+    /// Only a leader says this, of another node.
+    #[error("it does not answer its leader")]
+    Silent,
+}
+
+impl Unwell {
+    /// A stable word, for metrics.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Stops => "stops",
+            Self::DiskHangs => "disk_hangs",
+            Self::NoLeader => "no_leader",
+            Self::NoMajority => "no_majority",
+            Self::LeaderUnreachable { .. } => "leader_unreachable",
+            Self::LeaderUntried | Self::Fetches | Self::CatchesUp => "catches_up",
+            Self::Stuck { .. } => "stuck",
+            Self::Lags { .. } => "lags",
+            Self::CommitsNothing => "commits_nothing",
+            Self::Unacknowledged { .. } | Self::Silent => "unacknowledged",
+        }
+    }
+
+    /// It is no part of a start, a stop or an election, of which the log tells anyway.
+    pub(super) fn is_alarming(&self) -> bool {
+        let starts = matches!(self, Self::LeaderUntried | Self::Fetches | Self::CatchesUp);
+        !starts && !matches!(self, Self::Stops | Self::NoLeader | Self::NoMajority)
+    }
+}
+
+fn count(entries: u64) -> String {
+    match entries {
+        1 => "1 entry".to_owned(),
+        more => format!("{more} entries"),
+    }
+}

@@ -1,0 +1,100 @@
+//! Trying the ways between nodes: to a peer, back from it, and to whoever is at an address.
+
+use ticketrail_broker::{Forward, Link, Urgency};
+use ticketrail_core::{BootId, DiskId, NodeId};
+use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
+use ticketrail_proto::peer::{HelloRequest, HelloResponse};
+use tokio::time::timeout;
+use tonic::transport::{Channel, Endpoint};
+
+use super::Peers;
+use super::ask::{disk_bytes, disk_from};
+use super::pipeline::describe;
+use crate::limits;
+
+const UNKNOWN: &str = "its address is not known";
+const LATE: &str = "no answer in time";
+
+/// The process that answers at an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Occupant {
+    /// This run of it.
+    pub(crate) boot: BootId,
+    /// Its disk, which a copy of its folder has, too.
+    pub(crate) disk: DiskId,
+}
+
+impl Peers {
+    /// See [`Link::reach`]. Tries both connections that calls need: gRPC for reads, and the pipeline for commands.
+    pub(super) async fn try_ways_to(&self, target: NodeId) -> Result<u64, String> {
+        let before = self.forwards_answered(target).ok_or(UNKNOWN)?;
+        let client = self.client(target).ok_or(UNKNOWN)?;
+        // Nobody leads in this term: each release answers, and proposes nothing.
+        let nothing = Forward {
+            term: 0,
+            commands: Vec::new(),
+            urgency: Urgency::WithOthers,
+        };
+        let forwarded = self.forward(target, nothing);
+        let (answer, _) = tokio::join!(self.knock(client, target, false), forwarded);
+        let overdue_entries = answer?.overdue_entries;
+        // Any answer counts: under load this one waits behind many others.
+        match self.forwards_answered(target) == Some(before) {
+            true => Err("commands that are sent there get no answer".to_owned()),
+            false => Ok(overdue_entries),
+        }
+    }
+
+    /// Why a member that answers cannot reach this node. None where it can, or does not say.
+    pub(crate) async fn why_no_way_from(&self, member: NodeId) -> Option<String> {
+        let answer = self.knock(self.client(member)?, member, true).await.ok()?;
+        Some(answer.why_no_way_back).filter(|why| !why.is_empty())
+    }
+
+    /// The answering half of that; empty where the way is open.
+    pub(super) async fn why_no_way_to(&self, sender: NodeId) -> String {
+        match timeout(limits::WAY_BACK_WAIT_MAX, self.try_ways_to(sender)).await {
+            Ok(tried) => tried.err().unwrap_or_default(),
+            Err(_) => LATE.to_owned(),
+        }
+    }
+
+    /// This process.
+    pub(crate) fn as_occupant(&self) -> Occupant {
+        Occupant {
+            boot: self.me().boot,
+            disk: self.disk(),
+        }
+    }
+
+    /// Who answers at an address as this node of this cluster; it may be the one that asks.
+    pub(crate) async fn occupant(&self, node: NodeId, address: &str) -> Result<Occupant, String> {
+        let endpoint = Endpoint::from_shared(format!("http://{address}"))
+            .map_err(|error| format!("`{address}` is no address: {error}"))?
+            .connect_timeout(limits::PEER_CONNECT_WAIT_MAX);
+        let client = PeerServiceClient::new(endpoint.connect_lazy());
+        let answer = self.knock(client, node, false).await?;
+        Ok(Occupant {
+            boot: BootId(answer.header.map_or(0, |header| header.boot_id)),
+            disk: disk_from(&answer.disk_id).ok_or("it did not say its disk")?,
+        })
+    }
+
+    /// A hello whose answer is not noted as a sign of the member: it may be that of a copy.
+    async fn knock(
+        &self,
+        mut client: PeerServiceClient<Channel>,
+        target: NodeId,
+        try_way_back: bool,
+    ) -> Result<HelloResponse, String> {
+        let request = HelloRequest {
+            header: Some(self.me().header_to(target)),
+            disk_id: disk_bytes(self.disk()),
+            try_way_back,
+            ..HelloRequest::default()
+        };
+        let answer = timeout(limits::HELLO_WAIT_MAX, client.hello(request)).await;
+        let answer = answer.map_err(|_| LATE)?;
+        Ok(answer.map_err(|status| describe(&status))?.into_inner())
+    }
+}
