@@ -1,5 +1,7 @@
 //! What operators get wrong when they set nodes up by hand: each mistake says what it is, and a corrected file and a restart are enough.
 
+mod moved;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,7 @@
 //! Changes of the members: brought to the leader, wherever it is.
 
+pub(crate) mod addresses;
+
 use std::time::Duration;
 
 use ticketrail_broker::{Broker, MembersAnswer, MembersRequest, PeerProcess};
@@ -78,13 +80,17 @@ pub(crate) async fn change_here(
 ) -> Result<MembersAnswer, Status> {
     let (node, address) = match wanted {
         Wanted::Other(request) => {
+            if let MembersRequest::Promote(node) = request {
+                addresses::check_way_back(broker, peers, *node).await?;
+            }
             return Ok(broker.change_members(request.clone(), deadline).await?);
         }
         Wanted::Add { node, address } => (*node, address),
     };
     if node == peers.me().node {
-        return Ok(itself(broker, node, address)?);
+        return Ok(addresses::move_leader(broker, peers, address, deadline).await?);
     }
+    addresses::check_no_copy(broker, peers, node, &address.peer).await?;
     let greeting = peers.hello_at(node, &address.peer, None).await;
     let greeting = greeting.map_err(|why| unreachable(node, &address.peer, &why))?;
     check_version(broker, greeting.process)?;
@@ -116,21 +122,6 @@ pub(crate) fn check_version(broker: &Broker, process: PeerProcess) -> Result<(),
         "a node with the release of the other nodes: the cluster's state machine is at version {version}, the program of \
          node {node} knows up to {known}"
     );
-    Err(Problem::invalid_field("node_id", must))
-}
-
-/// The leader cannot ask itself whether it is reached elsewhere; were it not, nobody would reach it.
-fn itself(broker: &Broker, node: NodeId, address: &PeerAddress) -> Result<MembersAnswer, Problem> {
-    let status = broker.replica().status();
-    if status.members.get(&node).map(|member| &member.address) == Some(address) {
-        return Ok(MembersAnswer {
-            unchanged: true,
-            leader: status.leader,
-            ..MembersAnswer::default()
-        });
-    }
-    let must =
-        "another node than the one that leads, where an address changes: transfer leadership first";
     Err(Problem::invalid_field("node_id", must))
 }
 

@@ -5,12 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use futures::future::join_all;
+use ticketrail_broker::Link;
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_raft::{PeerAddress, Replica};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
@@ -107,10 +108,17 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
         };
         async move { timed(client.add_node(in_time(request))).await.map(drop) }
     };
-    if !until_done(replica, &joining.endpoints, me, "join the cluster", add).await {
-        return;
+    // Each welcome tells where the members are now, which a node that waits for a snapshot learns in no other way.
+    let mut is_told = false;
+    loop {
+        if !until_done(replica, &joining.endpoints, me, "join the cluster", add).await {
+            return;
+        }
+        peers.gate().open();
+        if reaches_leader(replica, peers, &mut is_told).await {
+            break;
+        }
     }
-    peers.gate().open();
     if !to_vote.exists() {
         return;
     }
@@ -124,6 +132,34 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
             tracing::warn!(%error, file = %to_vote.display(), "a file that says that this node is to vote stays");
         }
     }
+}
+
+/// Whether this node comes to reach its leader within a while. Says once that it does not.
+async fn reaches_leader(replica: &Replica, peers: &Peers, is_told: &mut bool) -> bool {
+    let began = Instant::now();
+    while began.elapsed() < limits::ENTER_TELL {
+        let status = replica.status();
+        if let Some(leader) = status.leader {
+            if leader == status.node_id {
+                return true;
+            }
+            let Err(why) = peers.reach(leader).await else {
+                return true;
+            };
+            if began.elapsed() >= limits::JOIN_UNREACHED_TELL && !std::mem::replace(is_told, true) {
+                let known = status.members.get(&leader);
+                tracing::warn!(
+                    %leader,
+                    address = known.map(|member| member.address.peer.as_str()),
+                    why,
+                    "this node cannot reach its leader, and asks for no vote until it can: open the way there, or correct the leader's \
+                     address with `ticketrail cluster add {leader}`"
+                );
+            }
+        }
+        sleep(limits::ENTER_AGAIN).await;
+    }
+    false
 }
 
 /// Makes an empty file that is there after a power cut, too.

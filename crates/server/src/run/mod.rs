@@ -5,6 +5,7 @@ mod join;
 mod known_members;
 mod measure;
 mod members;
+mod own_address;
 mod removal;
 mod running;
 mod wants;

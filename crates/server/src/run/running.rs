@@ -17,6 +17,7 @@ use super::enter::{Way, enter};
 use super::join::Joining;
 use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
+use super::own_address::OwnAddress;
 use super::wants::watch_wants;
 use super::{Listeners, Machine, RunError, known_members, removal};
 use crate::config::{Entrance, OverloadLimits, ServerConfig, is_reachable};
@@ -161,6 +162,7 @@ impl Running {
         };
         running.measure(config.data_dir.clone());
         running.follow_members(config.data_dir.clone());
+        let own_address = OwnAddress::of(&config);
         let watched = Watched::new(
             Arc::clone(&running.node),
             config.data_dir,
@@ -180,6 +182,7 @@ impl Running {
         // Set once, here.
         let _ = started.set(watched);
         running.enter(way);
+        running.tell_address(own_address);
         Ok(running)
     }
 
@@ -198,6 +201,14 @@ impl Running {
                 () = enter(replica, peers, way) => {}
                 () = stop.cancelled() => {}
             }
+        });
+    }
+
+    fn tell_address(&mut self, own: OwnAddress) {
+        let tell = own.tell(self.node.broker.clone(), self.peers.clone());
+        let stop = self.stop_peers.clone();
+        self.peer_tasks.spawn(async move {
+            stop.run_until_cancelled(tell).await;
         });
     }
 

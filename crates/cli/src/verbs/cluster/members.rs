@@ -24,10 +24,15 @@ pub(super) async fn add(
     peer: &str,
     wait: bool,
 ) -> Result {
+    let before = context.client.cluster().await;
+    let is_member = before.is_ok_and(|seen| seen.nodes.iter().any(|one| one.node_id == node));
     let added = context.client.add_node(node, client, peer).await;
     let added = added.map_err(|error| advised(error.into(), node))?;
     let sentence = match added.unchanged {
         true => format!("node {node} is a member already"),
+        false if is_member => {
+            format!("node {node} has new addresses: {peer} for nodes, {client} for clients")
+        }
         false => {
             format!("node {node} is a learner: it follows, and has no vote until it is promoted")
         }

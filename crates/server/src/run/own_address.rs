@@ -1,0 +1,151 @@
+//! A node that leads after its start, as the only voter always does, has nobody to tell where it is now: it writes that into the log
+//! itself.
+//!
+//! Settings and `ticketrail cluster add` both give addresses, and the later word counts. So a file in the data folder keeps what the
+//! settings said at the last start.
+
+use std::path::PathBuf;
+
+use ticketrail_broker::{Broker, has_quorum};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_raft::{PeerAddress, Status};
+use tokio::fs;
+use tokio::io::AsyncWriteExt;
+use tokio::time::{Instant, sleep};
+
+use crate::config::{Entrance, ServerConfig, is_reachable};
+use crate::limits;
+use crate::log_throttle::LogThrottle;
+use crate::members::addresses::{leads_here, set_own};
+use crate::peer::Peers;
+
+/// Two lines: where the settings said that the node is reached, and where it listened.
+const FILE: &str = "addresses";
+
+/// Where the settings say that this node is.
+pub(super) struct OwnAddress {
+    address: PeerAddress,
+    listens: PeerAddress,
+    /// Somebody gave the address. Else it is only where the node listens, and the cluster may know a better name for that.
+    is_given: bool,
+    file: PathBuf,
+}
+
+impl OwnAddress {
+    pub(super) fn of(config: &ServerConfig) -> Self {
+        let listens = PeerAddress {
+            peer: config.peer_listen.clone(),
+            client: config.listen.clone(),
+        };
+        Self {
+            is_given: config.entrance != Entrance::None || config.address != listens,
+            address: config.address.clone(),
+            listens,
+            file: config.data_dir.join(FILE),
+        }
+    }
+
+    /// Waits for a leader. If that is this node, and it has moved, tells the cluster.
+    pub(super) async fn tell(self, broker: Broker, peers: Peers) {
+        let before = fs::read_to_string(&self.file).await.unwrap_or_default();
+        let mut told = LogThrottle::default();
+        loop {
+            let status = broker.replica().status();
+            if has_quorum(&status) {
+                let Err(problem) = self.follow(&broker, &peers, &status, &before).await else {
+                    break;
+                };
+                let why = problem.message();
+                if problem.reason() == Reason::NodeIdUsed {
+                    let refused = format!("this node is refused: {why}");
+                    return broker.replica().fail(&refused);
+                }
+                told.again(|| tracing::info!(why, "waiting to tell this node's new address"));
+            }
+            sleep(limits::ENTER_AGAIN).await;
+        }
+        let now = format!("{}\n{}\n", line(&self.address), line(&self.listens));
+        if now != before
+            && let Err(error) = self.keep(&now).await
+        {
+            tracing::warn!(%error, "this node's addresses cannot be written down");
+        }
+        warn_if_lost(&broker.replica().status(), &peers).await;
+    }
+
+    async fn follow(
+        &self,
+        broker: &Broker,
+        peers: &Peers,
+        status: &Status,
+        before: &str,
+    ) -> Result<(), Problem> {
+        let Some(known) = known_as_leader(status) else {
+            return Ok(());
+        };
+        // `0.0.0.0` says nothing of where a node is.
+        let pick = |own: &str, known: &str| if is_reachable(own) { own } else { known }.to_owned();
+        let wanted = PeerAddress {
+            peer: pick(&self.address.peer, &known.peer),
+            client: pick(&self.address.client, &known.client),
+        };
+        if wanted == *known {
+            return Ok(());
+        }
+        let has_moved = match before.trim_end().split_once('\n') {
+            Some((address, _)) if self.is_given => address != line(&self.address),
+            Some((_, listens)) => listens != line(&self.listens),
+            // The folder is of an earlier release, or was restored.
+            None => match (self.is_given, is_alone(status)) {
+                (true, true) => true,
+                (false, false) => false,
+                _ => leads_here(peers, &known.peer).await.is_err(),
+            },
+        };
+        // A node alone is believed: behind some routers it cannot reach itself, and a mistake cuts no voter off.
+        if has_moved && (is_alone(status) || leads_here(peers, &wanted.peer).await.is_ok()) {
+            let deadline = Instant::now() + limits::JOIN_WAIT_MAX;
+            set_own(broker, peers, &wanted, deadline).await?;
+            let (from, to) = (line(known), line(&wanted));
+            tracing::info!(from, to, "this node has moved, as its settings say");
+        }
+        Ok(())
+    }
+
+    async fn keep(&self, text: &str) -> std::io::Result<()> {
+        let unfinished = self.file.with_extension("unfinished");
+        let mut file = fs::File::create(&unfinished).await?;
+        file.write_all(text.as_bytes()).await?;
+        file.flush().await?;
+        file.sync_all().await?;
+        fs::rename(unfinished, &self.file).await
+    }
+}
+
+/// Nobody else would notice it before the cluster is to grow.
+async fn warn_if_lost(status: &Status, peers: &Peers) {
+    if let Some(known) = known_as_leader(status).filter(|_| is_alone(status))
+        && let Err(why) = leads_here(peers, &known.peer).await
+    {
+        tracing::warn!(
+            address = known.peer,
+            why,
+            "this node does not reach itself where nodes that join will look for it: if it has moved, correct `bootstrap` or \
+             `peer_advertise` and start it again, or use `ticketrail cluster add`"
+        );
+    }
+}
+
+fn known_as_leader(status: &Status) -> Option<&PeerAddress> {
+    let me = status.leader.filter(|leader| *leader == status.node_id)?;
+    status.members.get(&me).map(|member| &member.address)
+}
+
+fn is_alone(status: &Status) -> bool {
+    let voters = status.members.values().filter(|member| member.voter);
+    voters.count() == 1
+}
+
+fn line(address: &PeerAddress) -> String {
+    format!("{}@{}", address.peer, address.client)
+}
