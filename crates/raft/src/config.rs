@@ -5,6 +5,8 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 use ticketrail_core::{BootId, NodeId};
 
+use crate::rollback::Past;
+
 /// The Raft group. Directories, records and peer messages carry it; there is one for now.
 pub const GROUP: u32 = 0;
 
@@ -35,6 +37,8 @@ pub struct ReplicaConfig {
     pub boot_id: BootId,
     /// Who is asked for a snapshot before Raft starts, when the state here is lost or wrong.
     pub rejoin_from: Vec<NodeId>,
+    /// What is known of the disk's past.
+    pub past: Past,
     /// The leader shows that it lives this often.
     pub heartbeat_ms: u64,
     /// Shortest election timeout.
@@ -87,6 +91,7 @@ impl ReplicaConfig {
             node_id,
             boot_id,
             rejoin_from: Vec::new(),
+            past: Past::default(),
             heartbeat_ms: 50,
             election_min_ms: 150,
             election_max_ms: 300,
@@ -119,6 +124,8 @@ impl ReplicaConfig {
             // With the default a restarted leader goes on in its old term. If the crash took entries
             // that it had replicated before its own fsync, it uses their log ids again for others.
             enable_leader_restore: Some(self.planted_leader_restore),
+            // A log that went back reaches openraft only where its node may catch up (see `rollback`).
+            allow_log_reversion: Some(true),
             // Snapshot files and purging are ours to time (see `checkpoint`).
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,

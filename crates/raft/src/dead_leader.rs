@@ -33,7 +33,7 @@ pub(crate) async fn succeed<R: Runtime>(node: Arc<Node<R>>, dead: NodeId, term: 
     let still_leads = metrics.current_leader == Some(dead.0)
         && vote.leader_id().term == term
         && vote.is_committed();
-    if still_leads {
+    if still_leads && node.rollback.is_verified() {
         let request = TransferLeaderRequest::new(vote, me, None);
         if let Err(error) = node.raft.handle_transfer_leader(request).await {
             tracing::debug!(%error, "no election: raft ended");

@@ -140,6 +140,9 @@ pub enum PeerRefusal {
         /// Who claims to send.
         sender: NodeId,
     },
+    /// This node's disk may be an older state.
+    #[error("this node's disk is not verified yet")]
+    Unverified,
     /// A field is missing or broken.
     #[error("the message is malformed: {0}")]
     Malformed(String),

@@ -27,6 +27,7 @@ use crate::commit_notices::hold_commits;
 use crate::config::{FRAMES_IN_FLIGHT_MAX, GROUP, ReplicaConfig};
 use crate::in_order::InOrder;
 use crate::machine::SnapshotFile;
+use crate::rollback::RollbackGuard;
 use crate::runtime_traits::Runtime;
 use crate::transfer::Offering;
 use crate::transport::{PeerRequest, PeerResponse, Transport, TransportError};
@@ -79,6 +80,7 @@ pub(crate) struct Network<R> {
     pub(crate) peer_header: PeerHeader,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) append_timeout: Duration,
+    pub(crate) rollback: Arc<RollbackGuard>,
     pub(crate) offering: Arc<Offering>,
     pub(crate) runtime: PhantomData<fn() -> R>,
 }
@@ -93,6 +95,7 @@ impl<R: Runtime> RaftNetworkFactory<Types<R>> for Network<R> {
                 peer_header: self.peer_header.clone(),
                 transport: self.transport.clone(),
                 shared: self.offering.shared.clone(),
+                rollback: self.rollback.clone(),
                 append_timeout: self.append_timeout,
             },
             offering: self.offering.clone(),
@@ -115,6 +118,7 @@ struct Line {
     peer_header: PeerHeader,
     transport: Arc<dyn Transport>,
     shared: Arc<ReplicaState>,
+    rollback: Arc<RollbackGuard>,
     append_timeout: Duration,
 }
 
@@ -163,7 +167,7 @@ impl Line {
     ) -> impl Future<Output = Result<AppendEntriesResponse<Types<R>>, Failure<R>>> + Send + use<R>
     {
         let line = self.clone();
-        let request = PeerRequest::AppendEntries(peer::AppendEntriesRequest {
+        let mut request = peer::AppendEntriesRequest {
             header: self.peer_header.to(target),
             vote: Some(codec::vote_to_peer(&request.vote)),
             prev_log_id: request.prev_log_id.map(codec::id_to_peer),
@@ -176,13 +180,18 @@ impl Line {
             digest: self.shared.digests.newest().map(codec::digest_to_peer),
             agreed_digest: self.shared.digests.agreed().map(codec::digest_to_peer),
             ..Default::default()
-        });
+        };
+        let asked = self.rollback.complete(target, &mut request);
+        let request = PeerRequest::AppendEntries(request);
         async move {
             let timeout = line.append_timeout;
             let kind = RPCTypes::AppendEntries;
             let sent = line.shared.answered.now();
             match line.call::<R>(target, kind, request, timeout).await? {
                 PeerResponse::AppendEntries(response) => {
+                    if !line.rollback.takes_part(asked, &response) {
+                        return Err(unverified());
+                    }
                     line.compare(target, response.digest);
                     // A peer of an earlier release does not say.
                     let polls = response.polls.unwrap_or(true);
@@ -203,6 +212,13 @@ fn nonsense<R: Runtime>(what: &str) -> Failure<R> {
     RPCError::Network(NetworkError::new(&error))
 }
 
+/// As a node that is away: the next call comes after a pause.
+fn unverified<R: Runtime>() -> Failure<R> {
+    RPCError::Unreachable(Unreachable::new(&io::Error::other(
+        "a disk is not verified",
+    )))
+}
+
 fn append_response<R: Runtime>(
     response: peer::AppendEntriesResponse,
 ) -> Result<AppendEntriesResponse<Types<R>>, Failure<R>> {
@@ -216,6 +232,7 @@ fn append_response<R: Runtime>(
         Outcome::HigherVote => codec::vote_from_peer(response.vote)
             .map(AppendEntriesResponse::HigherVote)
             .ok_or_else(|| nonsense("a higher vote is missing")),
+        Outcome::Unverified | Outcome::OldDisk => Err(unverified()),
         Outcome::Unspecified => Err(nonsense("an append without outcome")),
     }
 }
@@ -320,6 +337,14 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         request: VoteRequest<Types<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types<R>>, Failure<R>> {
+        // A candidate votes for itself.
+        if !self
+            .line
+            .rollback
+            .may_vote(request.vote.leader_id().term, request.last_log_id)
+        {
+            return Err(unverified());
+        }
         let request = PeerRequest::Vote(peer::VoteRequest {
             header: self.line.peer_header.to(self.target),
             vote: Some(codec::vote_to_peer(&request.vote)),
@@ -339,13 +364,19 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         request: VoteRequest<Types<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types<R>>, Failure<R>> {
+        let rollback = &self.line.rollback;
+        if !rollback.is_complete(request.last_log_id) {
+            return Err(unverified());
+        }
         let request = PeerRequest::PreVote(peer::PreVoteRequest {
+            acknowledged: rollback.acknowledged.of(self.target.0),
             header: self.line.peer_header.to(self.target),
             vote: Some(codec::vote_to_peer(&request.vote)),
             last_log_id: request.last_log_id.map(codec::id_to_peer),
         });
         match self.call(RPCTypes::Vote, request, &option).await? {
             PeerResponse::PreVote(answer) => {
+                rollback.hear(self.target, answer.acknowledged.as_slice());
                 vote_response(answer.vote, answer.last_log_id, answer.granted)
             }
             _ => Err(nonsense("an answer of another kind")),

@@ -29,6 +29,7 @@ use crate::machine::Machine;
 use crate::membership::{ChangeError, MemberChange};
 use crate::network::PeerHeader;
 use crate::replica::Committed;
+use crate::rollback::RollbackGuard;
 use crate::runtime_traits::{Runtime, Worker};
 use crate::status::{Leadership, Member, Status};
 use crate::transfer::{TransferProgress, Transfers};
@@ -82,6 +83,7 @@ pub(crate) struct Node<R: Runtime> {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) reads: crate::read::Rounds,
     pub(crate) transfers: Arc<Transfers>,
+    pub(crate) rollback: Arc<RollbackGuard>,
     proposals: Arc<ProposalQueue>,
     log: Log,
     worker: Mutex<Option<Worker>>,
@@ -94,6 +96,7 @@ impl<R: Runtime> Node<R> {
         config: ReplicaConfig,
         transport: Arc<dyn Transport>,
         transfers: Arc<Transfers>,
+        rollback: Arc<RollbackGuard>,
         log: Log,
     ) -> Self {
         Self {
@@ -103,6 +106,7 @@ impl<R: Runtime> Node<R> {
             config,
             transport,
             transfers,
+            rollback,
             reads: crate::read::Rounds::default(),
             proposals: Arc::default(),
             log,
@@ -327,6 +331,7 @@ impl<R: Runtime> Engine for Node<R> {
             members: members(&metrics, &self.transfers.to_members()),
             members_entry: (metrics.membership_config.log_id().as_ref())
                 .map(|id| (term_of(id), id.index)),
+            disk_doubt: self.rollback.doubt(),
             fetching: self.transfers.receiving.progress(),
             changing_voters: metrics
                 .membership_config

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
 use ticketrail_core::{NodeId, Outcome, State};
+use ticketrail_proto::peer::Acknowledged;
 use ticketrail_storage::{Disk, Identity, Log, StorageError};
 use tokio::sync::{mpsc, watch};
 
@@ -25,6 +27,7 @@ use crate::membership::{ChangeError, MemberChange};
 use crate::network::{Network, PeerHeader};
 use crate::node::{Engine, Node};
 use crate::restore::CheckpointOpener;
+use crate::rollback::{self, RollbackGuard};
 use crate::runtime::NodeRuntime;
 use crate::runtime_traits::Runtime;
 use crate::snapshot_files::SnapshotFiles;
@@ -63,6 +66,7 @@ pub struct Replica {
     log: Log,
     compactions: Arc<CompactionCounts>,
     transfers: Arc<Transfers>,
+    rollback: Arc<RollbackGuard>,
     dead_bytes_max: u64,
 }
 
@@ -156,7 +160,13 @@ impl Replica {
             transfers: transfers.clone(),
             shared: shared.clone(),
         };
+        let rollback = Arc::new(RollbackGuard::new(
+            &config,
+            shared.clone(),
+            storage.log.clone(),
+        ));
         let network = Network {
+            rollback: rollback.clone(),
             peer_header: PeerHeader::new(&config),
             transport: transport.clone(),
             append_timeout: Duration::from_millis(config.append_timeout_ms),
@@ -180,6 +190,16 @@ impl Replica {
             let nearer = shared.failure.borrow().clone();
             StartError::Raft(nearer.unwrap_or_else(|| error.to_string()))
         })?;
+        let metrics = raft.server_metrics();
+        let voters = move || {
+            metrics
+                .borrow_watched()
+                .membership_config
+                .membership()
+                .get_joint_config()
+                .clone()
+        };
+        let _ = rollback.vouching.voters.set(Box::new(voters));
 
         let compactions = readers.compactions.clone();
         let dead_bytes_max = config.dead_bytes_max;
@@ -221,12 +241,16 @@ impl Replica {
             config,
             transport,
             transfers.clone(),
+            rollback.clone(),
             storage.log.clone(),
         );
         node.attach(worker);
+        let node = Arc::new(node);
+        drop(R::spawn(rollback::verify(Arc::downgrade(&node))));
         Ok(Self {
             shared,
-            engine: Arc::new(node),
+            engine: node,
+            rollback,
             log: storage.log,
             compactions,
             transfers,
@@ -250,6 +274,18 @@ impl Replica {
     #[must_use]
     pub fn is_initialized(&self) -> bool {
         self.engine.is_initialized()
+    }
+
+    /// Whether this node surely holds all that it has promised; [`Status::disk_doubt`] says why not.
+    #[must_use]
+    pub fn is_disk_verified(&self) -> bool {
+        self.rollback.is_verified()
+    }
+
+    /// What the other members are known to have acknowledged: to be kept for [`crate::Past::acknowledged`].
+    #[must_use]
+    pub fn acknowledged(&self) -> Vec<Acknowledged> {
+        self.rollback.acknowledged.all()
     }
 
     /// Proposes an encoded `store.v1.Entry`, in `term` or never. Resolves when it is committed and

@@ -29,6 +29,12 @@ pub(crate) async fn handle<R: Runtime>(
         PeerRequest::Vote(request) => {
             let (vote, last) = (request.vote, request.last_log_id);
             let mut ask = vote_request(sender, vote, last)?;
+            if !node
+                .rollback
+                .may_vote(ask.vote.leader_id().term, ask.last_log_id)
+            {
+                return Err(PeerRefusal::Unverified);
+            }
             ask.leadership_transfer = request.leadership_transfer;
             let answer = node
                 .raft
@@ -44,6 +50,9 @@ pub(crate) async fn handle<R: Runtime>(
         }
         PeerRequest::PreVote(request) => {
             let ask = vote_request(sender, request.vote, request.last_log_id)?;
+            node.rollback.hear(sender, request.acknowledged.as_slice());
+            let is_complete = node.rollback.is_complete(ask.last_log_id);
+            let unverified = !node.rollback.is_verified();
             let answer: VoteResponse<Types<R>> = node
                 .raft
                 .pre_vote(ask)
@@ -52,11 +61,21 @@ pub(crate) async fn handle<R: Runtime>(
             Ok(PeerResponse::PreVote(peer::PreVoteResponse {
                 header,
                 vote: Some(codec::vote_to_peer(&answer.vote)),
-                granted: answer.vote_granted,
+                granted: answer.vote_granted && is_complete,
+                acknowledged: node.rollback.acknowledged.of(sender.0),
+                voters: node.rollback.voters().into_iter().collect(),
+                unverified,
                 last_log_id: answer.last_log_id.map(codec::id_to_peer),
             }))
         }
         PeerRequest::AppendEntries(request) => {
+            if let Err(outcome) = node.rollback.admit(sender, &request) {
+                return Ok(PeerResponse::AppendEntries(peer::AppendEntriesResponse {
+                    header,
+                    outcome: outcome.into(),
+                    ..Default::default()
+                }));
+            }
             let agreed = request.agreed_digest.and_then(codec::digest_from_peer);
             let request = append_request(sender, request)?;
             let answer = node.raft.append_entries(request).await.map_err(stopped)?;
@@ -71,6 +90,9 @@ pub(crate) async fn handle<R: Runtime>(
         PeerRequest::TransferLeader(request) => {
             let from = sent_vote(sender, request.from_leader)?;
             let last = request.last_log_id.map(codec::id_from_peer);
+            if !node.rollback.may_follow(from.leader_id().term) {
+                return Err(PeerRefusal::Unverified);
+            }
             let request = TransferLeaderRequest::new(from, request.to_node_id, last);
             match node.raft.handle_transfer_leader(request).await {
                 Ok(Ok(())) => Ok(PeerResponse::TransferLeader(peer::TransferLeaderResponse {
@@ -115,6 +137,9 @@ async fn handle_transfer<R: Runtime>(
     match request {
         PeerRequest::OfferSnapshot(request) => {
             let vote = sent_vote(sender, request.vote)?;
+            if !node.rollback.may_follow(vote.leader_id().term) {
+                return Err(PeerRefusal::Unverified);
+            }
             let wanted = request
                 .last_log_id
                 .ok_or_else(|| malformed("last_log_id"))?;

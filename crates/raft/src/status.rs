@@ -59,6 +59,8 @@ pub struct Status {
     /// Digests at earlier indexes, multiples of [`crate::DIGEST_EVERY`], oldest first: nodes that
     /// have one of them for the same index must agree.
     pub digests: Vec<(u64, u64)>,
+    /// Why this node's disk is not verified, and what it waits for. Until it is, the others cannot count on this node.
+    pub disk_doubt: Option<String>,
     /// How far this node is with a snapshot that it fetches.
     pub fetching: Option<TransferProgress>,
 }

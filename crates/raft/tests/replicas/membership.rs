@@ -80,7 +80,7 @@ async fn from_one_to_three_and_on_without_the_first() {
             node_id: 1,
             committed: false,
         }),
-        last_log_id: None,
+        ..Default::default()
     };
     let refused = cluster.replica(leader).handle(PeerRequest::PreVote(vote));
     let expected = PeerRefusal::UnknownSender { sender: ONE };

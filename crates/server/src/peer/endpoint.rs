@@ -203,6 +203,7 @@ fn refused(refusal: &PeerRefusal) -> Problem {
             Problem::wrong_cluster(refusal)
         }
         PeerRefusal::Malformed(what) => Problem::invalid_field("request", format!("whole: {what}")),
+        PeerRefusal::Unverified => Problem::new(Reason::NotBootstrapped, refusal.to_string()),
         PeerRefusal::Stopped => {
             Problem::new(Reason::ShuttingDown, "this node stops").retry_after(limits::RETRY_AFTER)
         }

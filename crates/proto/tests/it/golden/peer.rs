@@ -73,6 +73,7 @@ fn votes() {
         "peer/pre_vote_request",
         &PreVoteRequest {
             header: header(),
+            acknowledged: None,
             vote: vote(),
             last_log_id,
         },
@@ -84,6 +85,47 @@ fn votes() {
             vote: vote(),
             granted: true,
             last_log_id,
+            ..Default::default()
+        },
+    );
+}
+
+#[test]
+fn old_disks() {
+    use ticketrail_proto::peer::{Acknowledged, Fingerprint, Floor, PastRecord};
+    let had = Acknowledged {
+        node_id: 2,
+        term: 3,
+        index: 40,
+        committed_index: 39,
+    };
+    let answer = PreVoteResponse {
+        acknowledged: Some(had),
+        voters: vec![1, 2, 3],
+        unverified: true,
+        ..Default::default()
+    };
+    golden("peer/pre_vote_response_unverified", &answer);
+    let floor = Some(Floor {
+        boot_id: 7,
+        last_log_id: log_id(),
+    });
+    let request = AppendEntriesRequest {
+        acknowledged: vec![had],
+        floor,
+        ..Default::default()
+    };
+    golden("peer/append_entries_request_with_a_floor", &request);
+    let fingerprint = Some(Fingerprint {
+        machine_boot: "boot".to_owned(),
+        mount: 5,
+        files: "files".to_owned(),
+    });
+    golden(
+        "peer/past_record",
+        &PastRecord {
+            fingerprint,
+            acknowledged: vec![had],
         },
     );
 }
@@ -112,6 +154,7 @@ fn replication() {
             agreed_digest: None,
             pressure: 0,
             short_node_id: 0,
+            ..Default::default()
         },
     );
     golden(
