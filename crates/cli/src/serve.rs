@@ -96,6 +96,8 @@ fn written(args: Serve) -> WrittenConfig {
         cluster_id: args.cluster_id,
         join: args.join,
         learner: args.learner.then_some(true),
+        catch_up: args.catch_up.then_some(true),
+        trust_disk: args.trust_disk.then_some(true),
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,
         console: WrittenConsole {

@@ -50,6 +50,7 @@ mod membership;
 mod observability;
 mod odd_ends;
 mod open_files;
+mod old_disks;
 mod ordinary_use;
 mod overload;
 mod package;

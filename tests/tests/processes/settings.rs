@@ -132,6 +132,8 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
     let (bounds, snapshots) = (&overload.admission, &config.snapshots);
     let stop_ms = config.stop_timeout.as_millis();
     BTreeMap::from([
+        ("catch_up", config.catch_up.to_string()),
+        ("trust_disk", config.trust_disk.to_string()),
         ("reflection", config.reflection.to_string()),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (

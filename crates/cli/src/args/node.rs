@@ -59,6 +59,12 @@ pub(crate) struct Serve {
     /// With --join: follow, and never vote
     #[arg(long, env = "TICKETRAIL_LEARNER", requires = "join")]
     pub(crate) learner: bool,
+    /// If the disk was put back to an older state: take what it lacks from the other nodes
+    #[arg(long, env = "TICKETRAIL_CATCH_UP")]
+    pub(crate) catch_up: bool,
+    /// Vote without waiting for the other nodes to vouch for the disk; one that was put back can lose messages
+    #[arg(long, env = "TICKETRAIL_TRUST_DISK")]
+    pub(crate) trust_disk: bool,
     /// Where clients reach this node [default: as in --bootstrap, else --listen]
     #[arg(long, env = "TICKETRAIL_ADVERTISE", value_name = "ADDR")]
     pub(crate) advertise: Option<String>,

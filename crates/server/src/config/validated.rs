@@ -30,6 +30,10 @@ pub struct ServerConfig {
     pub data_dir: PathBuf,
     /// Whether server reflection is on.
     pub reflection: bool,
+    /// A disk that is found to be an older state catches up.
+    pub catch_up: bool,
+    /// Nobody has to vouch for the disk.
+    pub trust_disk: bool,
     /// Identity of the cluster, where it was written.
     pub cluster_id: Option<u128>,
     /// How a node with an empty folder comes in.
@@ -197,6 +201,8 @@ impl WrittenConfig {
             listen,
             peer_listen,
             data_dir: self.data_dir.ok_or(ConfigError::Missing("data_dir"))?,
+            catch_up: self.catch_up.unwrap_or(false),
+            trust_disk: self.trust_disk.unwrap_or(false),
             reflection: self.reflection.unwrap_or(true),
             cluster_id,
             entrance,

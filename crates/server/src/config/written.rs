@@ -32,6 +32,12 @@ pub struct WrittenConfig {
     pub join: Option<String>,
     /// With `join`: follow and never vote (default `false`).
     pub learner: Option<bool>,
+    /// A disk that was put back to an older state is not refused: the node takes what it lacks from the others before it votes
+    /// again (default `false`).
+    pub catch_up: Option<bool>,
+    /// After a restart of its machine the node votes without waiting for the others to vouch for its disk. If that disk was put back to an
+    /// older state, confirmed messages can be lost (default `false`).
+    pub trust_disk: Option<bool>,
     /// Where clients reach this node, `host:port`. For a node that joins, or moved; of a first member
     /// `bootstrap` says it (default `listen`).
     pub advertise: Option<String>,
@@ -203,6 +209,8 @@ impl WrittenConfig {
             cluster_id: self.cluster_id.or(other.cluster_id),
             join: self.join.or(other.join),
             learner: self.learner.or(other.learner),
+            catch_up: self.catch_up.or(other.catch_up),
+            trust_disk: self.trust_disk.or(other.trust_disk),
             advertise: self.advertise.or(other.advertise),
             peer_advertise: self.peer_advertise.or(other.peer_advertise),
             storage: WrittenStorage {

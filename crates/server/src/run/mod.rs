@@ -1,14 +1,17 @@
 //! Start and stop of a node.
 
+mod copy;
 mod enter;
 mod join;
 mod known_members;
 mod measure;
 mod members;
 mod own_address;
+mod past;
 mod removal;
 mod running;
 mod wants;
+mod seal;
 
 use std::io;
 use std::path::Path;

@@ -19,7 +19,8 @@ use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
 use super::own_address::OwnAddress;
 use super::wants::watch_wants;
-use super::{Listeners, Machine, RunError, known_members, removal};
+use super::past::{self, PastKeeper};
+use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::config::{Entrance, OverloadLimits, ServerConfig, is_reachable};
 use crate::grpc;
 use crate::health::quorum_lost_for;
@@ -39,6 +40,7 @@ pub(super) struct Running {
     node: SharedNode,
     peers: Peers,
     folders: Folders,
+    past: PastKeeper,
     stop_timeout: Duration,
     /// Cancelled to end every connection at once.
     kill: CancellationToken,
@@ -66,6 +68,7 @@ impl Running {
             peer_tasks.spawn(serve);
         }
         let cluster_id = cluster_id(&config).await?;
+        let past = past::read(&config, cluster_id);
         let me = Me {
             cluster_id,
             node: config.node,
@@ -105,10 +108,14 @@ impl Running {
         let peers = Peers::new(me, folders.disk_id(), wall_clock, metrics_address(&config));
         let (first_members, way) = way(&config);
         let mut members = known_members::read(&config.data_dir);
+        if let Some(known) = members.get(&me.node) {
+            copy::refuse_beside_original(&peers, &known.peer, &listeners.peers).await?;
+        }
         // An operator's word comes first.
         members.extend(first_members.clone());
         set_addresses(&peers, &members)?;
         let replica_config = ReplicaConfig {
+            past,
             dead_bytes_max: config.dead_bytes_max,
             rejoin_from: members.keys().copied().collect(),
             snapshot_bytes: config.snapshots.every_bytes,
@@ -133,6 +140,8 @@ impl Running {
         let broker = broker
             .await
             .map_err(|error| RunError::Start(error.to_string()))?;
+        let past = PastKeeper::start(&config.data_dir, cluster_id, broker.replica().clone());
+        let past = past.map_err(|error| RunError::Start(error.to_string()))?;
         peers.serve(&broker);
         let node = Arc::new(Node {
             broker,
@@ -154,6 +163,7 @@ impl Running {
             node,
             peers,
             folders,
+            past,
             stop_timeout: config.stop_timeout,
             kill: CancellationToken::new(),
             stop_peers,
@@ -308,6 +318,7 @@ impl Running {
         self.client_tasks.shutdown().await;
         while self.peer_tasks.join_next().await.is_some() {}
         self.peers.close();
+        drop(self.past);
         let folders = self.folders;
         let closed = tokio::task::spawn_blocking(move || folders.close()).await;
         closed.map_err(|error| RunError::Failed(error.to_string()))??;

@@ -1,0 +1,36 @@
+//! A copy of a node's folder that is started beside that node. It is found before it has said a word to the cluster, which would take it for
+//! the node itself.
+
+use tokio::net::TcpListener;
+
+use super::RunError;
+use crate::limits;
+use crate::peer::Peers;
+
+/// Fails where a process with this node's number and disk answers at `address`, by which the folder knows this node.
+pub(super) async fn refuse_beside_original(
+    peers: &Peers,
+    address: &str,
+    own: &TcpListener,
+) -> Result<(), RunError> {
+    // This process answers nobody yet. Mostly the address is its own: it hangs up, so as not to wait for itself.
+    let hang_up = async {
+        loop {
+            if own.accept().await.is_err() {
+                tokio::time::sleep(limits::ENTER_AGAIN).await;
+            }
+        }
+    };
+    let is_there = tokio::select! {
+        answer = peers.is_reached_at(address) => answer == Ok(true),
+        () = hang_up => false,
+    };
+    if !is_there {
+        return Ok(());
+    }
+    let node = peers.me().node;
+    Err(RunError::Start(format!(
+        "this folder is a copy of that of node {node}, which is up at `{address}`. To add a node, start it with an empty data folder under a \
+         new id with --join. To move node {node}, stop it first, and copy its folder then. Do not remove node {node}"
+    )))
+}

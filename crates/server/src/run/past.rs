@@ -1,0 +1,195 @@
+//! The file `past` of a data folder: the folder's fingerprint (`seal`), and what the other members are known to have acknowledged.
+//!
+//! It is written over in place and not synced. An older content is still true, and one that cannot be read only makes the node ask the others.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, JoinHandle};
+
+use prost::Message;
+use ticketrail_core::digest;
+use ticketrail_proto::peer::PastRecord;
+use ticketrail_raft::{Past, Replica};
+
+use super::seal;
+use crate::config::ServerConfig;
+use crate::limits;
+
+const FILE: &str = "past";
+
+/// Reads what the last process left, before anything else is made in the folder. A doubt is written down at once: its traces would not last.
+pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
+    let (folder, path) = (&config.data_dir, config.data_dir.join(FILE));
+    let mut past = Past {
+        catch_up: config.catch_up,
+        trust_disk: config.trust_disk,
+        ..Past::default()
+    };
+    // A new folder, or one of a release that kept no such file.
+    if !path.exists() {
+        return past;
+    }
+    let record = fs::read(&path)
+        .ok()
+        .and_then(|bytes| decode(&bytes, cluster_id))
+        .unwrap_or_default();
+    past.doubt = seal::doubt(folder, &path, record.fingerprint.as_ref());
+    past.acknowledged = record.acknowledged;
+    if past.doubt.is_some() {
+        // The keeper tries again, and tells.
+        let _ = seal::remove(folder);
+    }
+    past
+}
+
+/// Keeps the file up to date, a last time when it is dropped.
+pub(super) struct PastKeeper {
+    stop: mpsc::SyncSender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl PastKeeper {
+    pub(super) fn start(folder: &Path, cluster_id: u128, replica: Replica) -> io::Result<Self> {
+        let mut writer = Writer {
+            folder: folder.to_owned(),
+            cluster_id,
+            replica,
+            file: None,
+            written: None,
+            has_failed: false,
+        };
+        // Before the node serves: a process that is killed at once leaves a sealed folder, too.
+        writer.step();
+        let (stop, stopped) = mpsc::sync_channel(1);
+        let thread = thread::Builder::new()
+            .name("past".to_owned())
+            .spawn(move || {
+                while stopped.recv_timeout(limits::PAST_WRITE_EVERY)
+                    == Err(RecvTimeoutError::Timeout)
+                {
+                    writer.step();
+                }
+                writer.step();
+            })?;
+        Ok(Self {
+            stop,
+            thread: Some(thread),
+        })
+    }
+}
+
+impl Drop for PastKeeper {
+    fn drop(&mut self) {
+        // Errors: it has ended already.
+        let _ = self.stop.send(());
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+struct Writer {
+    folder: PathBuf,
+    cluster_id: u128,
+    replica: Replica,
+    file: Option<File>,
+    written: Option<PastRecord>,
+    has_failed: bool,
+}
+
+impl Writer {
+    fn step(&mut self) {
+        let written = self.write();
+        if let (Err(error), false) = (&written, self.has_failed) {
+            tracing::warn!(%error, "the file `{FILE}` cannot be written; it is tried again");
+        }
+        self.has_failed = written.is_err();
+    }
+
+    fn write(&mut self) -> io::Result<()> {
+        let path = self.folder.join(FILE);
+        let is_verified = self.replica.is_disk_verified();
+        if !is_verified {
+            seal::remove(&self.folder)?;
+        }
+        let file = match &self.file {
+            Some(file) => file,
+            None => {
+                let file = File::options()
+                    .write(true)
+                    .create(true)
+                    .truncate(false)
+                    .open(&path)?;
+                // Without this file the folder would pass for one of an older release.
+                File::open(&self.folder)?.sync_all()?;
+                self.file.insert(file)
+            }
+        };
+        let fingerprint = match self
+            .written
+            .as_ref()
+            .and_then(|written| written.fingerprint.clone())
+        {
+            _ if !is_verified => None,
+            Some(fingerprint) => Some(fingerprint),
+            None => Some(seal::make(&self.folder, &path)?),
+        };
+        let record = PastRecord {
+            fingerprint,
+            acknowledged: self.replica.acknowledged(),
+        };
+        if self.written.as_ref() != Some(&record) {
+            file.write_all_at(&encode(&record, self.cluster_id), 0)?;
+            self.written = Some(record);
+        }
+        Ok(())
+    }
+}
+
+/// A checksum that is seeded with the cluster, the length, the record. What is left of a longer one may follow.
+fn encode(record: &PastRecord, cluster_id: u128) -> Vec<u8> {
+    let bytes = record.encode_length_delimited_to_vec();
+    [
+        &digest::bytes(cluster_id as u64, &bytes).to_le_bytes(),
+        &bytes[..],
+    ]
+    .concat()
+}
+
+fn decode(bytes: &[u8], cluster_id: u128) -> Option<PastRecord> {
+    let (checksum, all) = bytes.split_first_chunk()?;
+    let mut rest = all;
+    let record = PastRecord::decode_length_delimited(&mut rest).ok()?;
+    let found = digest::bytes(cluster_id as u64, &all[..all.len() - rest.len()]);
+    (found == u64::from_le_bytes(*checksum)).then_some(record)
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_proto::peer::Acknowledged;
+
+    use super::*;
+
+    #[test]
+    fn a_record_that_is_damaged_or_of_another_cluster_accuses_nobody() {
+        let acknowledged = vec![Acknowledged {
+            node_id: 2,
+            term: 3,
+            index: 40,
+            committed_index: 39,
+        }];
+        let record = PastRecord {
+            fingerprint: None,
+            acknowledged,
+        };
+        let bytes = encode(&record, 7);
+        assert_eq!(decode(&[&bytes[..], b"older"].concat(), 7), Some(record));
+        assert_eq!(decode(&bytes, 8), None);
+        for place in 0..bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[place] ^= 1;
+            assert_eq!(decode(&damaged, 7), None);
+        }
+    }
+}

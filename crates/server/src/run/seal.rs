@@ -1,0 +1,89 @@
+//! Whether a data folder is the very one that the last process left.
+//!
+//! Nothing in a folder can tell that, since a snapshot has all of it. So the *fingerprint* is made of what no copy takes along and no snapshot
+//! outlives: the kernel's boot, the mount, and the inodes and change times of two files. It is equal after the restart of a process or a
+//! container. It differs after a copy, a new mount, and a restart of the machine, which may have been put back meanwhile.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use ticketrail_proto::peer::Fingerprint;
+
+/// An empty file that is never written again. It is there while the folder is verified.
+const SEAL: &str = "seal";
+
+/// Why a folder may not be the one that had this fingerprint. `record`: the file that kept it.
+pub(super) fn doubt(
+    folder: &Path,
+    record: &Path,
+    then: Option<&Fingerprint>,
+) -> Option<&'static str> {
+    let (Some(then), Ok(now)) = (then, fingerprint(folder, record)) else {
+        return Some("its disk was not verified when it last ran");
+    };
+    match () {
+        () if now.machine_boot != then.machine_boot => Some("its machine has restarted"),
+        () if now.mount != then.mount => Some("its disk was mounted anew"),
+        () if now.files != then.files || was_moved(folder) => {
+            Some("its data folder was copied, moved or changed")
+        }
+        () => None,
+    }
+}
+
+/// Seals a folder, and answers its fingerprint from now on. A seal that is there was found whole, and stays: the disk may be full.
+pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
+    if !folder.join(SEAL).exists() {
+        File::create(folder.join(SEAL))?;
+    }
+    fingerprint(folder, record)
+}
+
+/// No fingerprint fits any more. It takes no room on the disk.
+pub(super) fn remove(folder: &Path) -> io::Result<()> {
+    match fs::remove_file(folder.join(SEAL)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
+    let seal = fs::metadata(folder.join(SEAL))?;
+    // The record changes all the time, so a tool that copies only what differs makes it anew.
+    let others = [
+        fs::metadata(record)?.ino(),
+        fs::metadata(folder.join("log"))?.ino(),
+    ];
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    Ok(Fingerprint {
+        machine_boot: boot.trim().to_owned(),
+        mount: mount(seal.dev()).unwrap_or_default(),
+        files: format!(
+            "{} {}.{} {others:?}",
+            seal.ino(),
+            seal.ctime(),
+            seal.ctime_nsec()
+        ),
+    })
+}
+
+/// Linux makes a folder for each of these file systems when it is mounted, under a new inode. Containers see the same one.
+fn mount(device: u64) -> Option<u64> {
+    let major = (device >> 8) & 0xfff;
+    let minor = (device & 0xff) | ((device >> 12) & 0xffff_ff00);
+    let disk = fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
+    let name = disk.file_name()?;
+    let folders = ["/sys/fs/ext4", "/sys/fs/xfs"].map(|kind| Path::new(kind).join(name));
+    folders
+        .iter()
+        .find_map(|folder| Some(fs::metadata(folder).ok()?.ino()))
+}
+
+/// A node only makes and removes files in its folder, which sets both times alike. A rename of the folder sets one, and so does a tool that
+/// restores times.
+fn was_moved(folder: &Path) -> bool {
+    fs::metadata(folder)
+        .is_ok_and(|its| (its.ctime(), its.ctime_nsec()) != (its.mtime(), its.mtime_nsec()))
+}
