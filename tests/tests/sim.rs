@@ -467,3 +467,53 @@ fn reads_without_a_read_index_are_caught() {
     let only = &[Fault::Isolated, Fault::OneWay];
     caught(Planted::StaleReads, only, 20, &["a read on n"]);
 }
+
+fn with_old_disks(seed: u64) -> Options {
+    use Fault::*;
+    Options {
+        nodes: if seed.is_multiple_of(3) { 5 } else { 3 },
+        clients: 3,
+        only: &[
+            DisksGoBack,
+            DisksGoBack,
+            DisksGoBack,
+            AllCrash,
+            NodeCrashes,
+            ProcessKilled,
+            Isolated,
+            Paused,
+            LateMessages,
+            Members,
+        ],
+        ..options(seed)
+    }
+}
+
+#[test]
+fn disks_that_go_back_in_time_lose_nothing() {
+    let first = number("TICKETRAIL_SIM_FIRST", 1);
+    let mut done = Counts::default();
+    for seed in first..first + number("TICKETRAIL_SIM_SEEDS", 8) {
+        done.add(&clean(with_old_disks(seed)));
+    }
+    println!("{:?}", done.faults);
+    for what in ["1 put back", "2 put back", "OldDiskRefused"] {
+        assert!(done.faults.contains_key(what), "void: never {what}");
+    }
+}
+
+#[test]
+fn nodes_that_trust_old_disks_are_caught() {
+    let planted = Some(Planted::OldDisksTrusted);
+    let mut found = (1..=20).flat_map(|seed| {
+        run_in_time(Options {
+            planted,
+            ..with_old_disks(seed)
+        })
+        .violations
+    });
+    assert!(
+        found.any(|violation| violation.contains("elsewhere of term")),
+        "no committed entry was lost"
+    );
+}

@@ -61,6 +61,8 @@ pub enum Fault {
     TooFewFiles,
     /// A node hears and answers its leader, and cannot call it. No seed draws it: it is judged where nothing else is wrong.
     LeaderUnreachable,
+    /// One machine or two are put back to snapshots of their disks. No seed draws it: see `rollback`.
+    DisksGoBack,
 }
 
 const FAULTS: [Fault; 23] = [
@@ -210,6 +212,7 @@ impl World {
             Fault::Transfer => self.transfer(node),
             Fault::FollowersForget => self.followers_forget().await,
             Fault::Members => self.change_members().await,
+            Fault::DisksGoBack => self.put_disks_back().await,
             Fault::DiskLost => self.lose_disk().await,
             Fault::SnapshotKills => self.kill_in_snapshots().await,
             Fault::LeaderUnreachable => self.bar_from_leader(node).await,

@@ -18,6 +18,7 @@ mod network;
 mod node;
 pub mod planted;
 mod port;
+mod rollback;
 pub mod run;
 mod runtime;
 mod snapshots;

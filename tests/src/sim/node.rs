@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ticketrail_broker::{AdmissionConfig, Broker, BrokerConfig};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
-use ticketrail_raft::{CheckpointOpener, Replica, ReplicaConfig, Storage};
+use ticketrail_raft::{CheckpointOpener, Past, Replica, ReplicaConfig, Storage};
 use ticketrail_storage::sim::{Fault, OpKind, SimDisk, StopPoint};
 use ticketrail_storage::{
     CheckpointError, CheckpointStore, Identity, Log, LogConfig, LogWriter, MemoryCheckpoint,
@@ -37,6 +37,9 @@ const MEMBERS_WAIT: Duration = Duration::from_secs(1);
 /// How far clock rates may be off, in millionths.
 const SKEW_PPM_MAX: u64 = 50_000;
 
+/// Why a node doubts its disk.
+const RESTARTED: &str = "its machine has restarted";
+
 /// A node.
 pub(crate) struct SimNode {
     pub(crate) id: u64,
@@ -64,7 +67,18 @@ pub(crate) struct SimNode {
     installed: Arc<AtomicU64>,
     /// The same, up to which the bodies were compared.
     compared: u64,
+    /// What the next life is told of the last one.
+    past: Past,
+    /// Its disks were put back at some time: only then may it be refused.
+    is_old: bool,
     running: Option<Reachable>,
+}
+
+/// The disks of a node at one moment.
+pub(crate) struct Image {
+    disk: SimDisk,
+    snapshots: SimDisk,
+    checkpoint: MemoryCheckpoint,
 }
 
 /// How far a node is with a snapshot from a peer.
@@ -143,12 +157,60 @@ impl SimNode {
             gone: false,
             installed: Arc::default(),
             compared: 0,
+            past: Past::default(),
+            is_old: false,
             running: None,
         }
     }
 
     pub(crate) fn disk_id(&self) -> DiskId {
         DiskId(self.disk_id)
+    }
+
+    /// A snapshot of the machine's disks, as a power cut would leave them.
+    pub(crate) fn image(&mut self) -> Image {
+        let (disk, snapshots) = (self.disk.fork(), self.snapshots.fork());
+        let checkpoint = self.checkpoint.fork(&disk);
+        disk.crash(self.dice.next());
+        snapshots.crash(self.dice.next());
+        checkpoint.crash(self.dice.next());
+        Image {
+            disk,
+            snapshots,
+            checkpoint,
+        }
+    }
+
+    /// Puts a machine that is off back to a snapshot.
+    pub(crate) fn put_back(&mut self, image: Image) {
+        (self.disk, self.snapshots, self.checkpoint) =
+            (image.disk, image.snapshots, image.checkpoint);
+        self.past = Past {
+            doubt: Some(RESTARTED),
+            ..Past::default()
+        };
+        self.is_old = true;
+    }
+
+    /// Keeps what the server keeps for its next process. The operator answers a refusal as it advises.
+    fn keep_past(&mut self, replica: &Replica, end: End, history: &History) {
+        let is_verified = replica.is_disk_verified();
+        let is_refused = replica
+            .failure()
+            .borrow()
+            .as_ref()
+            .is_some_and(|why| why.starts_with("OLD_DISK"));
+        if is_refused && self.is_old {
+            history.count(|counts| {
+                *counts
+                    .faults
+                    .entry("OldDiskRefused".to_owned())
+                    .or_default() += 1
+            });
+            (self.may_stop, self.past.catch_up) = (true, true);
+        }
+        self.past.doubt = (end == End::PowerLost || !is_verified).then_some(RESTARTED);
+        self.past.acknowledged = replica.acknowledged();
     }
 
     /// Whether a snapshot was installed since this was asked last.
@@ -323,6 +385,12 @@ impl SimNode {
         // is let go.
         config.snapshot_piece_bytes = 4 << 10;
         config.hold_bytes_max = 512 << 10;
+        let is_careless = options.planted == Some(Planted::OldDisksTrusted);
+        config.past = Past {
+            trust_disk: is_careless || !options.doubts_disks(),
+            catch_up: is_careless || self.past.catch_up,
+            ..self.past.clone()
+        };
         config.planted_leader_restore = options.planted == Some(Planted::LeaderRestore);
         let storage = Storage {
             log,
@@ -347,6 +415,7 @@ impl SimNode {
             End::Killed => counts.killed += 1,
         });
         network.leave(self.id);
+        self.keep_past(running.broker.replica(), end, history);
         if running.life.panicked() {
             history.violation(format!("n{} panicked", self.id));
         }

@@ -26,6 +26,8 @@ pub enum Planted {
     StaleReads,
     /// A node takes a leader that it hears for one that it reaches.
     WayUntried,
+    /// A node takes whatever disk it finds for the one that it left.
+    OldDisksTrusted,
 }
 
 /// The node that leaves something out.

@@ -71,6 +71,12 @@ impl Options {
         }
     }
 
+    /// Whether nodes wait to be verified after a power cut. Elsewhere they run with `trust_disk`: there disks are lost for good, and
+    /// elections among a bare majority are what is to be tried.
+    pub(crate) fn doubts_disks(&self) -> bool {
+        self.only.contains(&Fault::DisksGoBack)
+    }
+
     /// The version of the state machine that the cluster begins with. From that of a release its nodes are upgraded one by one.
     pub(crate) fn first_version(&self) -> u32 {
         match self.seed % 4 {

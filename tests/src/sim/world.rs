@@ -105,6 +105,9 @@ impl World {
             }
         }
         self.restart_the_dead().await;
+        if self.options.doubts_disks() {
+            self.await_verified_disks().await;
+        }
         self.settle_members().await;
     }
 
