@@ -369,6 +369,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             return Err(unverified());
         }
         let request = PeerRequest::PreVote(peer::PreVoteRequest {
+            report: rollback.report_to(self.target),
             acknowledged: rollback.acknowledged.of(self.target.0),
             header: self.line.peer_header.to(self.target),
             vote: Some(codec::vote_to_peer(&request.vote)),
@@ -376,7 +377,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         });
         match self.call(RPCTypes::Vote, request, &option).await? {
             PeerResponse::PreVote(answer) => {
-                rollback.hear(self.target, answer.acknowledged.as_slice());
+                rollback.hear_answer(self.target, &answer);
                 vote_response(answer.vote, answer.last_log_id, answer.granted)
             }
             _ => Err(nonsense("an answer of another kind")),

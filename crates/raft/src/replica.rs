@@ -282,10 +282,10 @@ impl Replica {
         self.rollback.is_verified()
     }
 
-    /// What the other members are known to have acknowledged: to be kept for [`crate::Past::acknowledged`].
+    /// What members are known to have acknowledged: to be kept for [`crate::Past::acknowledged`].
     #[must_use]
     pub fn acknowledged(&self) -> Vec<Acknowledged> {
-        self.rollback.acknowledged.all()
+        self.rollback.to_keep()
     }
 
     /// Proposes an encoded `store.v1.Entry`, in `term` or never. Resolves when it is committed and

@@ -50,7 +50,7 @@ pub(crate) async fn handle<R: Runtime>(
         }
         PeerRequest::PreVote(request) => {
             let ask = vote_request(sender, request.vote, request.last_log_id)?;
-            node.rollback.hear(sender, request.acknowledged.as_slice());
+            node.rollback.hear_question(sender, &request);
             let is_complete = node.rollback.is_complete(ask.last_log_id);
             let unverified = !node.rollback.is_verified();
             let answer: VoteResponse<Types<R>> = node

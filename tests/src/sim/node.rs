@@ -385,10 +385,9 @@ impl SimNode {
         // is let go.
         config.snapshot_piece_bytes = 4 << 10;
         config.hold_bytes_max = 512 << 10;
-        let is_careless = options.planted == Some(Planted::OldDisksTrusted);
         config.past = Past {
-            trust_disk: is_careless || !options.doubts_disks(),
-            catch_up: is_careless || self.past.catch_up,
+            trust_disk: !options.doubts_disks(),
+            accept_loss: options.planted == Some(Planted::OldDisksTrusted),
             ..self.past.clone()
         };
         config.planted_leader_restore = options.planted == Some(Planted::LeaderRestore);

@@ -174,7 +174,12 @@ async fn a_copy_is_refused_beside_its_node_and_when_it_is_old_and_taken_when_it_
     shop.cluster.kill(2);
     shop.shell(2, PUT_BACK);
     shop.start(&[2]);
+    shop.is_refused(2, &["OLD_DISK"]).await;
+    // It remembers that when nobody is there to tell it, whatever it trusts.
+    shop.stop(&[1, 3]).await;
+    shop.start_once_with(2, TRUST_DISK);
     shop.is_refused_and_catches_up(2).await;
+    shop.start(&[1, 3]);
     shop.has_everything().await;
 
     // Snapshots of all, taken while none ran. Without node 1 it takes an operator's word; with all of them it does not.
@@ -190,5 +195,28 @@ async fn a_copy_is_refused_beside_its_node_and_when_it_is_old_and_taken_when_it_
         .into_iter()
         .for_each(|id| shop.shell(id, "mv data moved; mv moved data"));
     shop.start(&[1, 2, 3]);
+    shop.has_everything().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_disks_learn_of_a_voter_that_came_after_their_time() {
+    let mut shop = Shop::open().await;
+    shop.stop(&[3, 2]).await;
+    [2, 3].into_iter().for_each(|id| shop.shell(id, TAKE));
+    shop.start(&[2, 3]);
+    shop.cluster.prepare_node(4, Entrance::Join);
+    shop.start(&[4]);
+    shop.cluster.voters_are(&[1, 2, 3, 4]).await;
+    shop.stop(&[1]).await;
+    shop.cluster.ok(&["cluster", "remove", "1"]).await;
+    shop.cluster.forget(1);
+    shop.sell().await;
+    shop.has_everything().await;
+    shop.stop(&[2, 3, 4]).await;
+    for id in [2, 3] {
+        shop.shell(id, PUT_BACK);
+        shop.start_once_with(id, CATCH_UP);
+    }
+    shop.start(&[4]);
     shop.has_everything().await;
 }

@@ -134,6 +134,7 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
     BTreeMap::from([
         ("catch_up", config.catch_up.to_string()),
         ("trust_disk", config.trust_disk.to_string()),
+        ("accept_loss", config.accept_loss.to_string()),
         ("reflection", config.reflection.to_string()),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (

@@ -65,6 +65,9 @@ pub(crate) struct Serve {
     /// Vote without waiting for the other nodes to vouch for the disk; one that was put back can lose messages
     #[arg(long, env = "TICKETRAIL_TRUST_DISK")]
     pub(crate) trust_disk: bool,
+    /// Vote with a disk that is known to be an older state; what only absent nodes hold is lost
+    #[arg(long, env = "TICKETRAIL_ACCEPT_LOSS")]
+    pub(crate) accept_loss: bool,
     /// Where clients reach this node [default: as in --bootstrap, else --listen]
     #[arg(long, env = "TICKETRAIL_ADVERTISE", value_name = "ADDR")]
     pub(crate) advertise: Option<String>,

@@ -12,7 +12,7 @@ mod acknowledged;
 mod verify;
 mod vouch;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use ticketrail_core::NodeId;
@@ -20,6 +20,7 @@ use ticketrail_proto::peer::{self, AppendOutcome};
 use ticketrail_storage::Log;
 
 use self::acknowledged::{Acknowledgements, Held};
+use self::verify::Answer;
 pub(crate) use self::verify::verify;
 use self::vouch::Vouching;
 use crate::applied::ReplicaState;
@@ -38,6 +39,8 @@ pub struct Past {
     pub catch_up: bool,
     /// The node takes part without waiting for anybody to vouch for its disk.
     pub trust_disk: bool,
+    /// The node takes part whatever is known against its disk.
+    pub accept_loss: bool,
 }
 
 /// No vote that a node has forgotten is of a later term, and no entry that counted lies further on.
@@ -58,8 +61,12 @@ struct Standing {
     waits_for: BTreeSet<u64>,
     /// Why it must stop.
     refusal: Option<String>,
-    /// It was found to be old, and its operator lets it catch up.
-    is_forgiven: bool,
+    /// What the node had, and this disk lacks. It is kept over restarts, since who told it may be away then.
+    evidence: Option<peer::Acknowledged>,
+    /// What the others have said of themselves since this process started.
+    answers: BTreeMap<u64, Answer>,
+    /// The boots of others that are unverified.
+    doubters: BTreeMap<NodeId, u64>,
 }
 
 /// See the module.
@@ -68,7 +75,7 @@ pub(crate) struct RollbackGuard {
     log: Log,
     boot_id: u64,
     catch_up: bool,
-    trust_disk: bool,
+    accept_loss: bool,
     standing: Mutex<Standing>,
     pub(crate) acknowledged: Acknowledgements,
     pub(crate) vouching: Vouching,
@@ -80,7 +87,7 @@ impl RollbackGuard {
         // An empty disk has its own way in, and knows nobody to ask.
         let doubt = past
             .doubt
-            .filter(|_| !past.trust_disk && log.state().vote.is_some());
+            .filter(|_| !past.trust_disk && !past.accept_loss && log.state().vote.is_some());
         let standing = Standing {
             doubt,
             floor: doubt.is_none().then(Floor::default),
@@ -91,7 +98,7 @@ impl RollbackGuard {
             log,
             boot_id: config.boot_id.0,
             catch_up: past.catch_up,
-            trust_disk: past.trust_disk,
+            accept_loss: past.accept_loss,
             standing: Mutex::new(standing),
             acknowledged: Acknowledgements::default(),
             vouching: Vouching::default(),
@@ -110,22 +117,26 @@ impl RollbackGuard {
             if one.node_id != self.shared.node_id.0 {
                 self.acknowledged.note(*one);
             } else if let Some(lack) = Held::by(&self.log).lacks(one) {
-                self.found_old(&format!("{lack} (says node {teller})"));
+                self.found_old(*one, &format!("{lack} (says node {teller})"));
             }
         }
     }
 
-    fn found_old(&self, lack: &str) {
+    fn found_old(&self, had: peer::Acknowledged, lack: &str) {
         let mut standing = self.lock();
-        if standing.is_forgiven || standing.refusal.is_some() {
+        if standing.evidence.is_some() {
             return;
         }
-        let took_part = standing.floor.is_some();
-        if !(self.catch_up && self.trust_disk) {
-            (standing.doubt, standing.floor) = (Some("its disk is an older state"), None);
+        standing.evidence = Some(had);
+        if self.accept_loss {
+            return tracing::warn!(
+                lack,
+                "this node's disk is an older state, and is used as `accept_loss` says"
+            );
         }
+        let took_part = standing.floor.take().is_some();
+        standing.doubt = Some("its disk is an older state");
         if self.catch_up {
-            standing.is_forgiven = true;
             return tracing::warn!(
                 lack,
                 "this node's disk is an older state, and catches up as `catch_up` says"
@@ -147,7 +158,8 @@ impl RollbackGuard {
     /// Each floor is enough by itself, so the lowest counts: a higher one may stand on entries that were never committed, and are gone.
     fn learn(&self, new: Floor) {
         let mut standing = self.lock();
-        if standing.refusal.is_none() {
+        let committed = standing.evidence.map_or(0, |had| had.committed_index);
+        if standing.refusal.is_none() && new.last.map_or(0, |id| id.index) >= committed {
             let known = standing.floor.unwrap_or(new);
             standing.floor = Some(Floor {
                 term: known.term.min(new.term),
@@ -197,6 +209,13 @@ impl RollbackGuard {
         }
     }
 
+    /// What the next process shall know.
+    pub(crate) fn to_keep(&self) -> Vec<peer::Acknowledged> {
+        let mut all = self.acknowledged.all();
+        all.extend(self.lock().evidence.filter(|_| !self.accept_loss));
+        all
+    }
+
     /// Whether this node surely holds all that it has promised.
     pub(crate) fn is_verified(&self) -> bool {
         self.lock().doubt.is_none()
@@ -211,13 +230,20 @@ impl RollbackGuard {
             .iter()
             .map(|node| format!("node {node}"))
             .collect();
+        let way_out = match standing.evidence {
+            Some(_) => "--accept-loss",
+            None => "--trust-disk",
+        };
         Some(match standing.floor {
             _ if standing.refusal.is_some() => format!("{doubt}: it stops"),
             Some(_) => format!("{doubt}: it catches up with the others"),
+            None if nodes.is_empty() && standing.evidence.is_some() => format!(
+                "{doubt}: it looks for a node that holds what this disk lacks; if there is none, start this node once with {way_out}"
+            ),
             None if nodes.is_empty() => format!("{doubt}: it asks the others how far they are"),
             None => format!(
                 "{doubt}: it waits for {}, which may hold confirmed messages that this disk lacks; \
-                 if that cannot come back, start this node once with --trust-disk",
+                 if that cannot come back, start this node once with {way_out}",
                 nodes.join(" and ")
             ),
         })

@@ -1,6 +1,7 @@
 //! An unverified node asks the voters how far they are, until its own disk is as far.
 //!
-//! The question is a pre-vote that nobody can grant: it changes nothing, and every release answers it with its term and its last entry.
+//! The question is a pre-vote that nobody can grant: it changes nothing, and every release answers it with its term and its last entry. A voter that has moved, or
+//! came after an old disk's time, cannot be asked. It reports the same with its own pre-votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
@@ -30,7 +31,7 @@ const TELL_AFTER: Duration = Duration::from_secs(2);
 
 /// What a node said of itself since this process started.
 #[derive(Clone, Default)]
-struct Answer {
+pub(super) struct Answer {
     holds: Floor,
     /// Empty from a release that does not say.
     voters: BTreeSet<u64>,
@@ -39,7 +40,7 @@ struct Answer {
 
 /// Runs as long as the node does.
 pub(crate) async fn verify<R: Runtime>(node: Weak<Node<R>>) {
-    let (mut answers, mut tell_at) = (BTreeMap::new(), TELL_AFTER);
+    let mut tell_at = TELL_AFTER;
     while let Some(node) = node.upgrade() {
         let guard = &node.rollback;
         let refusal = guard.lock().refusal.clone();
@@ -50,7 +51,7 @@ pub(crate) async fn verify<R: Runtime>(node: Weak<Node<R>>) {
         let mut pause = LOOK_EVERY;
         if !guard.verify_if_caught_up() {
             pause = ASK_EVERY;
-            ask_all(&node, &mut answers).await;
+            ask_all(&node).await;
             let now = (node.shared.now)();
             if let Some(why) = guard.doubt().filter(|_| now >= tell_at) {
                 tracing::warn!(why, "this node's disk is not verified yet");
@@ -62,53 +63,42 @@ pub(crate) async fn verify<R: Runtime>(node: Weak<Node<R>>) {
     }
 }
 
-async fn ask_all<R: Runtime>(node: &Node<R>, answers: &mut BTreeMap<u64, Answer>) {
+async fn ask_all<R: Runtime>(node: &Node<R>) {
     let (guard, me) = (&node.rollback, node.config.node_id.0);
     let voters = guard.voters();
+    let known = &voters | &newest_voters(&guard.lock().answers);
+    let others = known.into_iter().filter(|voter| *voter != me);
+    join_all(others.map(|voter| ask(node, NodeId(voter)))).await;
+    let mut answers = guard.lock().answers.clone();
     answers.insert(
         me,
         Answer {
             holds: guard.durable(),
-            voters: voters.clone(),
+            voters,
             is_verified: false,
         },
     );
-    let others = (&voters | &newest_voters(answers))
-        .into_iter()
-        .filter(|voter| *voter != me);
-    let asked = others.map(|voter| async move { Some((voter, ask(node, NodeId(voter)).await?)) });
-    answers.extend(join_all(asked).await.into_iter().flatten());
-    match floor(answers) {
-        Ok(floor) => guard.learn(floor),
-        Err(missing) => guard.lock().waits_for = missing,
-    }
+    let missing = floor(&answers).map(|floor| guard.learn(floor)).err();
+    guard.lock().waits_for = missing.unwrap_or_default();
 }
 
-async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) -> Option<Answer> {
+async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) {
     let question = PeerRequest::PreVote(peer::PreVoteRequest {
         header: node.peer_header.to(voter),
         vote: Some(peer::Vote {
             node_id: node.config.node_id.0,
             ..Default::default()
         }),
-        ..Default::default()
+        last_log_id: None,
+        acknowledged: node.rollback.acknowledged.of(voter.0),
+        report: node.rollback.report_to(voter),
     });
     let call = node.transport.call(voter, question, ANSWER_WAIT_MAX);
-    let Ok(Ok(PeerResponse::PreVote(answer))) = R::timeout(ANSWER_WAIT_MAX, call).await else {
-        return None;
-    };
-    if !node.peer_header.accepts(answer.header.as_ref(), voter) {
-        return None;
+    if let Ok(Ok(PeerResponse::PreVote(answer))) = R::timeout(ANSWER_WAIT_MAX, call).await
+        && node.peer_header.accepts(answer.header.as_ref(), voter)
+    {
+        node.rollback.hear_answer(voter, &answer);
     }
-    node.rollback.hear(voter, answer.acknowledged.as_slice());
-    Some(Answer {
-        holds: Floor {
-            term: answer.vote?.term,
-            last: answer.last_log_id.map(codec::id_from_peer),
-        },
-        voters: answer.voters.into_iter().collect(),
-        is_verified: !answer.unverified,
-    })
 }
 
 /// The voters as the longest log has them: an old disk may not know who came and went.
@@ -144,6 +134,60 @@ fn floor(answers: &BTreeMap<u64, Answer>) -> Result<Floor, BTreeSet<u64>> {
 }
 
 impl RollbackGuard {
+    /// Takes what comes with the answer to a pre-vote.
+    pub(crate) fn hear_answer(&self, from: NodeId, answer: &peer::PreVoteResponse) {
+        self.hear(from, answer.acknowledged.as_slice());
+        let mut standing = self.lock();
+        match answer.header.as_ref().filter(|_| answer.unverified) {
+            Some(header) => standing.doubters.insert(from, header.boot_id),
+            None => standing.doubters.remove(&from),
+        };
+        if standing.doubt.is_some() {
+            let holds = Floor {
+                term: answer.vote.map_or(0, |vote| vote.term),
+                last: answer.last_log_id.map(codec::id_from_peer),
+            };
+            let voters = answer.voters.iter().copied().collect();
+            standing.answers.insert(
+                from.0,
+                Answer {
+                    holds,
+                    voters,
+                    is_verified: !answer.unverified,
+                },
+            );
+        }
+    }
+
+    /// What goes with a pre-vote to a node that is unverified.
+    pub(crate) fn report_to(&self, target: NodeId) -> Option<peer::Report> {
+        let boot_id = self.lock().doubters.get(&target).copied()?;
+        Some(peer::Report {
+            boot_id,
+            term: Held::by(&self.log).term,
+            last_log_id: self.log.state().last.map(id_of).map(codec::id_to_peer),
+            voters: self.voters().into_iter().collect(),
+        })
+    }
+
+    /// Takes what comes with a pre-vote.
+    pub(crate) fn hear_question(&self, from: NodeId, question: &peer::PreVoteRequest) {
+        self.hear(from, question.acknowledged.as_slice());
+        if let Some(report) = question
+            .report
+            .as_ref()
+            .filter(|report| report.boot_id == self.boot_id)
+        {
+            let mut standing = self.lock();
+            let answer = standing.answers.entry(from.0).or_default();
+            answer.holds = Floor {
+                term: report.term,
+                last: report.last_log_id.map(codec::id_from_peer),
+            };
+            answer.voters = report.voters.iter().copied().collect();
+        }
+    }
+
     /// What this node would find after a crash.
     fn durable(&self) -> Floor {
         let state = self.log.state();
@@ -166,6 +210,7 @@ impl RollbackGuard {
             && let Some(doubt) = standing.doubt.take()
         {
             tracing::info!(doubt, "this node's disk is verified");
+            standing.evidence = None;
             // From here on Raft's own rule about logs is enough.
             standing.floor = Some(Floor {
                 last: None,

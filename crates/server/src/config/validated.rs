@@ -34,6 +34,8 @@ pub struct ServerConfig {
     pub catch_up: bool,
     /// Nobody has to vouch for the disk.
     pub trust_disk: bool,
+    /// Nothing counts against the disk.
+    pub accept_loss: bool,
     /// Identity of the cluster, where it was written.
     pub cluster_id: Option<u128>,
     /// How a node with an empty folder comes in.
@@ -203,6 +205,7 @@ impl WrittenConfig {
             data_dir: self.data_dir.ok_or(ConfigError::Missing("data_dir"))?,
             catch_up: self.catch_up.unwrap_or(false),
             trust_disk: self.trust_disk.unwrap_or(false),
+            accept_loss: self.accept_loss.unwrap_or(false),
             reflection: self.reflection.unwrap_or(true),
             cluster_id,
             entrance,

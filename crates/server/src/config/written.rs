@@ -38,6 +38,8 @@ pub struct WrittenConfig {
     /// After a restart of its machine the node votes without waiting for the others to vouch for its disk. If that disk was put back to an
     /// older state, confirmed messages can be lost (default `false`).
     pub trust_disk: Option<bool>,
+    /// The node votes with a disk that is known to be an older state. What only absent nodes hold is lost (default `false`).
+    pub accept_loss: Option<bool>,
     /// Where clients reach this node, `host:port`. For a node that joins, or moved; of a first member
     /// `bootstrap` says it (default `listen`).
     pub advertise: Option<String>,
@@ -211,6 +213,7 @@ impl WrittenConfig {
             learner: self.learner.or(other.learner),
             catch_up: self.catch_up.or(other.catch_up),
             trust_disk: self.trust_disk.or(other.trust_disk),
+            accept_loss: self.accept_loss.or(other.accept_loss),
             advertise: self.advertise.or(other.advertise),
             peer_advertise: self.peer_advertise.or(other.peer_advertise),
             storage: WrittenStorage {

@@ -26,6 +26,7 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     let mut past = Past {
         catch_up: config.catch_up,
         trust_disk: config.trust_disk,
+        accept_loss: config.accept_loss,
         ..Past::default()
     };
     // A new folder, or one of a release that kept no such file.

@@ -59,7 +59,8 @@ fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     Ok(Fingerprint {
         machine_boot: boot.trim().to_owned(),
-        mount: mount(seal.dev()).unwrap_or_default(),
+        // Each subvolume of btrfs has a device number of its own.
+        mount: mount(seal.dev()).unwrap_or(seal.dev()),
         files: format!(
             "{} {}.{} {others:?}",
             seal.ino(),

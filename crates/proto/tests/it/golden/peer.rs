@@ -74,6 +74,7 @@ fn votes() {
         &PreVoteRequest {
             header: header(),
             acknowledged: None,
+            report: None,
             vote: vote(),
             last_log_id,
         },
