@@ -79,6 +79,11 @@ impl Inner {
         }
     }
 
+    /// Refuses a command of a stream, which does not wait, unless all replicas understand it.
+    pub(crate) fn check_command(&self, command: &Command) -> Result<(), Problem> {
+        self.check_version(commands::of_command(command))
+    }
+
     /// On the way of each message of a stream: most need nothing.
     fn check_version(&self, needs: Needs) -> Result<(), Problem> {
         match needs.required == Needs::NOTHING.required {

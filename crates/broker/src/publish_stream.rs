@@ -115,10 +115,11 @@ impl PublishStream {
         };
         let (command, bodies) = publish::command(&self.namespace, publishing, messages);
         let frame = Arc::new(Frame { command, bodies });
-        let state = match self.recovering {
+        let state = match self.inner.check_command(&frame.command) {
+            Err(problem) => FrameState::Done(Err(problem)),
             // It goes with those before it.
-            true => FrameState::Lost,
-            false => {
+            Ok(()) if self.recovering => FrameState::Lost,
+            Ok(()) => {
                 self.attempt(self.first_id + self.window.len() as u64, &frame);
                 FrameState::Waiting
             }
