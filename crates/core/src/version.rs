@@ -5,14 +5,17 @@
 
 use crate::state::State;
 
-/// The newest version of the state machine that this program knows. No release has it, so whatever is new asks for this number.
-pub const STATE_VERSION: u32 = 3;
+/// The newest version of the state machine that this program knows. No feature is defined by it: it grows with each release.
+pub const STATE_VERSION: u32 = RELEASE_0_3_0;
 
 /// The version of release 0.1.0. Nothing is added to the version of a release: its nodes would not know it.
 pub const RELEASE_0_1_0: u32 = 1;
 
 /// The version of release 0.2.0.
 pub const RELEASE_0_2_0: u32 = 2;
+
+/// The version of the next release. Whatever is new asks for this one.
+pub const RELEASE_0_3_0: u32 = 3;
 
 /// Queues and namespaces remember when they were created.
 pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
