@@ -147,6 +147,13 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
         "{wrong:#?}: see crates/broker/src/needed_version"
     );
     let new = &today.parts("Command") - known.last().unwrap();
+    let fields = today.0.values().flat_map(BTreeMap::values);
+    let overlooked = fields.filter(|field| OVERLOOKED.contains(&&*field.name));
+    // The wrapper of a change is never looked into. The values of an enum must be drawn elsewhere.
+    let wrappers = overlooked
+        .filter_map(|field| today.0.get(&field.kind))
+        .filter(|parts| !parts.contains_key(&0));
+    seen.extend(wrappers.flat_map(BTreeMap::values).map(|part| &*part.name));
     let unseen = &new - &seen;
     assert!(
         unseen.is_empty(),

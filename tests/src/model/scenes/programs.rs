@@ -163,6 +163,9 @@ pub(super) fn long_request() -> Played {
         short.push(Command::Publish(publish));
     }
     stage.play(short.clone())?;
+    // A state that was restored with several chunks puts the next one behind them.
+    stage.play(vec![asked(requests, 1), asked(requests, 1)])?;
+    stage.play(short.clone())?;
     stage.sleep(limits::REQUEST_MEMORY_MS - 1)?;
     stage.play(short.clone())?;
     stage.sleep(1)?;

@@ -18,6 +18,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
         version,
     };
     asking.exchanges().await;
+    asking.overflows().await;
     asking.messages().await;
     asking.consumers().await;
     asking.operations().await;
@@ -100,6 +101,32 @@ impl Asking {
         self.expect(2, "a binding", topology.delete_binding(delete).await);
         let delete = with!(DeleteExchangeRequest { name: exchange });
         self.expect(2, "an exchange", topology.delete_exchange(delete).await);
+    }
+
+    async fn overflows(&mut self) {
+        for kind in (1..).map_while(|number| OverflowPolicy::try_from(number).ok()) {
+            // A policy comes with a limit, which is named first where both are of one version.
+            let (since, field) = match kind {
+                OverflowPolicy::Unspecified
+                | OverflowPolicy::RejectPublish
+                | OverflowPolicy::DropHead
+                | OverflowPolicy::DeadLetterHead => (2, "max_messages"),
+            };
+            let target = with!(DeadLetterTarget {
+                routing_key: self.name.clone()
+            });
+            let settings = with!(QueueSettings {
+                max_messages: 5,
+                overflow: kind,
+                dead_letter: target
+            });
+            let create = with!(CreateQueueRequest {
+                name: format!("{} {kind:?}", self.name),
+                settings: settings
+            });
+            let answer = self.clients.topology.create_queue(create).await;
+            self.expect(since, field, answer);
+        }
     }
 
     async fn messages(&mut self) {
