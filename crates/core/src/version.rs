@@ -48,7 +48,7 @@ pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
 /// No entry takes long: what is large is deleted in parts, a queue hands out and gives up a bounded number of messages in an entry, and what
 /// expires in one queue does not keep others waiting.
-pub const SHORT_ENTRIES: u32 = 3;
+pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;
 
 impl State {
     /// Whether the cluster decides by this version already.

@@ -108,6 +108,9 @@ impl Observed {
         let unreached = reach.failure(status);
         Some(match () {
             () if progress.disk_hangs(status) => Unwell::DiskHangs,
+            () if status.disk_doubt.is_some() => {
+                return status.disk_doubt.clone().map(Unwell::Unverified);
+            }
             () if status.leader.is_none() => Unwell::NoLeader,
             () if !has_quorum(status) => Unwell::NoMajority,
             () if unreached.is_some() => return unreached,

@@ -11,6 +11,9 @@ pub enum Unwell {
     /// Entries wait for a sync, and none ends.
     #[error("its disk hangs: what was written seconds ago is not synced")]
     DiskHangs,
+    /// Its disk may be an older state, for this reason.
+    #[error("{0}")]
+    Unverified(String),
     /// There is an election, or no majority for one.
     #[error("no leader is known")]
     NoLeader,
@@ -72,6 +75,7 @@ impl Unwell {
         match self {
             Self::Stops => "stops",
             Self::DiskHangs => "disk_hangs",
+            Self::Unverified(_) => "unverified",
             Self::NoLeader => "no_leader",
             Self::NoMajority => "no_majority",
             Self::LeaderUnreachable { .. } => "leader_unreachable",
@@ -86,7 +90,11 @@ impl Unwell {
     /// It is no part of a start, a stop or an election, of which the log tells anyway.
     pub(super) fn is_alarming(&self) -> bool {
         let starts = matches!(self, Self::LeaderUntried | Self::Fetches | Self::CatchesUp);
-        !starts && !matches!(self, Self::Stops | Self::NoLeader | Self::NoMajority)
+        !starts
+            && !matches!(
+                self,
+                Self::Stops | Self::Unverified(_) | Self::NoLeader | Self::NoMajority
+            )
     }
 }
 

@@ -10,8 +10,8 @@ mod own_address;
 mod past;
 mod removal;
 mod running;
-mod wants;
 mod seal;
+mod wants;
 
 use std::io;
 use std::path::Path;
