@@ -149,8 +149,8 @@ impl Broker {
         let proposals = Intake::new(own, forwarded);
         let admission = Arc::new(Admission::new(config.admission.clone()).of_node(config.node));
         let inner = Arc::new(Inner {
-            bodies: Bodies::new(replica.clone(), DELIVERED_BYTES_MAX),
-            browsed: Bodies::new(replica.clone(), BROWSED_BYTES_MAX),
+            bodies: Bodies::new(replica.clone(), &config.enclose, DELIVERED_BYTES_MAX),
+            browsed: Bodies::new(replica.clone(), &config.enclose, BROWSED_BYTES_MAX),
             hub: Arc::clone(&hub),
             replica: replica.clone(),
             leadership: leadership.clone(),

@@ -4,6 +4,8 @@
 //! entries say and passes settles on. When the stream breaks the session stays for its grace and
 //! may be attached again here or on another node.
 
+mod backlog;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,6 +26,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
+use crate::bodies::Entry;
 use crate::broker::{Broker, Inner};
 use crate::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use crate::farewell::Detaching;
@@ -92,7 +95,7 @@ pub enum ConsumerEnd {
     Moved,
     /// It did not read what was delivered, or was taken for lost: come back to the session.
     CutOff,
-    /// The bytes of a message cannot be read on this node, or an auto-ack failed.
+    /// The bytes of a message cannot be read on this node, or not in time; or an auto-ack failed.
     Failed(Problem),
 }
 
@@ -114,6 +117,8 @@ pub struct Consumer {
     auto_ack: bool,
     /// The acknowledgement of a batch that is to be delivered next.
     acknowledging: Option<BoxFuture<'static, Result<Vec<Delivery>, Problem>>>,
+    /// What the next batch of a backlog waits for.
+    wait: Option<backlog::Wait>,
     ended: bool,
     /// Its client said goodbye.
     left_in_order: bool,
@@ -218,6 +223,7 @@ impl Broker {
             later: VecDeque::new(),
             auto_ack: request.auto_ack,
             acknowledging: None,
+            wait: None,
             ended: false,
             left_in_order: false,
         })
@@ -267,6 +273,10 @@ impl Consumer {
                     Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
                 }
             }
+            let read = match self.waited().await {
+                Ok(read) => read,
+                Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
+            };
             if self.grants.is_empty() {
                 let event = match self.later.pop_front() {
                     Some(event) => Some(event),
@@ -278,7 +288,7 @@ impl Consumer {
                 }
             }
             self.gather();
-            match self.batch() {
+            match self.batch(read) {
                 Ok(batch) if batch.is_empty() => {}
                 Ok(batch) if !self.auto_ack => return ConsumerEvent::Deliveries(batch),
                 Ok(batch) => {
@@ -299,6 +309,12 @@ impl Consumer {
     #[must_use]
     pub fn is_acknowledging(&self) -> bool {
         self.acknowledging.is_some()
+    }
+
+    /// [`Self::next`] waits for something else than grants: there may be more to deliver of those that were made.
+    #[must_use]
+    pub fn is_preparing(&self) -> bool {
+        self.is_acknowledging() || self.wait.is_some()
     }
 
     /// Leases that were granted to this consumer and not given out by [`Self::next`]; it will not give
@@ -357,11 +373,12 @@ impl Consumer {
         self.grants.push_back((grant, seen, false));
     }
 
-    fn batch(&mut self) -> Result<Vec<Delivery>, Problem> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+    /// What can be delivered without a wait. `read`: an entry that was waited for, which the cache may have lost again.
+    fn batch(&mut self, read: Option<(u64, Entry)>) -> Result<Vec<Delivery>, Problem> {
+        let (mut batch, mut bytes, mut bytes_max) = (Vec::new(), 0, BATCH_BYTES_MAX);
         let inner = Arc::clone(&self.handle.inner);
         let lease_now = inner.hub.lease_now();
-        let mut has_looked = false;
+        let (mut has_looked, mut cold) = (false, None);
         while let Some((grant, seen, resent)) = self.grants.front_mut() {
             *seen = seen.caught_up(lease_now);
             // What an earlier connection was sent may be settled by its receipt meanwhile, also on this one.
@@ -373,15 +390,35 @@ impl Consumer {
             let used_up = if seen.is_over(grant) {
                 true // Its lease is over: whoever gets it next shall not share it.
             } else {
-                deliver::take(&inner.bodies, grant, *seen, *resent, &mut batch, &mut bytes)?
+                let index = grant.body.position.index;
+                let entry = match &read {
+                    Some((at, entry)) if *at == index => Some(entry.clone()),
+                    _ => inner.bodies.at_hand(index),
+                };
+                let Some(entry) = entry else {
+                    if batch.is_empty() {
+                        self.wait = Some(backlog::read(&inner, grant.clone(), *seen));
+                        return Ok(batch);
+                    }
+                    break;
+                };
+                if entry.is_cold && !*resent && cold.is_none() {
+                    cold = Some((grant.clone(), *seen));
+                    bytes_max = backlog::batch_bytes(&inner);
+                }
+                let (bodies, bytes) = (&inner.bodies, (&mut bytes, bytes_max));
+                deliver::take(bodies, &entry, grant, *seen, *resent, &mut batch, bytes)?
             };
             if !used_up {
                 break;
             }
             self.grants.pop_front();
-            if batch.len() >= BATCH_MESSAGES_MAX || bytes >= BATCH_BYTES_MAX {
+            if batch.len() >= BATCH_MESSAGES_MAX || bytes >= bytes_max {
                 break;
             }
+        }
+        if let Some((grant, seen)) = cold {
+            self.wait = seen.pause(&inner, &grant, &batch).map(backlog::pause);
         }
         Ok(batch)
     }

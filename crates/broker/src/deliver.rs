@@ -9,9 +9,10 @@ use ticketrail_core::{
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::Bodies as EntryBodies;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
-use crate::bodies::Bodies;
+use crate::bodies::{Bodies, Cost, Entry, NotRead};
+use crate::broker::Inner;
 use crate::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use crate::overload::Share;
 
@@ -129,12 +130,45 @@ impl Seen {
         self.left(grant.deadline) <= whole / 2
     }
 
+    /// Until when the disk is waited for: what it has not read goes back before the lease ends, which would count against the messages.
+    pub(crate) fn reads_until(&self, grant: &Grant) -> Instant {
+        let wait = match grant.first_fence {
+            Fence(0) => DISK_WAIT_MAX,
+            _ => self.left(grant.deadline) / 2,
+        };
+        Instant::now() + wait.clamp(DISK_WAIT_MIN, DISK_WAIT_MAX)
+    }
+
+    /// Until when who has read a batch from the disk, with this grant in it, pauses for the sake of others. That takes a quarter of its lease
+    /// at most.
+    pub(crate) fn pause(
+        &self,
+        inner: &Inner,
+        grant: &Grant,
+        batch: &[Delivery],
+    ) -> Option<Instant> {
+        let (rate, now) = (
+            inner.config.admission.backlog_bytes_per_second,
+            Instant::now(),
+        );
+        let due = inner
+            .hub
+            .pace()
+            .pause(grant.queue, Cost::of(batch), rate, now)?;
+        let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
+        Some(due.min(self.at + whole / 4)).filter(|until| *until > now)
+    }
+
     /// Whether a grant's lease is over, so that somebody else may have its messages. What is shown only
     /// has none.
     pub(crate) fn is_over(&self, grant: &Grant) -> bool {
         grant.first_fence != Fence(0) && self.left(grant.deadline).is_zero()
     }
 }
+
+/// Bounds of how long a delivery waits for the disk.
+const DISK_WAIT_MIN: Duration = Duration::from_millis(250);
+const DISK_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Bounds of one batch of deliveries.
 pub(crate) const BATCH_MESSAGES_MAX: usize = 200;
@@ -148,21 +182,19 @@ const _: () = assert!(BATCH_BYTES_HARD + ANSWER_SPARE_BYTES <= ANSWER_BYTES_MAX)
 /// is used up.
 pub(crate) fn take(
     bodies: &Bodies,
+    entry: &Entry,
     grant: &mut Grant,
     seen: Seen,
     resent: bool,
     batch: &mut Vec<Delivery>,
-    batch_bytes: &mut usize,
+    (batch_bytes, bytes_max): (&mut usize, usize),
 ) -> Result<bool, Problem> {
-    let Some(entry) = bodies.entry(grant)? else {
-        return Ok(true);
-    };
     let lease_left = seen.left(grant.deadline);
     while grant.count > 0 {
-        if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= BATCH_BYTES_MAX {
+        if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= bytes_max {
             return Ok(false);
         }
-        if let Some(delivery) = first(bodies, &entry, grant, lease_left, resent)? {
+        if let Some(delivery) = first(bodies, &entry.messages, grant, lease_left, resent)? {
             let bytes = delivery.answer_bytes();
             if *batch_bytes + bytes > BATCH_BYTES_HARD && !batch.is_empty() {
                 return Ok(false);
@@ -201,39 +233,105 @@ fn first(
     }))
 }
 
-/// What one answer has room for of some grants, in their order, but for those whose lease is over; and what is left over.
-pub(crate) fn answer(
-    bodies: &Bodies,
-    grants: Vec<Grant>,
-    seen: Seen,
-) -> Result<(Vec<Delivery>, Vec<Grant>), Problem> {
-    let mut deliveries = Vec::new();
-    let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
-    let mut grants = grants.into_iter();
-    while let Some(mut grant) = grants.next() {
-        if seen.is_over(&grant) {
-            continue;
+/// What one answer has of some grants.
+#[derive(Default)]
+pub(crate) struct Answer {
+    deliveries: Vec<Delivery>,
+    /// Of their leases.
+    deadlines: Vec<LeaseTime>,
+    /// What is left over.
+    rest: Vec<Grant>,
+    /// The first grant that was not in memory.
+    cold: Option<Grant>,
+}
+
+impl Answer {
+    /// What it has room for, and the disk reads until then, in their order, but for those whose lease is over.
+    pub(crate) async fn read(
+        bodies: &Bodies,
+        grants: Vec<Grant>,
+        seen: Seen,
+        until: Instant,
+    ) -> Result<Self, Problem> {
+        let mut answer = Self::default();
+        let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
+        let mut grants = grants.into_iter();
+        while let Some(mut grant) = grants.next() {
+            if seen.is_over(&grant) {
+                continue;
+            }
+            let entry = bodies.entry(&grant, until).await;
+            if !matches!(&entry, Ok(Some(entry)) if !entry.is_cold) {
+                answer.cold.get_or_insert_with(|| grant.clone());
+            }
+            match entry {
+                Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut room)?,
+                Ok(None) => continue,
+                Err(NotRead::Late) if !answer.deliveries.is_empty() => {}
+                Err(not_read) => return Err(not_read.told()),
+            }
+            if grant.count > 0 {
+                answer.rest = std::iter::once(grant).chain(grants).collect();
+                break;
+            }
         }
-        let Some(entry) = bodies.entry(&grant)? else {
-            continue;
+        Ok(answer)
+    }
+
+    /// The most that it takes, on any protocol.
+    pub(crate) fn bytes(&self) -> usize {
+        self.deliveries.iter().map(Delivery::answer_bytes).sum()
+    }
+
+    /// The messages, and what is left over. Those of a backlog keep its pace, but no longer than `until`.
+    pub(crate) async fn finish(
+        self,
+        inner: &Inner,
+        seen: Seen,
+        until: Instant,
+    ) -> (Vec<Delivery>, Vec<Grant>) {
+        let Some(grant) = &self.cold else {
+            return (self.deliveries, self.rest);
         };
+        if let Some(due) = seen.pause(inner, grant, &self.deliveries) {
+            sleep_until(due.min(until)).await;
+        }
+        // The disk and the pause took some of the leases.
+        let seen = seen.caught_up(inner.hub.lease_now());
+        let still_leased = |(mut delivery, deadline): (Delivery, LeaseTime)| {
+            delivery.lease_left = seen.left(deadline);
+            (delivery.fence == Fence(0) || !delivery.lease_left.is_zero()).then_some(delivery)
+        };
+        let deliveries = self.deliveries.into_iter().zip(self.deadlines);
+        (deliveries.filter_map(still_leased).collect(), self.rest)
+    }
+
+    /// Takes messages off the front of a grant while there is room.
+    fn add(
+        &mut self,
+        bodies: &Bodies,
+        entry: &Entry,
+        grant: &mut Grant,
+        seen: Seen,
+        room: &mut usize,
+    ) -> Result<(), Problem> {
         let lease_left = seen.left(grant.deadline);
         while grant.count > 0 {
-            if let Some(mut delivery) = first(bodies, &entry, &grant, lease_left, false)? {
+            if let Some(mut delivery) = first(bodies, &entry.messages, grant, lease_left, false)? {
                 let bytes = delivery.answer_bytes();
-                if bytes > room && !deliveries.is_empty() {
-                    let rest = std::iter::once(grant).chain(grants);
-                    return Ok((deliveries, rest.collect()));
+                if bytes > *room && !self.deliveries.is_empty() {
+                    break;
                 }
-                room = room.saturating_sub(bytes);
+                *room = room.saturating_sub(bytes);
                 // Not a slice of its entry, which would keep all of that in memory until the client has read the answer.
                 delivery.message = Bytes::copy_from_slice(&delivery.message);
-                deliveries.push(delivery);
+                self.deliveries.push(delivery);
+                self.deadlines.push(grant.deadline);
             }
-            advance(&mut grant);
+            advance(grant);
         }
+        Ok(())
     }
-    Ok((deliveries, Vec::new()))
 }
 
 fn advance(grant: &mut Grant) {

@@ -18,6 +18,7 @@ use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
+use crate::bodies::Pace;
 use crate::counts::Counts;
 use crate::dead_letters::News;
 use crate::given_up_log;
@@ -110,6 +111,7 @@ pub(crate) struct Hub {
     counts: Counts,
     given_up: given_up_log::Notes,
     letters: News,
+    pace: Pace,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -139,6 +141,7 @@ impl Hub {
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
             letters: News::default(),
+            pace: Pace::default(),
         }
     }
 
@@ -160,6 +163,11 @@ impl Hub {
     /// Whether there is work on dead letters.
     pub(crate) fn letters(&self) -> &News {
         &self.letters
+    }
+
+    /// How fast backlogs are delivered.
+    pub(crate) fn pace(&self) -> &Pace {
+        &self.pace
     }
 
     /// Commands that wait for their outcome.
@@ -307,9 +315,8 @@ impl Hub {
         waiters.applied(applied.term);
     }
 
-    fn tell_sessions(&self, applied: &AppliedEntry<'_>, lease_now: LeaseTime) {
+    fn tell_sessions(&self, applied: &AppliedEntry<'_>, lease_now: LeaseTime, at: Instant) {
         let mut sessions = None;
-        let at = Instant::now();
         for event in applied.events {
             let (session, owner, told) = match event {
                 Event::Delivered {
@@ -389,9 +396,11 @@ impl Hub {
 
 impl AppliedSink for Hub {
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
+        let now = Instant::now();
+        self.pace.applied(&applied.entry.commands, now);
         // Also of what is replayed: sessions of earlier boots are not this process's, and a new
         // leader may put entries of the present boot where this node's log had others.
-        self.tell_sessions(&applied, state.lease_now());
+        self.tell_sessions(&applied, state.lease_now(), now);
         self.letters.applied(&applied.entry.commands);
         self.note_progress(state, applied.term);
         self.answer(&applied);

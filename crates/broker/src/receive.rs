@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use crate::broker::{Broker, Inner};
-use crate::deliver::{self, Deliveries, Delivery, Seen};
+use crate::deliver::{Answer, Deliveries, Seen};
 use crate::hub::Hub;
 use crate::publish::unexpected;
 use crate::submit::stopped;
@@ -90,7 +90,7 @@ impl Broker {
     ///
     /// # Errors
     /// No such queue; a bound; no leader in time; outcome unknown (repeat with the same attempt); overloaded by other
-    /// answers.
+    /// answers, or by a disk that does not read in time.
     pub async fn receive(
         &self,
         request: ReceiveRequest,
@@ -248,10 +248,24 @@ impl Inner {
         before: Seen,
         deadline: Instant,
     ) -> Result<(Deliveries, Vec<Grant>), Problem> {
+        let mut until = half_way(deadline);
+        let mut from_disk = None;
+        if let Some(oldest) = grants.iter().min_by_key(|grant| grant.body.position.index)
+            && self
+                .replica
+                .cached_body(oldest.body.position.index)
+                .is_none()
+        {
+            until = until.min(before.reads_until(oldest));
+            from_disk = Some(self.admission.answer_from_disk(until).await?);
+        }
         let mut share = self.admission.answer(half_way(deadline)).await?;
         let seen = before.caught_up(self.hub.lease_now());
-        let (deliveries, rest) = deliver::answer(&self.bodies, grants, seen)?;
-        share.shrink_to(deliveries.iter().map(Delivery::answer_bytes).sum());
+        let answer = Answer::read(&self.bodies, grants, seen, until).await?;
+        for share in from_disk.iter_mut().chain([&mut share]) {
+            share.shrink_to(answer.bytes());
+        }
+        let (deliveries, rest) = answer.finish(self, seen, until).await;
         let share = Some(share);
         Ok((Deliveries { deliveries, share }, rest))
     }
@@ -346,7 +360,7 @@ impl Inner {
 }
 
 /// Half of the time that is left: the other one is for what is still to be done.
-fn half_way(deadline: Instant) -> Instant {
+pub(crate) fn half_way(deadline: Instant) -> Instant {
     let now = Instant::now();
     now + deadline.saturating_duration_since(now) / 2
 }

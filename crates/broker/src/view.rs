@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::broker::Broker;
 use crate::dead_letters::{CALL_LOOKS, Found, MessageFilter, Reader};
+use crate::receive::half_way;
 use crate::topology::namespace_or_default;
 
 /// Who asks for a copy and gets none asks again after so long.
@@ -133,7 +134,14 @@ impl Broker {
     ) -> Result<PeekedPart, Problem> {
         let queue = self.read_queue(namespace, queue, deadline, |_, view| view.id);
         let queue = queue.await?;
-        let reader = Reader::new(&self.inner, queue, filter, from, CALL_LOOKS);
+        let reader = Reader::new(
+            &self.inner,
+            queue,
+            filter,
+            from,
+            CALL_LOOKS,
+            half_way(deadline),
+        );
         let mut reader = reader.for_few(limit);
         let mut messages = Vec::new();
         while messages.len() < limit {
@@ -143,7 +151,7 @@ impl Broker {
                 None => break,
             }
         }
-        let next = reader.rest();
+        let next = reader.rest_behind(from)?;
         Ok(PeekedPart {
             queue,
             messages,
@@ -154,14 +162,19 @@ impl Broker {
     /// A message that was looked at, with its bytes; `None`: it is gone since.
     ///
     /// # Errors
-    /// Bytes that cannot be read here.
-    pub fn peeked_message(
+    /// Bytes that cannot be read here, or not in time.
+    pub async fn peeked_message(
         &self,
         queue: QueueId,
         peeked: Peeked,
+        deadline: Instant,
     ) -> Result<Option<PeekedMessage>, Problem> {
         let (offset, body) = (peeked.offset, peeked.body);
-        let found = self.inner.browsed.message(queue, offset, body)?;
+        let found = self
+            .inner
+            .browsed
+            .message(queue, offset, body, half_way(deadline));
+        let found = found.await?;
         Ok(found.map(|copied| PeekedMessage {
             peeked,
             exchange: copied.exchange,

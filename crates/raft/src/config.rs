@@ -20,6 +20,12 @@ pub(crate) const FRAMES_IN_FLIGHT_MAX: usize = 32;
 /// Bytes of committed entries that apply reads from the log at a time.
 pub(crate) const APPLY_BYTES_MAX: usize = 4 << 20;
 
+/// Bytes that are being read from the disk at a time, or one entry: for messages, and as many for Raft.
+pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
+
+/// Threads that read these.
+pub(crate) const READ_THREADS_MAX: usize = 4;
+
 /// Every so many indexes the digest is kept for comparison.
 pub const DIGEST_EVERY: u64 = 100;
 

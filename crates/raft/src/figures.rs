@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use ticketrail_storage::{Histogram, HistogramCounts, Log};
 
+use crate::disk_reads::DiskReads;
+
 /// Counted where things happen.
 #[derive(Debug)]
 pub(crate) struct Counts {
@@ -66,6 +68,8 @@ pub struct Figures {
     pub log_syncs: HistogramCounts,
     /// Bytes that the log wrote.
     pub log_bytes_written: u64,
+    /// Bytes that were read from the disk for the messages in them.
+    pub log_bytes_read: u64,
     /// Segments that were begun.
     pub log_segments_begun: u64,
     /// Segments on disk.
@@ -85,7 +89,7 @@ pub struct Figures {
 }
 
 impl Figures {
-    pub(crate) fn of(counts: &Counts, log: &Log, now: Duration) -> Self {
+    pub(crate) fn of(counts: &Counts, log: &Log, body_reads: &DiskReads, now: Duration) -> Self {
         let segments = log.segments();
         let checkpoint_at = Duration::from_millis(counts.checkpoint_at_ms.load(Ordering::Relaxed));
         Self {
@@ -96,6 +100,7 @@ impl Figures {
             snapshots: counts.snapshots.counts(),
             log_syncs: log.counts().syncs.counts(),
             log_bytes_written: log.counts().bytes_written(),
+            log_bytes_read: body_reads.bytes_read(),
             log_segments_begun: log.counts().segments_begun(),
             log_segments: segments.len(),
             log_segment_bytes: segments.iter().map(|segment| segment.bytes).sum(),

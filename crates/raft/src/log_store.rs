@@ -12,33 +12,49 @@ use std::ops::{Bound, Range, RangeBounds};
 use futures::{Stream, StreamExt, stream};
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
-use ticketrail_storage::{Log, LogPosition};
+use ticketrail_storage::{Located, Log, LogPosition};
 use tokio::sync::oneshot;
 
 use crate::codec;
 use crate::config::{APPLY_BYTES_MAX, FRAME_BYTES_MAX};
+use crate::disk_reads::DiskReads;
 use crate::runtime_traits::Runtime;
 use crate::types::{Entry, LogId, Types, Vote, log_id, term_of};
 
 /// Log and vote of one replica; also its reader, any number of them.
 pub(crate) struct LogStore<R> {
     log: Log,
+    reads: DiskReads,
     runtime: PhantomData<fn() -> R>,
 }
 
-impl<R> LogStore<R> {
+impl<R: Runtime> LogStore<R> {
     /// On an open log whose writer runs elsewhere.
     pub(crate) fn new(log: Log) -> Self {
         Self {
             log,
+            reads: DiskReads::new::<R>(),
             runtime: PhantomData,
         }
     }
 
+    /// The first entries of a range. What is not in memory, as for a peer that lags, is read by another thread.
+    async fn read_some(&self, range: Range<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
+        let start = range.start.max(self.log.state().first_index);
+        let records = match self.log.locate_range(start..range.end, bytes_max)? {
+            Located::InMemory(records) => records,
+            // Boxed, as openraft moves this future for each entry.
+            Located::OnDisk(stretch) => {
+                Box::pin(self.reads.run(stretch, |stretch| stretch.read())).await??
+            }
+        };
+        records.into_iter().map(codec::entry_of).collect()
+    }
+
     /// The next entries of a range. A range may reach beyond the end of the log, but not begin
     /// there; and a log that has failed may not end within it.
-    fn read_next(&self, range: Range<u64>, begins: bool) -> io::Result<Vec<Entry>> {
-        let entries = self.read(range.clone(), APPLY_BYTES_MAX)?;
+    async fn read_next(&self, range: Range<u64>, begins: bool) -> io::Result<Vec<Entry>> {
+        let entries = self.read_some(range.clone(), APPLY_BYTES_MAX).await?;
         let found = entries.first().map(|entry| entry.log_id.index);
         let ends_here = found.is_none() && !begins && self.log.failed().is_none();
         if found != Some(range.start) && !ends_here {
@@ -48,7 +64,8 @@ impl<R> LogStore<R> {
         Ok(entries)
     }
 
-    fn read(&self, range: impl RangeBounds<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
+    /// On this thread: openraft asks for whole ranges only before it runs.
+    fn read_all(&self, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
         let state = self.log.state();
         let start = match range.start_bound() {
             Bound::Included(index) => *index,
@@ -64,7 +81,7 @@ impl<R> LogStore<R> {
         if start >= end {
             return Ok(Vec::new());
         }
-        let records = self.log.read_range(start..end, bytes_max)?;
+        let records = self.log.read_range(start..end, usize::MAX)?;
         records.into_iter().map(codec::entry_of).collect()
     }
 }
@@ -85,7 +102,7 @@ impl<R: Runtime> RaftLogReader<Types<R>> for LogStore<R> {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
-        self.read(range, usize::MAX)
+        self.read_all(range)
     }
 
     async fn limited_get_log_entries(
@@ -93,7 +110,7 @@ impl<R: Runtime> RaftLogReader<Types<R>> for LogStore<R> {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        self.read(start..end, FRAME_BYTES_MAX)
+        self.read_some(start..end, FRAME_BYTES_MAX).await
     }
 
     async fn entries_stream<RB>(
@@ -113,23 +130,20 @@ impl<R: Runtime> RaftLogReader<Types<R>> for LogStore<R> {
             Bound::Excluded(index) => *index,
             Bound::Unbounded => u64::MAX,
         };
-        let reader = Self::new(self.log.clone());
+        let reader = &*self;
         // A piece at a time: what is applied after a restart may be gigabytes. An error rather than
         // nothing: openraft would take an entry that is left out for applied.
-        let pieces = stream::unfold(Some(first), move |next| {
-            let piece = next.filter(|next| *next < end);
-            let read = piece.map(|next| reader.read_next(next..end, next == first));
-            async move {
-                match read? {
-                    Ok(entries) => {
-                        let next = entries.last().map(|entry| entry.log_id.index + 1);
-                        Some((
-                            stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
-                            next,
-                        ))
-                    }
-                    Err(error) => Some((stream::iter(vec![Err(error)]), None)),
+        let pieces = stream::unfold(Some(first), move |next| async move {
+            let next = next.filter(|next| *next < end)?;
+            match reader.read_next(next..end, next == first).await {
+                Ok(entries) => {
+                    let next = entries.last().map(|entry| entry.log_id.index + 1);
+                    Some((
+                        stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
+                        next,
+                    ))
                 }
+                Err(error) => Some((stream::iter(vec![Err(error)]), None)),
             }
         });
         Box::pin(pieces.flatten())
@@ -157,7 +171,11 @@ impl<R: Runtime> RaftLogStorage<Types<R>> for LogStore<R> {
     }
 
     async fn get_log_reader(&mut self) -> Self::LogReader {
-        Self::new(self.log.clone())
+        Self {
+            log: self.log.clone(),
+            reads: self.reads.clone(),
+            runtime: PhantomData,
+        }
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {

@@ -11,13 +11,14 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
 use ticketrail_core::{NodeId, Outcome, State};
 use ticketrail_proto::peer::Acknowledged;
-use ticketrail_storage::{Disk, Identity, Log, StorageError};
+use ticketrail_storage::{Disk, Identity, Log, StorageError, Stretch};
 use tokio::sync::{mpsc, watch};
 
 use crate::applied::{AppliedSink, AppliedState, Clock, ReplicaState};
 use crate::checkpoint::{Checkpointer, LOOK_EVERY, Readers, Stored};
 use crate::compaction::{CompactionCounts, DiskUse};
 use crate::config::ReplicaConfig;
+use crate::disk_reads::DiskReads;
 use crate::divergence::DigestCounts;
 use crate::error::{BootstrapError, PeerRefusal, ProposeError, ReadError, StartError};
 use crate::figures::Figures;
@@ -64,6 +65,7 @@ pub struct Replica {
     shared: Arc<ReplicaState>,
     engine: Arc<dyn Engine>,
     log: Log,
+    body_reads: DiskReads,
     compactions: Arc<CompactionCounts>,
     transfers: Arc<Transfers>,
     rollback: Arc<RollbackGuard>,
@@ -252,6 +254,7 @@ impl Replica {
             engine: node,
             rollback,
             log: storage.log,
+            body_reads: DiskReads::new::<R>(),
             compactions,
             transfers,
             dead_bytes_max,
@@ -331,7 +334,7 @@ impl Replica {
     /// The replica in numbers, for those who watch it. Cheap, and never waits for apply.
     #[must_use]
     pub fn figures(&self) -> Figures {
-        Figures::of(&self.shared.counts, &self.log, self.now())
+        Figures::of(&self.shared.counts, &self.log, &self.body_reads, self.now())
     }
 
     /// Most bytes of an entry that the log takes.
@@ -340,7 +343,7 @@ impl Replica {
         self.log.payload_bytes_max()
     }
 
-    /// The payload of an applied entry, from memory or disk, while the state refers to it.
+    /// The payload of an applied entry, from memory or disk, while the state refers to it. Blocks: not for a node's tasks.
     ///
     /// # Errors
     /// `NoSuchEntry` when it is gone; `DataLoss` when its bytes are damaged.
@@ -348,16 +351,30 @@ impl Replica {
         self.log.read_body(index)
     }
 
-    /// The same, and where it takes a read of the disk, with the entries that one read of up to `bytes_max` brings along.
+    /// The same where it is in memory.
+    #[must_use]
+    pub fn cached_body(&self, index: u64) -> Option<Bytes> {
+        self.log.cached_body(index)
+    }
+
+    /// Where the first payload at or after an index lies on the disk, with those that one read of up to `bytes_max` brings along. Only
+    /// of applied entries: another leader may still replace later ones.
+    #[must_use]
+    pub fn locate_bodies(&self, from: u64, bytes_max: usize) -> Option<Stretch> {
+        let applied = self.with_state(State::applied_index);
+        self.log.locate_bodies(from..=applied, bytes_max)
+    }
+
+    /// Lets a thread that may block do `read` with what was located, once the budget for such reads has room.
     ///
     /// # Errors
-    /// As [`Replica::body`], of any of them.
-    pub fn bodies_from(
+    /// The runtime ends.
+    pub async fn read_bodies<T: Send + 'static>(
         &self,
-        index: u64,
-        bytes_max: usize,
-    ) -> Result<Vec<(u64, Bytes)>, StorageError> {
-        self.log.read_body_and_next(index, bytes_max)
+        stretch: Stretch,
+        read: impl FnOnce(Stretch) -> T + Send + 'static,
+    ) -> std::io::Result<T> {
+        self.body_reads.run(stretch, read).await
     }
 
     /// What log and bodies take on this node's disk. Apply waits only for moments.

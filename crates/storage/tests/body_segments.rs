@@ -172,6 +172,41 @@ fn the_newest_copy_wins_and_an_unfinished_one_leaves_nothing() {
 }
 
 #[test]
+fn one_read_takes_the_neighbours_in_its_file_however_files_overlap() {
+    let disk = SimDisk::new(1);
+    let (log, _writer) = open(&disk).unwrap();
+    let files = [
+        &[50, 60][..],
+        &[10, 12, 14, 16],
+        &[1, 13, 99],
+        &[14, 15],
+        &[20, 30],
+    ];
+    let ids = files.map(|indexes| store(&log, indexes.iter().copied()).unwrap()[0]);
+    let together = |range, bytes_max| {
+        let stretch = log.locate_bodies(range, bytes_max);
+        let records = stretch.map_or(Vec::new(), |stretch| stretch.read().unwrap());
+        assert!(records.iter().all(|one| one.payload == thinned(one.index)));
+        records.iter().map(|one| one.index).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        together(10..=99, 4_096),
+        [10, 12, 16],
+        "14 has a newer copy"
+    );
+    assert_eq!(together(10..=15, 4_096), [10, 12]);
+    assert_eq!(together(10..=99, 0), [10]);
+    assert_eq!(together(31..=99, 4_096), [50, 60]);
+    assert!(together(61..=98, 4_096).is_empty());
+    assert_eq!(log.holders().holder(14), Some(Holder::Bodies(ids[3])));
+
+    let located = log.locate_bodies(14..=99, 4_096).unwrap();
+    log.remove_body_segments(&[ids[3]]).unwrap();
+    assert_eq!(located.read().unwrap().len(), 2, "it keeps its file");
+    assert_eq!(together(10..=99, 4_096), [10, 12, 14, 16]);
+}
+
+#[test]
 fn what_came_of_a_snapshot_that_was_cut_off_is_of_use_for_the_next() {
     let disk = SimDisk::new(1);
     let push = |log: &Log, indexes: std::ops::Range<u64>| {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::filter::MessageFilter;
 use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
-use super::reader::{Asked, CALL_LOOKS, Found, Reader};
+use super::reader::{Asked, CALL_LOOKS, Found, Reader, TURN_WAIT_MAX};
 use super::tried::Tried;
 use crate::broker::Inner;
 use crate::view::PeekFilter;
@@ -132,9 +132,9 @@ impl Forwarding {
             self.tried.add_all();
             return true;
         };
-        let letters = self.read(inner, queue, asked).await;
+        let (letters, is_late) = self.read(inner, queue, asked).await;
         if letters.is_empty() {
-            return true;
+            return !is_late;
         }
         let offsets: Vec<Offset> = letters.iter().map(|letter| letter.at.offset).collect();
         let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
@@ -167,8 +167,8 @@ impl Forwarding {
         offsets.iter().for_each(|at| self.tried.add(*at));
     }
 
-    /// Letters that were not tried yet.
-    async fn read(&mut self, inner: &Inner, queue: QueueId, asked: Asked) -> Vec<Letter> {
+    /// Letters that were not tried yet, and whether the disk is late with more.
+    async fn read(&mut self, inner: &Inner, queue: QueueId, asked: Asked) -> (Vec<Letter>, bool) {
         let all = MessageFilter::default();
         let filter = PeekFilter {
             states: &[MessageState::Parked],
@@ -176,7 +176,8 @@ impl Forwarding {
             dead_letters_only: false,
         };
         let from = self.tried.skip(Offset(0));
-        let mut reader = Reader::new(inner, queue, filter, from, CALL_LOOKS);
+        let until = Instant::now() + TURN_WAIT_MAX;
+        let mut reader = Reader::new(inner, queue, filter, from, CALL_LOOKS, until);
         let (mut letters, mut bytes) = (Vec::new(), 0);
         while letters.len() < MOVED_PER_COMMAND_MAX && bytes < STEP_BYTES_MAX {
             let Some(Found::Fits(found)) = reader.next().await else {
@@ -187,7 +188,7 @@ impl Forwarding {
                 reader.skip_to(free);
                 continue;
             }
-            match reader.letter(&found, asked) {
+            match reader.letter(&found, asked).await {
                 Ok(Some(letter)) => {
                     bytes += bytes_of(&letter);
                     letters.push(letter);
@@ -202,7 +203,7 @@ impl Forwarding {
                 }
             }
         }
-        letters
+        (letters, reader.is_late())
     }
 }
 

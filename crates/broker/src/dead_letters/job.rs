@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::filter::MessageFilter;
 use super::pace::Pace;
-use super::reader::{Asked, Found, LOOK_MESSAGES, Reader, letter};
+use super::reader::{Asked, Found, LOOK_MESSAGES, Reader, TURN_WAIT_MAX, letter};
 use crate::broker::Inner;
 use crate::view::PeekFilter;
 
@@ -130,7 +130,7 @@ impl Job {
         let went = Went {
             moved: answers.iter().map(moved).sum(),
             is_whole: !waits && answers.iter().all(Result::is_ok),
-            is_blocked: waits || answers.first().is_some_and(Result::is_err),
+            is_blocked: waits || answers.first().is_none_or(Result::is_err),
         };
         for problem in answers.iter().filter_map(|answer| answer.as_ref().err()) {
             tracing::debug!(job = self.id.0, %problem, "a job was not where a step began");
@@ -174,6 +174,9 @@ impl Job {
                 Some(job) => sent_by(inner, job, from, most).await,
                 None => self.read(inner, plan, from, most).await,
             };
+            if letters.is_empty() && to == Some(from) {
+                break; // The disk is late.
+            }
             room -= letters.len();
             next = to;
             steps.push(AdvanceJob {
@@ -200,14 +203,15 @@ impl Job {
             dead_letters_only: true,
         };
         let queue = from.queue;
-        let reader = Reader::new(inner, queue, filter, from.offset, STEP_LOOKS);
+        let until = Instant::now() + TURN_WAIT_MAX;
+        let reader = Reader::new(inner, queue, filter, from.offset, STEP_LOOKS, until);
         let mut reader = reader.until(plan.end);
         let (mut letters, mut bytes, mut unreadable) = (Vec::new(), 0, None);
         while letters.len() < most && bytes < STEP_BYTES_MAX {
             let (found, read) = match reader.next().await {
                 None => break,
                 Some(Found::Fits(found)) => {
-                    let read = reader.letter(&found, plan.asked);
+                    let read = reader.letter(&found, plan.asked).await;
                     (found, read)
                 }
                 Some(Found::Unreadable(found, why)) => (found, Err(why)),

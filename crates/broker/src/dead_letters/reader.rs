@@ -2,13 +2,16 @@
 //! them here: the state is held for a moment at a time, and the log is read only for what somebody asks of a message.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use ticketrail_core::command::{Letter, MessageAt};
 use ticketrail_core::{DeadLetter, ExchangeType, MessageState, Offset, Peeked, QueueId, State};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::decode_message;
 use tokio::task::yield_now;
+use tokio::time::Instant;
 
-use crate::bodies::{Browser, Unreadable};
+use crate::bodies::{Browser, NotRead, Unreadable};
 use crate::broker::Inner;
 use crate::view::PeekFilter;
 
@@ -16,6 +19,8 @@ use crate::view::PeekFilter;
 pub(crate) const LOOK_MESSAGES: usize = 256;
 /// How often one call looks at so many, at most: at 100,000 messages.
 pub(crate) const CALL_LOOKS: usize = 400;
+/// How long the leader's work on one queue waits for the disk before others have their turn. The read goes on meanwhile.
+pub(super) const TURN_WAIT_MAX: Duration = Duration::from_millis(100);
 /// Bytes of log entries that one reader reads, at most, but for the last one.
 const READ_BYTES_MAX: usize = 16 << 20;
 /// After so many of them others have their turn.
@@ -37,6 +42,7 @@ pub(crate) struct Reader<'a> {
     look_messages: usize,
     /// Others have their turn once so many bytes are read.
     turn_at: usize,
+    is_late: bool,
 }
 
 /// A message that a reader came to.
@@ -56,17 +62,18 @@ pub(crate) struct Asked {
 }
 
 impl<'a> Reader<'a> {
-    /// From an offset of a queue on, looking so often at most.
+    /// From an offset of a queue on, looking so often at most, and waiting for the disk until `reads_until`.
     pub(crate) fn new(
         inner: &'a Inner,
         queue: QueueId,
         filter: PeekFilter<'a>,
         from: Offset,
         looks: usize,
+        reads_until: Instant,
     ) -> Self {
         Self {
             inner,
-            browser: inner.browsed.browser(),
+            browser: inner.browsed.browser(reads_until),
             queue,
             filter,
             looked: VecDeque::new(),
@@ -75,6 +82,7 @@ impl<'a> Reader<'a> {
             looks_left: looks,
             look_messages: LOOK_MESSAGES,
             turn_at: TURN_BYTES,
+            is_late: false,
         }
     }
 
@@ -101,7 +109,7 @@ impl<'a> Reader<'a> {
     pub(crate) async fn next(&mut self) -> Option<Found> {
         loop {
             let read = self.browser.bytes();
-            if read >= READ_BYTES_MAX {
+            if read >= READ_BYTES_MAX || self.is_late {
                 return None;
             }
             if read >= self.turn_at {
@@ -118,10 +126,13 @@ impl<'a> Reader<'a> {
             if !self.filter.messages.fits(&message) {
                 continue;
             }
-            match self.fits_content(&message) {
+            match self.fits_content(&message).await {
                 Ok(true) => return Some(Found::Fits(message)),
                 Ok(false) => {}
-                Err(unreadable) => return Some(Found::Unreadable(message, unreadable)),
+                Err(NotRead::Late) => self.end_before(message),
+                Err(NotRead::Unreadable(unreadable)) => {
+                    return Some(Found::Unreadable(message, unreadable));
+                }
             }
         }
     }
@@ -130,6 +141,19 @@ impl<'a> Reader<'a> {
     pub(crate) fn rest(&self) -> Option<Offset> {
         let looked = self.looked.front();
         looked.map(|message| message.offset).or(self.next)
+    }
+
+    /// Whether it ended because the disk has not answered yet.
+    pub(crate) fn is_late(&self) -> bool {
+        self.is_late
+    }
+
+    /// [`Self::rest`] for a client that asked from there on. One that got nowhere is told why, or it would ask for ever.
+    pub(crate) fn rest_behind(&self, from: Offset) -> Result<Option<Offset>, Problem> {
+        match self.is_late && self.rest() == Some(from) {
+            true => Err(NotRead::Late.told()),
+            false => Ok(self.rest()),
+        }
     }
 
     /// Leaves out what is in front of an offset.
@@ -141,8 +165,9 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A message that was found, as commands name it, with what an exchange asks for; none where it is gone since.
-    pub(crate) fn letter(
+    /// A message that was found, as commands name it, with what an exchange asks for; none where it is gone since, or where the
+    /// disk is late: then the rest begins with it.
+    pub(crate) async fn letter(
         &mut self,
         found: &Peeked,
         asked: Asked,
@@ -156,8 +181,14 @@ impl<'a> Reader<'a> {
             return Ok(Some(letter));
         }
         let browser = &mut self.browser;
-        let Some(stored) = browser.message(self.queue, found.offset, found.body)? else {
-            return Ok(None);
+        let stored = match browser.message(self.queue, found.offset, found.body).await {
+            Ok(Some(stored)) => stored,
+            Ok(None) => return Ok(None),
+            Err(NotRead::Unreadable(unreadable)) => return Err(unreadable),
+            Err(NotRead::Late) => {
+                self.end_before(found.clone());
+                return Ok(None);
+            }
         };
         if asked.routing_key {
             letter.routing_key = stored.routing_key.to_owned();
@@ -166,6 +197,11 @@ impl<'a> Reader<'a> {
             letter.headers = browser.headers(found.body);
         }
         Ok(Some(letter))
+    }
+
+    fn end_before(&mut self, late: Peeked) {
+        self.looked.push_front(late);
+        self.is_late = true;
     }
 
     /// Looks at some more messages. False if there are none, or enough were looked at.
@@ -183,19 +219,21 @@ impl<'a> Reader<'a> {
         true
     }
 
-    fn fits_content(&mut self, message: &Peeked) -> Result<bool, Unreadable> {
+    async fn fits_content(&mut self, message: &Peeked) -> Result<bool, NotRead> {
         let filter = self.filter.messages;
         if !filter.asks_for_content() {
             return Ok(true);
         }
         let (offset, body) = (message.offset, message.body);
-        let Some(stored) = self.browser.message(self.queue, offset, body)? else {
+        let Some(stored) = self.browser.message(self.queue, offset, body).await? else {
             return Ok(false);
         };
         let message = decode_message(stored.message.clone());
-        let message = message.map_err(|error| Unreadable {
-            index: body.position.index,
-            why: error.to_string(),
+        let message = message.map_err(|error| {
+            NotRead::Unreadable(Unreadable {
+                index: body.position.index,
+                why: error.to_string(),
+            })
         })?;
         Ok(filter.fits_content(&message))
     }

@@ -85,7 +85,7 @@ impl Broker {
             if Instant::now() >= deadline {
                 return Err(not_proposed());
             }
-            let mut reader = Reader::new(&self.inner, queue, filter, from, CALL_LOOKS);
+            let mut reader = Reader::new(&self.inner, queue, filter, from, CALL_LOOKS, deadline);
             if let Some(Found::Fits(found)) = reader.next().await {
                 return Ok(Some(found));
             }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::filter::MessageFilter;
 use super::reader::{CALL_LOOKS, Found, Reader};
 use crate::broker::Broker;
+use crate::receive::half_way;
 use crate::view::PeekFilter;
 
 /// Groups that one part has room for: any answer does for so many.
@@ -69,7 +70,14 @@ impl Broker {
             messages: filter,
             dead_letters_only: true,
         };
-        let mut reader = Reader::new(&self.inner, queue, letters, from, CALL_LOOKS);
+        let mut reader = Reader::new(
+            &self.inner,
+            queue,
+            letters,
+            from,
+            CALL_LOOKS,
+            half_way(deadline),
+        );
         let mut groups = Groups::new();
         while groups.len() < GROUPS_MAX {
             let mut letter = match reader.next().await {
@@ -83,7 +91,7 @@ impl Broker {
             }
         }
         summary.groups = groups.into_values().collect();
-        summary.next = reader.rest().map(|offset| (queue, offset));
+        summary.next = reader.rest_behind(from)?.map(|offset| (queue, offset));
         Ok(summary)
     }
 }

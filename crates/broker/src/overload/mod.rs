@@ -67,6 +67,8 @@ pub struct AdmissionConfig {
     pub consumers_max: u32,
     /// Calls that wait for messages.
     pub long_polls_max: u32,
+    /// What backlogs are delivered from the disk with, while anything is published.
+    pub backlog_bytes_per_second: u64,
 }
 
 impl Default for AdmissionConfig {
@@ -84,6 +86,7 @@ impl Default for AdmissionConfig {
             publish_streams_max: 8_192,
             consumers_max: 16_384,
             long_polls_max: 16_384,
+            backlog_bytes_per_second: 8 << 20,
         }
     }
 }
@@ -112,6 +115,8 @@ pub struct Admission {
     long_polls: Budget,
     /// Bytes of answers with messages.
     answers: Budget,
+    /// Half of these: for answers that wait for the disk.
+    answers_from_disk: Budget,
     pressure: Pressure,
     marks: Mutex<Marks>,
     refusals: RefusalCounts,
@@ -155,6 +160,7 @@ impl Admission {
             consumers: Budget::new(config.consumers_max),
             long_polls: Budget::new(config.long_polls_max),
             answers: Budget::new(answers.max(ANSWER_BYTES_MAX as u32)),
+            answers_from_disk: Budget::new((answers / 2).max(ANSWER_BYTES_MAX as u32)),
             pressure: Pressure::new(),
             marks: Mutex::new(marks),
             refusals: RefusalCounts::default(),
@@ -216,9 +222,22 @@ impl Admission {
     /// # Errors
     /// `OVERLOADED`: other answers take all there is until `deadline`.
     pub async fn answer(&self, deadline: Instant) -> Result<Share, Problem> {
+        self.answer_of(&self.answers, deadline).await
+    }
+
+    /// To be taken before [`Self::answer`] by who may have to wait for the disk, and held meanwhile: a disk that hangs leaves half of the
+    /// room to answers out of memory.
+    ///
+    /// # Errors
+    /// As [`Self::answer`].
+    pub async fn answer_from_disk(&self, deadline: Instant) -> Result<Share, Problem> {
+        self.answer_of(&self.answers_from_disk, deadline).await
+    }
+
+    async fn answer_of(&self, budget: &Budget, deadline: Instant) -> Result<Share, Problem> {
         let most = ANSWER_BYTES_MAX.max(self.config.body_bytes_max);
-        let share = timeout_at(deadline, self.answers.take(most)).await;
-        share.map_err(|_| self.refuse(Bound::AnswerBytes, self.answers.retry_after()))
+        let share = timeout_at(deadline, budget.take(most)).await;
+        share.map_err(|_| self.refuse(Bound::AnswerBytes, budget.retry_after()))
     }
 
     /// Counts a refusal, and says it.

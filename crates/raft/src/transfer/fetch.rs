@@ -237,7 +237,8 @@ impl Fetcher {
         last_index: u64,
         pace: &mut Pace<R>,
     ) -> Result<BodyWriter, FetchError> {
-        let mut writer = self.log.snapshot_body_writer(last_index)?;
+        let log = self.log.clone();
+        let mut writer = R::blocking(move || log.snapshot_body_writer(last_index)).await??;
         let mut next = writer.last_index().map_or(0, |last| last + 1);
         if next > 0 {
             let bytes = writer.bytes();

@@ -160,6 +160,9 @@ pub struct WrittenLimits {
     pub consumers_max: Option<u32>,
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
+    /// Bytes a second that backlogs are delivered with from the disk while anything is published; each gets twice the rate of
+    /// publishes on top (default by the cores, 1 MiB for each; at least 1 MiB).
+    pub backlog_bytes_per_second: Option<u64>,
 }
 
 impl WrittenLimits {
@@ -179,6 +182,9 @@ impl WrittenLimits {
             publish_streams_max: self.publish_streams_max.or(other.publish_streams_max),
             consumers_max: self.consumers_max.or(other.consumers_max),
             long_polls_max: self.long_polls_max.or(other.long_polls_max),
+            backlog_bytes_per_second: self
+                .backlog_bytes_per_second
+                .or(other.backlog_bytes_per_second),
         }
     }
 }

@@ -9,6 +9,7 @@ use ticketrail_core::view::{MessageState, Peeked};
 use ticketrail_core::{Offset, QueueId};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
+use tokio::time::Instant;
 use tonic::{Request, Response};
 
 use super::call::{AnswerShare, Deadline};
@@ -37,6 +38,7 @@ impl Consumer {
         let mut from = peek_from(&request, &tag)?;
         let broker = &self.0.broker;
         let lease_now = broker.replica().with_state(|state| state.lease_now().0);
+        let _from_disk = broker.admission().answer_from_disk(deadline).await?;
         let mut share = broker.admission().answer(deadline).await?;
         let mut page = Page {
             messages: Vec::new(),
@@ -56,7 +58,8 @@ impl Consumer {
                 next,
             } = part.await?;
             let is_empty = messages.is_empty();
-            if let Some(too_much) = self.read(queue, messages, lease_now, &mut page)? {
+            let read = self.read(queue, messages, lease_now, &mut page, deadline);
+            if let Some(too_much) = read.await? {
                 break Some(too_much);
             }
             match next {
@@ -75,16 +78,18 @@ impl Consumer {
     }
 
     /// Reads messages onto a page; the first one that it has no room for.
-    fn read(
+    async fn read(
         &self,
         queue: QueueId,
         messages: Vec<Peeked>,
         lease_now_ms: u64,
         page: &mut Page,
+        deadline: Instant,
     ) -> Checked<Option<Offset>> {
         for peeked in messages {
             let offset = peeked.offset;
-            if let Some(message) = self.0.broker.peeked_message(queue, peeked)?
+            let message = self.0.broker.peeked_message(queue, peeked, deadline);
+            if let Some(message) = message.await?
                 && !page.add(message, lease_now_ms)?
             {
                 return Ok(Some(offset));

@@ -219,6 +219,8 @@ metrics! {
         "Duration of each sync of the log.";
     LOG_WRITTEN_BYTES = Counter "ticketrail_log_written_bytes_total" []
         "Bytes written to the log, headers and padding included.";
+    LOG_READ_BYTES = Counter "ticketrail_log_read_bytes_total" []
+        "Bytes read from the disk for messages that were not in memory.";
     LOG_SEGMENTS_BEGUN = Counter "ticketrail_log_segments_begun_total" []
         "Segments of the log that were begun.";
     LOG_SEGMENTS = Gauge "ticketrail_log_segments" []

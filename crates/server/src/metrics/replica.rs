@@ -30,6 +30,7 @@ fn log(figures: &Figures, text: &mut Text) {
     );
     text.histogram(&n::LOG_SYNC_SECONDS, &figures.log_syncs, NS);
     text.one(&n::LOG_WRITTEN_BYTES, figures.log_bytes_written);
+    text.one(&n::LOG_READ_BYTES, figures.log_bytes_read);
     text.one(&n::LOG_SEGMENTS_BEGUN, figures.log_segments_begun);
     text.one(&n::LOG_SEGMENTS, figures.log_segments);
     text.one(&n::LOG_SEGMENT_BYTES, figures.log_segment_bytes);

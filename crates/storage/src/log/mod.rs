@@ -35,6 +35,7 @@ use crate::identity::Identity;
 use crate::vote::VOTE_BYTES_MAX;
 pub use bodies::{AdoptedBodies, BodySegmentInfo, BodyWriter, Holder, Holders};
 pub use counts::LogCounts;
+pub use reader::{Located, Stretch};
 pub use recovery::{CutTail, Recovery};
 use shared::{Closer, Shared};
 use state::Op;
@@ -262,6 +263,18 @@ impl Log {
         reader::read_range(&self.shared, range, max_bytes)
     }
 
+    /// The first of these entries, without waiting for the disk: `max_bytes` of those in memory, or where about so many lie, up to 1 MiB.
+    ///
+    /// # Errors
+    /// `NoSuchEntry` where no segment has an entry that the log holds.
+    pub fn locate_range(
+        &self,
+        range: Range<u64>,
+        max_bytes: usize,
+    ) -> Result<Located, StorageError> {
+        reader::locate_range(&self.shared.lock(), range, max_bytes)
+    }
+
     /// Longest payload that a segment has room for.
     pub fn payload_bytes_max(&self) -> usize {
         self.shared.payload_bytes_max()
@@ -275,17 +288,15 @@ impl Log {
         reader::read_body(&self.shared, index)
     }
 
-    /// The same and, where it is read from a segment, the entries that lie behind it there: as many as one read of `bytes_max` bytes
-    /// takes, 1,024 at most.
-    ///
-    /// # Errors
-    /// As [`Log::read_body`], of any of them.
-    pub fn read_body_and_next(
-        &self,
-        index: u64,
-        bytes_max: usize,
-    ) -> Result<Vec<(u64, Bytes)>, StorageError> {
-        reader::read_body_and_next(&self.shared, index, bytes_max)
+    /// The same where it is in memory. Never waits for the disk.
+    pub fn cached_body(&self, index: u64) -> Option<Bytes> {
+        Some(self.shared.lock().cache.get(index)?.payload.clone())
+    }
+
+    /// Where the first payload of a range lies, with those behind it in the same file that one read of `bytes_max` bytes takes along,
+    /// 1,024 at most. None where the range has none, or the first is in memory. Never waits for the disk.
+    pub fn locate_bodies(&self, range: RangeInclusive<u64>, bytes_max: usize) -> Option<Stretch> {
+        Stretch::of_bodies(&self.shared.lock(), range, bytes_max)
     }
 
     /// The payloads that are stored of these entries, purged or not, from log and body segments, in the order of indexes: as many as

@@ -1,15 +1,15 @@
 //! Reading entries back: from the cache, else from their segments, each one checked.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Record;
 use super::format::{self, RECORD_HEADER_BYTES, RecordKind};
 use super::segment::{Place, SegmentFile};
 use super::shared::Shared;
 use super::state::State;
+use super::{Record, bodies};
 use crate::disk::read_up_to;
 use crate::error::StorageError;
 
@@ -17,7 +17,34 @@ use crate::error::StorageError;
 pub(super) const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// Most entries that are read together with one that is wanted.
-const ENTRIES_AHEAD_MAX: u64 = 1_024;
+const ENTRIES_AHEAD_MAX: usize = 1_024;
+
+/// Consecutive entries, or the way to them.
+pub enum Located {
+    /// They are at hand; none where the log does not hold the first one.
+    InMemory(Vec<Record>),
+    /// They have to be read.
+    OnDisk(Stretch),
+}
+
+pub(crate) fn locate_range(
+    state: &State,
+    range: Range<u64>,
+    max_bytes: usize,
+) -> Result<Located, StorageError> {
+    let mut found = Found {
+        records: Vec::new(),
+        room: max_bytes,
+    };
+    let mut next = range.start;
+    found.take_cached(state, &mut next, range.end);
+    if !found.records.is_empty() || range.is_empty() || !state.holds(next) {
+        return Ok(Located::InMemory(found.records));
+    }
+    Stretch::plan(state, next, range.end, max_bytes)
+        .map(Located::OnDisk)
+        .ok_or(StorageError::NoSuchEntry { index: next })
+}
 
 pub(crate) fn read_range(
     shared: &Shared,
@@ -51,28 +78,16 @@ pub(crate) fn read_range(
 }
 
 pub(crate) fn read_body(shared: &Shared, index: u64) -> Result<Bytes, StorageError> {
-    let mut found = read_body_and_next(shared, index, 0)?;
-    let (_, payload) = found.pop().ok_or(StorageError::NoSuchEntry { index })?;
-    Ok(payload)
-}
-
-pub(crate) fn read_body_and_next(
-    shared: &Shared,
-    index: u64,
-    bytes_max: usize,
-) -> Result<Vec<(u64, Bytes)>, StorageError> {
-    let stretch = {
+    let place = {
         let state = shared.lock();
         if let Some(record) = state.cache.get(index) {
-            return Ok(vec![(index, record.payload.clone())]);
+            return Ok(record.payload.clone());
         }
-        Stretch::of_bodies(&state, index, bytes_max)
+        state.locate_body(index)
     };
-    let stretch = stretch.ok_or(StorageError::NoSuchEntry { index })?;
-    let records = stretch.read()?.into_iter();
-    Ok(records
-        .map(|record| (record.index, record.payload))
-        .collect())
+    let place = place.ok_or(StorageError::NoSuchEntry { index })?;
+    let record = Stretch::of(index, place).read()?.pop();
+    Ok(record.ok_or(StorageError::NoSuchEntry { index })?.payload)
 }
 
 struct Found {
@@ -109,14 +124,35 @@ impl Found {
     }
 }
 
-/// Entries that lie one after the other in one segment.
-pub(super) struct Stretch {
+/// Entries that lie one after the other in one segment: one read of the disk, for any thread to make. It keeps its file, so it
+/// reads what was there when it was located, whatever is purged or moved meanwhile.
+pub struct Stretch {
     segment: Arc<SegmentFile>,
     /// Index, offset and length of each.
     entries: Vec<(u64, u32, u32)>,
 }
 
 impl Stretch {
+    /// The indexes of its entries, growing; at least one.
+    pub fn indexes(&self) -> impl Iterator<Item = u64> {
+        self.entries.iter().map(|(index, _, _)| *index)
+    }
+
+    /// How many bytes are read.
+    pub fn bytes(&self) -> usize {
+        let ends = self.entries.first().zip(self.entries.last());
+        ends.map_or(0, |((_, start, _), (_, last, length))| {
+            (last - start + length) as usize
+        })
+    }
+
+    /// Its first entry alone.
+    #[must_use]
+    pub fn first_only(mut self) -> Self {
+        self.entries.truncate(1);
+        self
+    }
+
     pub(super) fn of(index: u64, place: Place) -> Self {
         Self {
             segment: place.segment,
@@ -144,20 +180,24 @@ impl Stretch {
         self.entries.push((index, place.offset, place.length));
     }
 
-    /// A body and, in a segment of the log, those behind it: as far as they may be served and fit one read.
-    fn of_bodies(state: &State, index: u64, bytes_max: usize) -> Option<Self> {
-        let mut stretch = Self::of(index, state.locate_body(index)?);
-        let mut runs = state.table.segments.iter().rev();
-        let run = runs.find(|run| Arc::ptr_eq(&run.segment, &stretch.segment));
-        for next in index + 1..index + ENTRIES_AHEAD_MAX {
-            let place = run.and_then(|run| run.locate(next));
-            let Some(place) = place.filter(|_| state.may_serve_body(next)) else {
-                break;
-            };
-            if !stretch.takes(&place, bytes_max as u64) {
+    /// See [`super::Log::locate_bodies`].
+    pub(super) fn of_bodies(
+        state: &State,
+        range: RangeInclusive<u64>,
+        bytes_max: usize,
+    ) -> Option<Self> {
+        let mut places = bodies::stored(state, range)
+            .take_while(|index| state.cache.get(*index).is_none())
+            .filter_map(|index| Some((index, state.locate_body(index)?)));
+        let (index, place) = places.next()?;
+        let mut stretch = Self::of(index, place);
+        for (index, place) in places.take(ENTRIES_AHEAD_MAX) {
+            if stretch.takes(&place, bytes_max as u64) {
+                stretch.add(index, place);
+            } else if stretch.bytes() >= bytes_max || Arc::ptr_eq(&stretch.segment, &place.segment)
+            {
                 break;
             }
-            stretch.add(next, place);
         }
         Some(stretch)
     }
@@ -191,15 +231,16 @@ impl Stretch {
         Some(stretch)
     }
 
-    pub(super) fn read(&self) -> Result<Vec<Record>, StorageError> {
+    /// Reads the entries, and checks each. Blocks.
+    ///
+    /// # Errors
+    /// `Io`; `DataLoss` when one of them fails its check.
+    pub fn read(&self) -> Result<Vec<Record>, StorageError> {
         let name = self.segment.name();
-        let (Some((_, start, _)), Some((_, offset, length))) =
-            (self.entries.first(), self.entries.last())
-        else {
+        let Some((_, start, _)) = self.entries.first() else {
             return Ok(Vec::new());
         };
-        let span = (offset - start) as usize + *length as usize;
-        let bytes = read_up_to(&*self.segment.file, u64::from(*start), span)
+        let bytes = read_up_to(&*self.segment.file, u64::from(*start), self.bytes())
             .map_err(|e| StorageError::io("read", &name, e))?;
         let bytes = Bytes::from(bytes);
         let mut records = Vec::with_capacity(self.entries.len());

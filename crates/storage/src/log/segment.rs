@@ -426,10 +426,24 @@ impl SegmentTable {
         }
     }
 
-    /// Where the newest record of this index lies.
+    /// Where the record of this index lies.
     pub(crate) fn locate(&self, index: u64) -> Option<Place> {
-        // Newest first: recent entries are asked for most, and an index is never in two runs at once.
-        self.segments.iter().rev().find_map(|run| run.locate(index))
+        self.reaching(index)?.locate(index)
+    }
+
+    /// The first segment that holds this index or a later one. Indexes grow from segment to segment, but a truncation may have
+    /// emptied some in between: these count as the one before them.
+    pub(crate) fn reaching(&self, index: u64) -> Option<&SegmentIndex> {
+        let (mut low, mut high) = (0, self.segments.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            let mut backwards = self.segments[low..=middle].iter().rev();
+            match backwards.find_map(SegmentIndex::last_index) {
+                Some(last) if last >= index => high = middle,
+                _ => low = middle + 1,
+            }
+        }
+        self.segments.get(low)
     }
 
     pub(crate) fn last_index(&self) -> Option<u64> {

@@ -595,7 +595,7 @@ async fn next_event(consumer: &mut Consumer, last: bool) -> Option<ConsumerEvent
         let next = pin!(consumer.next()).poll(cx);
         match next {
             Poll::Ready(event) => Poll::Ready(Some(event)),
-            Poll::Pending if last && !consumer.is_acknowledging() => Poll::Ready(None),
+            Poll::Pending if last && !consumer.is_preparing() => Poll::Ready(None),
             Poll::Pending => Poll::Pending,
         }
     })

@@ -1,8 +1,6 @@
 //! Which file holds which entry's payload, as it was at one moment.
 
-use std::sync::Arc;
-
-use super::BodySegment;
+use super::layers::Layers;
 use crate::log::shared::Shared;
 
 /// A file that holds payloads.
@@ -18,8 +16,7 @@ pub enum Holder {
 pub struct Holders {
     /// First and last index, and the epoch, growing.
     runs: Vec<(u64, u64, u64)>,
-    /// Newest first.
-    bodies: Vec<Arc<BodySegment>>,
+    bodies: Layers,
 }
 
 impl Holders {
@@ -38,7 +35,7 @@ impl Holders {
         runs.sort_unstable();
         Self {
             runs,
-            bodies: state.bodies.segments.iter().rev().cloned().collect(),
+            bodies: state.bodies.by_index.clone(),
         }
     }
 
@@ -49,9 +46,6 @@ impl Holders {
         if let Some((_, _, epoch)) = run.filter(|(_, last, _)| index <= *last) {
             return Some(Holder::Log(*epoch));
         }
-        let mut bodies = self.bodies.iter();
-        bodies
-            .find(|segment| segment.holds(index))
-            .map(|segment| Holder::Bodies(segment.id()))
+        Some(Holder::Bodies(self.bodies.holder(index)?.id()))
     }
 }

@@ -18,6 +18,7 @@
 mod file;
 mod holders;
 mod incoming;
+mod layers;
 mod parts;
 mod read;
 mod writer;
@@ -29,9 +30,10 @@ pub use holders::{Holder, Holders};
 pub use incoming::AdoptedBodies;
 pub(crate) use incoming::{Incoming, adopt, discard};
 pub(crate) use parts::{Part, discard_parts, find_parts};
-pub(crate) use read::read_bodies;
+pub(crate) use read::{read_bodies, stored};
 pub use writer::BodyWriter;
 
+use self::layers::Layers;
 use super::format;
 use super::segment::{Place, SegmentFile};
 use crate::header::Magic;
@@ -129,6 +131,7 @@ impl BodySegment {
 #[derive(Default)]
 pub(crate) struct BodyTable {
     pub(crate) segments: Vec<Arc<BodySegment>>,
+    by_index: Layers,
 }
 
 impl BodyTable {
@@ -136,13 +139,14 @@ impl BodyTable {
         let at = self
             .segments
             .partition_point(|known| known.id() < segment.id());
-        self.segments.insert(at, Arc::new(segment));
+        let segment = Arc::new(segment);
+        self.by_index.add(segment.clone());
+        self.segments.insert(at, segment);
     }
 
     /// Where the newest copy of this entry's payload lies.
     pub(crate) fn locate(&self, index: u64) -> Option<Place> {
-        let mut newest_first = self.segments.iter().rev();
-        newest_first.find_map(|segment| segment.place(index))
+        self.by_index.holder(index)?.place(index)
     }
 
     pub(crate) fn info(&self) -> Vec<BodySegmentInfo> {
@@ -155,6 +159,7 @@ impl BodyTable {
             .into_iter()
             .partition(|segment| ids.contains(&segment.id()));
         self.segments = kept;
+        self.by_index.remove(ids);
         gone
     }
 }

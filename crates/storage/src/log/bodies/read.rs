@@ -3,14 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::BodySegment;
+use super::layers::Layer;
 use crate::error::StorageError;
 use crate::log::reader::{READ_BYTES_MAX, Stretch};
-use crate::log::segment::{Place, SegmentIndex};
+use crate::log::segment::Place;
 use crate::log::shared::Shared;
 use crate::log::state::State;
 
@@ -61,78 +60,69 @@ enum Found {
     At(Place),
 }
 
-/// What holds entries; the first of several that hold the same one wins.
+/// What holds entries.
 enum Source<'a> {
-    Memory(&'a State),
-    Run(&'a SegmentIndex),
-    Bodies(&'a Arc<BodySegment>),
+    Memory,
+    Log,
+    Bodies(&'a Layer),
 }
 
 impl Source<'_> {
     /// The first entry at or after an index.
-    fn next(&self, from: u64) -> Option<u64> {
+    fn next(&self, state: &State, from: u64) -> Option<u64> {
         match self {
-            Self::Memory(state) => {
+            Self::Memory => {
                 let first = state.cache.first_index()?.max(from);
                 state.cache.get(first).map(|_| first)
             }
-            Self::Run(run) => {
-                let next = run.first_index.max(from);
-                (next <= run.last_index()?).then_some(next)
+            Self::Log => {
+                let from = from.max(state.body_floor());
+                let next = state.table.reaching(from)?.first_index.max(from);
+                state.may_serve_body(next).then_some(next)
             }
-            Self::Bodies(segment) => {
-                let nth = segment.indexes.partition_point(|index| *index < from);
-                segment.indexes.get(nth).copied()
+            Self::Bodies(layer) => {
+                let indexes = &layer.reaching(from)?.indexes;
+                let nth = indexes.partition_point(|index| *index < from);
+                indexes.get(nth).copied()
             }
-        }
-    }
-
-    fn get(&self, index: u64) -> Option<Found> {
-        match self {
-            Self::Memory(state) => {
-                let record = state.cache.get(index)?;
-                Some(Found::InMemory(record.payload.clone()))
-            }
-            Self::Run(run) => Some(Found::At(run.locate(index)?)),
-            Self::Bodies(segment) => Some(Found::At(segment.place(index)?)),
         }
     }
 }
 
-fn plan(state: &State, range: RangeInclusive<u64>, bytes_max: usize) -> Vec<(u64, Found)> {
+/// The indexes of all that is stored in a range, growing, each once.
+pub(crate) fn stored(state: &State, range: RangeInclusive<u64>) -> impl Iterator<Item = u64> {
     let (from, last) = range.into_inner();
-    let mut sources = vec![Source::Memory(state)];
-    sources.extend(state.table.segments.iter().map(Source::Run));
-    sources.extend(state.bodies.segments.iter().rev().map(Source::Bodies));
-    let next_of = |source: &Source<'_>, from: u64| match source {
-        Source::Run(_) => {
-            let next = source.next(from.max(state.body_floor()))?;
-            state.may_serve_body(next).then_some(next)
-        }
-        _ => source.next(from),
-    };
+    let mut sources = vec![Source::Memory, Source::Log];
+    sources.extend(state.bodies.by_index.iter().map(Source::Bodies));
     let mut heads: BinaryHeap<Reverse<(u64, usize)>> = sources
         .iter()
         .enumerate()
-        .filter_map(|(rank, source)| Some(Reverse((next_of(source, from)?, rank))))
+        .filter_map(|(nth, source)| Some(Reverse((source.next(state, from)?, nth))))
         .collect();
-    let mut planned: Vec<(u64, Found)> = Vec::new();
-    let mut bytes = 0;
-    while let Some(Reverse((index, rank))) = heads.pop() {
-        if index > last {
+    let merged = std::iter::from_fn(move || {
+        let Reverse((index, nth)) = heads.pop()?;
+        let next = sources[nth].next(state, index + 1);
+        heads.extend(next.map(|next| Reverse((next, nth))));
+        Some(index)
+    });
+    let mut previous = None;
+    merged
+        .take_while(move |index| *index <= last)
+        .filter(move |index| previous.replace(*index) != Some(*index))
+}
+
+fn plan(state: &State, range: RangeInclusive<u64>, bytes_max: usize) -> Vec<(u64, Found)> {
+    let find = |index| match state.cache.get(index) {
+        Some(record) => Some((index, Found::InMemory(record.payload.clone()))),
+        None => Some((index, Found::At(state.locate_body(index)?))),
+    };
+    let (mut planned, mut bytes) = (Vec::new(), 0);
+    for (index, found) in stored(state, range).filter_map(find).take(ENTRIES_MAX) {
+        bytes += found.bytes();
+        if !planned.is_empty() && bytes > bytes_max {
             break;
         }
-        let is_new = planned.last().is_none_or(|(newest, _)| *newest < index);
-        if is_new && let Some(found) = sources[rank].get(index) {
-            bytes += found.bytes();
-            if !planned.is_empty() && (bytes > bytes_max || planned.len() >= ENTRIES_MAX) {
-                break;
-            }
-            planned.push((index, found));
-        }
-        if let Some(next) = next_of(&sources[rank], index + 1) {
-            heads.push(Reverse((next, rank)));
-        }
+        planned.push((index, found));
     }
     planned
 }

@@ -1,8 +1,12 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
-//! memory for normal traffic and read back from the log for a backlog.
+//! memory for normal traffic and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
+
+mod cold;
+mod pace;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_core::exchange::Headers;
@@ -10,31 +14,52 @@ use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, QueueId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Bodies as EntryBodies, StoredBody};
 use ticketrail_raft::Replica;
+use tokio::time::{Instant, timeout_at};
 
-/// Decoded entries kept: what is read ahead for some queues at a time.
+use self::cold::Cold;
+pub(crate) use self::pace::{Cost, Pace};
+use crate::broker::Enclose;
+
+/// New entries that are kept decoded.
 const RECENT_ENTRIES_MAX: usize = 4 * 1_024;
-/// Their bytes, at most, where consumers get them.
+/// Their bytes, at most, where consumers get them; as many are kept of what came from the disk.
 pub(crate) const DELIVERED_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The same where somebody looks through a queue: that must not take the place of what is delivered.
 pub(crate) const BROWSED_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Bytes of a backlog that are read from the disk together, where its entries are wanted one after the other.
-const AHEAD_BYTES: usize = 256 * 1024;
-/// How far behind the last entry that was read from the disk the next one may lie to count as one after the other.
-const AHEAD_INDEXES: u64 = 64;
+/// Who has waited for the disk in vain asks again after so long.
+const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// See the module.
 pub(crate) struct Bodies {
     replica: Replica,
     recent: Mutex<Recent>,
+    cold: Cold,
 }
 
+/// The messages of an entry of the log.
+#[derive(Clone)]
+pub(crate) struct Entry {
+    pub(crate) messages: Arc<EntryBodies>,
+    /// It came from the disk.
+    pub(crate) is_cold: bool,
+    bytes: usize,
+}
+
+/// Decoded entries of those that the log has in memory.
 struct Recent {
-    entries: BTreeMap<u64, (Arc<EntryBodies>, usize)>,
+    entries: BTreeMap<u64, Entry>,
     order: VecDeque<u64>,
     bytes: usize,
     bytes_max: usize,
-    /// One past the last entry that was read.
-    read_upto: u64,
+}
+
+/// Why a message is not there.
+#[derive(Debug)]
+pub(crate) enum NotRead {
+    /// The disk has not answered yet.
+    Late,
+    /// It never will be.
+    Unreadable(Unreadable),
 }
 
 /// A message as it was published. A slice would keep all of its entry in memory.
@@ -58,52 +83,73 @@ pub(crate) struct Browser<'a> {
     last: Option<(u64, Arc<EntryBodies>)>,
     /// Of all entries that it read.
     bytes: usize,
+    /// It waits for the disk until then.
+    until: Instant,
 }
 
 impl Bodies {
-    /// Keeps so many bytes of what it read last.
-    pub(crate) fn new(replica: Replica, recent_bytes_max: usize) -> Self {
+    /// Keeps so many bytes of new entries, and as many of what it read last from the disk.
+    pub(crate) fn new(replica: Replica, enclose: &Enclose, bytes_max: usize) -> Self {
         Self {
+            cold: Cold::new(replica.clone(), Arc::clone(enclose), bytes_max),
             replica,
             recent: Mutex::new(Recent {
                 entries: BTreeMap::new(),
                 order: VecDeque::new(),
                 bytes: 0,
-                bytes_max: recent_bytes_max,
-                read_upto: 0,
+                bytes_max,
             }),
         }
     }
 
-    /// For who reads many messages.
-    pub(crate) fn browser(&self) -> Browser<'_> {
+    /// For who reads many messages, and waits for the disk until then.
+    pub(crate) fn browser(&self, until: Instant) -> Browser<'_> {
         Browser {
             bodies: self,
             last: None,
             bytes: 0,
+            until,
         }
     }
 
-    /// The messages of the entry that holds a grant's; `None` when none of them is in the queue any
+    /// An entry, where that takes no wait.
+    pub(crate) fn at_hand(&self, index: u64) -> Option<Entry> {
+        if let Some(entry) = self.recent().entries.get(&index) {
+            return Some(entry.clone());
+        }
+        let Some(payload) = self.replica.cached_body(index) else {
+            return self.cold.at_hand(index);
+        };
+        // It was decoded when it was applied.
+        let entry = Entry::decode(payload, false).ok()?;
+        self.recent().keep(index, entry.clone());
+        Some(entry)
+    }
+
+    /// The entry that holds a grant's messages; `None` when none of them is in the queue any
     /// more: they were settled, or the queue was deleted or purged, since they were granted.
-    pub(crate) fn entry(&self, grant: &Grant) -> Result<Option<Arc<EntryBodies>>, Problem> {
-        match self.read(grant.body.position.index) {
-            Ok((entry, _)) => Ok(Some(entry)),
+    pub(crate) async fn entry(
+        &self,
+        grant: &Grant,
+        until: Instant,
+    ) -> Result<Option<Entry>, NotRead> {
+        match self.read(grant.body.position.index, until).await {
             Err(_) if !self.any_is_live(grant) => Ok(None),
-            Err(unreadable) => Err(unreadable.told()),
+            read => read.map(Some),
         }
     }
 
     /// One message, copied; `None` when it is not in the queue any more.
-    pub(crate) fn message(
+    pub(crate) async fn message(
         &self,
         queue: QueueId,
         offset: Offset,
         body: BodyRef,
+        until: Instant,
     ) -> Result<Option<Copied>, Problem> {
-        let mut browser = self.browser();
-        let stored = browser.message(queue, offset, body);
-        let stored = stored.map_err(Unreadable::told)?;
+        let mut browser = self.browser(until);
+        let stored = browser.message(queue, offset, body).await;
+        let stored = stored.map_err(NotRead::told)?;
         let copy = |stored: StoredBody<'_>| Copied {
             exchange: stored.exchange.to_owned(),
             routing_key: stored.routing_key.to_owned(),
@@ -142,37 +188,13 @@ impl Bodies {
         }
     }
 
-    /// The entry, and how many bytes it has.
-    fn read(&self, index: u64) -> Result<(Arc<EntryBodies>, usize), Unreadable> {
-        let read = self.read_entry(index);
-        read.map_err(|why| Unreadable { index, why })
-    }
-
-    fn read_entry(&self, index: u64) -> Result<(Arc<EntryBodies>, usize), String> {
-        let ahead = {
-            let mut recent = self.recent();
-            if let Some((messages, bytes)) = recent.entries.get(&index) {
-                return Ok((Arc::clone(messages), *bytes));
-            }
-            recent.goes_on_at(index)
-        };
-        let found = self
-            .replica
-            .bodies_from(index, if ahead { AHEAD_BYTES } else { 0 });
-        // What is wrong with those behind it is told when they are wanted.
-        let found = found.or_else(|_| self.replica.bodies_from(index, 0));
-        let mut wanted = None;
-        for (at, payload) in found.map_err(|error| error.to_string())? {
-            let bytes = payload.len();
-            let messages = match stored::decode_bodies(payload) {
-                Ok(messages) => Arc::new(messages),
-                Err(error) if at == index => return Err(error.to_string()),
-                Err(_) => break,
-            };
-            wanted.get_or_insert_with(|| (Arc::clone(&messages), bytes));
-            self.recent().keep(at, messages, bytes);
+    async fn read(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
+        if let Some(entry) = self.at_hand(index) {
+            return Ok(entry);
         }
-        wanted.ok_or_else(|| "nothing was read".to_owned())
+        let read = timeout_at(until, self.cold.read(index)).await;
+        let read = read.map_err(|_| NotRead::Late)?;
+        read.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))
     }
 
     fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
@@ -194,17 +216,22 @@ impl Bodies {
     }
 }
 
-impl Recent {
-    /// Whether an entry that is about to be read comes soon after the last one that was.
-    fn goes_on_at(&mut self, index: u64) -> bool {
-        let gap = index.checked_sub(self.read_upto);
-        self.read_upto = index + 1;
-        gap.is_some_and(|gap| gap <= AHEAD_INDEXES)
+impl Entry {
+    fn decode(payload: Bytes, is_cold: bool) -> Result<Self, String> {
+        let bytes = payload.len();
+        let messages = stored::decode_bodies(payload).map_err(|error| error.to_string())?;
+        Ok(Self {
+            messages: Arc::new(messages),
+            is_cold,
+            bytes,
+        })
     }
+}
 
-    fn keep(&mut self, index: u64, messages: Arc<EntryBodies>, bytes: usize) {
-        self.read_upto = self.read_upto.max(index + 1);
-        if self.entries.insert(index, (messages, bytes)).is_some() {
+impl Recent {
+    fn keep(&mut self, index: u64, entry: Entry) {
+        let bytes = entry.bytes;
+        if self.entries.insert(index, entry).is_some() {
             return;
         }
         self.bytes += bytes;
@@ -213,7 +240,7 @@ impl Recent {
             let Some(oldest) = self.order.pop_front() else {
                 return;
             };
-            if let Some((_, bytes)) = self.entries.remove(&oldest) {
+            if let Some(Entry { bytes, .. }) = self.entries.remove(&oldest) {
                 self.bytes -= bytes;
             }
         }
@@ -222,26 +249,26 @@ impl Recent {
 
 impl Browser<'_> {
     /// A message as it was published; `None` when it is not in the queue any more.
-    pub(crate) fn message(
+    pub(crate) async fn message(
         &mut self,
         queue: QueueId,
         offset: Offset,
         body: BodyRef,
-    ) -> Result<Option<StoredBody<'_>>, Unreadable> {
+    ) -> Result<Option<StoredBody<'_>>, NotRead> {
         let index = body.position.index;
         if self.last.as_ref().is_none_or(|(last, _)| *last != index) {
-            let (entry, bytes) = match self.bodies.read(index) {
-                Ok(read) => read,
+            let entry = match self.bodies.read(index, self.until).await {
                 Err(_) if !self.bodies.is_live(queue, offset) => return Ok(None),
-                Err(unreadable) => return Err(unreadable),
+                read => read?,
             };
-            self.bytes = self.bytes.saturating_add(bytes);
-            self.last = Some((index, entry));
+            self.bytes = self.bytes.saturating_add(entry.bytes);
+            self.last = Some((index, entry.messages));
         }
-        match &self.last {
-            Some((_, entry)) => self.bodies.find(entry, queue, offset, body),
-            None => Ok(None),
-        }
+        let Some((_, entry)) = &self.last else {
+            return Ok(None);
+        };
+        let found = self.bodies.find(entry, queue, offset, body);
+        found.map_err(NotRead::Unreadable)
     }
 
     /// The headers of a message that was just read, as exchanges compare them.
@@ -254,6 +281,20 @@ impl Browser<'_> {
     /// Bytes of all entries that it has read.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
+    }
+}
+
+impl NotRead {
+    /// The same for a client.
+    pub(crate) fn told(self) -> Problem {
+        match self {
+            Self::Unreadable(unreadable) => unreadable.told(),
+            Self::Late => Problem::new(
+                Reason::Overloaded,
+                "the disk of this node did not read the messages in time; try again, or use another node",
+            )
+            .retry_after(LATE_RETRY_AFTER),
+        }
     }
 }
 

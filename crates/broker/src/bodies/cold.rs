@@ -1,0 +1,266 @@
+//! Entries that are not in memory. Other threads read and decode them, a piece of a file at a time, into a cache of their own: a backlog
+//! takes no room from what is new.
+//!
+//! A reader is known by its trail. Who wants an entry shortly behind a piece that was read goes through a backlog, and gets a larger piece
+//! each time; from the largest size on, the next one is read while this one is in use. So any number of readers are read ahead for, also
+//! calls that keep nothing from one to the next. Where they are too many for the cache their trails leave it, and pieces are small again.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::Shared;
+use ticketrail_raft::{Replica, Stretch};
+
+use super::Entry;
+use crate::broker::Enclose;
+
+/// Bytes of the first piece that is more than one entry, and of the largest.
+const PIECE_BYTES_MIN: usize = 32 << 10;
+const PIECE_BYTES_MAX: usize = 512 << 10;
+/// Each piece of a trail is so many times the one before.
+const PIECE_GROWTH: usize = 4;
+/// Who passes over more bytes than about so many is served better entry by entry.
+const GAP_BYTES_MAX: u64 = 128 << 10;
+/// About what a decoded entry takes beside its payload.
+const ENTRY_BYTES: usize = 512;
+
+/// The entries of a piece from the first one on, as far as they can be read; or what is wrong with the first one.
+type Read = Result<Arc<[Entry]>, String>;
+
+/// See the top of the file.
+pub(super) struct Cold {
+    replica: Replica,
+    enclose: Enclose,
+    pieces: Mutex<Pieces>,
+}
+
+/// What was read last, and what is being read: all who want an entry wait for one read.
+#[derive(Default)]
+struct Pieces {
+    by_entry: BTreeMap<u64, Arc<Piece>>,
+    oldest_first: VecDeque<Arc<Piece>>,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+/// One read of the disk.
+struct Piece {
+    /// Growing; at least one.
+    indexes: Vec<u64>,
+    /// What it takes of the cache.
+    bytes: usize,
+    /// How large it was allowed to be.
+    asked_bytes: usize,
+    is_entered: AtomicBool,
+    read: Shared<oneshot::Receiver<Read>>,
+}
+
+impl Cold {
+    pub(super) fn new(replica: Replica, enclose: Enclose, bytes_max: usize) -> Self {
+        let pieces = Mutex::new(Pieces {
+            bytes_max,
+            ..Pieces::default()
+        });
+        Self {
+            replica,
+            enclose,
+            pieces,
+        }
+    }
+
+    /// An entry that has been read.
+    pub(super) fn at_hand(&self, index: u64) -> Option<Entry> {
+        let piece = self.pieces().by_entry.get(&index).cloned()?;
+        let entries = piece.read.clone().now_or_never()?.ok()?.ok()?;
+        self.take(&piece, &entries, index)
+    }
+
+    /// An entry, however long the disk takes. For who gives up and comes again the read goes on.
+    pub(super) async fn read(&self, index: u64) -> Result<Entry, String> {
+        loop {
+            let piece = self.piece_with(index).ok_or("no file holds it")?;
+            let read = piece.read.clone().await;
+            let read = read.unwrap_or_else(|_| Err("its read was broken off".to_owned()));
+            if let Ok(entries) = &read
+                && let Some(entry) = self.take(&piece, entries, index)
+            {
+                return Ok(entry);
+            }
+            // The damage may be a neighbour's: the next piece begins with this entry.
+            self.pieces().forget(&piece);
+            if piece.indexes.first() == Some(&index) {
+                return Err(read.err().unwrap_or_default());
+            }
+        }
+    }
+
+    fn piece_with(&self, index: u64) -> Option<Arc<Piece>> {
+        let asked_bytes = {
+            let pieces = self.pieces();
+            if let Some(piece) = pieces.by_entry.get(&index) {
+                return Some(Arc::clone(piece));
+            }
+            pieces.bytes_to_ask(index)
+        };
+        let stretch = self.replica.locate_bodies(index, asked_bytes)?;
+        let is_there = stretch.indexes().next() == Some(index);
+        is_there.then(|| self.begin(stretch, asked_bytes))
+    }
+
+    fn take(&self, piece: &Piece, entries: &[Entry], index: u64) -> Option<Entry> {
+        let entry = entries.get(piece.indexes.binary_search(&index).ok()?)?;
+        if piece.asked_bytes == PIECE_BYTES_MAX
+            && !piece.is_entered.swap(true, Ordering::Relaxed)
+            && let Some(last) = piece.indexes.last()
+            && let Some(next) = self.replica.locate_bodies(last + 1, PIECE_BYTES_MAX)
+            // A very large entry is read only when it is wanted.
+            && next.bytes() <= 2 * PIECE_BYTES_MAX
+        {
+            self.begin(next, PIECE_BYTES_MAX);
+        }
+        Some(entry.clone())
+    }
+
+    /// Has a stretch read, unless a piece with its first entry is there.
+    fn begin(&self, stretch: Stretch, asked_bytes: usize) -> Arc<Piece> {
+        let indexes: Vec<u64> = stretch.indexes().collect();
+        let mut pieces = self.pieces();
+        if let Some(known) = indexes.first().and_then(|first| pieces.by_entry.get(first)) {
+            return Arc::clone(known);
+        }
+        let (mut done, read) = oneshot::channel();
+        let piece = Arc::new(Piece {
+            bytes: stretch.bytes() + indexes.len() * ENTRY_BYTES,
+            indexes,
+            asked_bytes,
+            is_entered: AtomicBool::new(false),
+            read: read.shared(),
+        });
+        pieces.keep(&piece);
+        drop(pieces);
+        let replica = self.replica.clone();
+        // The piece owns the task: it ends when neither the cache nor a reader has the piece.
+        let task = async move {
+            let read = tokio::select! {
+                biased;
+                () = done.cancellation() => return,
+                read = replica.read_bodies(stretch, read_and_decode) => read,
+            };
+            drop(done.send(read.unwrap_or_else(|error| Err(error.to_string()))));
+        };
+        tokio::spawn((self.enclose)(task.boxed()));
+        piece
+    }
+
+    fn pieces(&self) -> MutexGuard<'_, Pieces> {
+        self.pieces.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Blocks. What is wrong with entries behind the first one is told when they are wanted.
+fn read_and_decode(stretch: Stretch) -> Read {
+    let records = stretch.read().or_else(|_| stretch.first_only().read());
+    let mut entries = Vec::new();
+    for record in records.map_err(|error| error.to_string())? {
+        match Entry::decode(record.payload, true) {
+            Ok(entry) => entries.push(entry),
+            Err(why) if entries.is_empty() => return Err(why),
+            Err(_) => break,
+        }
+    }
+    Ok(entries.into())
+}
+
+impl Pieces {
+    /// How much is read for who wants an entry; 0: that entry alone.
+    fn bytes_to_ask(&self, index: u64) -> usize {
+        let Some((before, piece)) = self.by_entry.range(..index).next_back() else {
+            return 0;
+        };
+        // What lies between is taken to be like that piece.
+        let ends = piece.indexes.first().zip(piece.indexes.last());
+        let span = ends.map_or(1, |(first, last)| last - first + 1);
+        let gap_bytes = (index - before - 1).saturating_mul(piece.bytes as u64) / span;
+        match gap_bytes <= GAP_BYTES_MAX {
+            true => (piece.asked_bytes * PIECE_GROWTH).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX),
+            false => 0,
+        }
+    }
+
+    /// Also one that is larger than all the room, until the next one comes.
+    fn keep(&mut self, piece: &Arc<Piece>) {
+        while self.bytes + piece.bytes > self.bytes_max
+            && let Some(oldest) = self.oldest_first.front().cloned()
+        {
+            self.forget(&oldest);
+        }
+        for index in &piece.indexes {
+            self.by_entry
+                .entry(*index)
+                .or_insert_with(|| Arc::clone(piece));
+        }
+        self.bytes += piece.bytes;
+        self.oldest_first.push_back(Arc::clone(piece));
+    }
+
+    fn forget(&mut self, piece: &Arc<Piece>) {
+        let is_it = |other: &Arc<Piece>| Arc::ptr_eq(other, piece);
+        let Some(at) = self.oldest_first.iter().position(is_it) else {
+            return;
+        };
+        self.oldest_first.remove(at);
+        self.bytes -= piece.bytes;
+        for index in &piece.indexes {
+            if self.by_entry.get(index).is_some_and(is_it) {
+                self.by_entry.remove(index);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The reads that readers of these entries of 1 KiB cause, and the KiB of them.
+    fn reads(wanted: impl Iterator<Item = u64>) -> (usize, usize) {
+        let mut pieces = Pieces {
+            bytes_max: 8 << 20,
+            ..Pieces::default()
+        };
+        let (mut reads, mut kib) = (0, 0);
+        for index in wanted {
+            if pieces.by_entry.contains_key(&index) {
+                continue;
+            }
+            let asked_bytes = pieces.bytes_to_ask(index);
+            let entries = (asked_bytes >> 10).max(1);
+            pieces.keep(&Arc::new(Piece {
+                indexes: (index..).take(entries).collect(),
+                bytes: entries << 10,
+                asked_bytes,
+                is_entered: AtomicBool::new(false),
+                read: oneshot::channel().1.shared(),
+            }));
+            assert!(pieces.by_entry.len() << 10 <= pieces.bytes_max);
+            (reads, kib) = (reads + 1, kib + entries);
+        }
+        (reads, kib)
+    }
+
+    #[test]
+    fn readers_at_several_places_are_each_read_ahead_for() {
+        let (alone, _) = reads(0..10_000);
+        assert_eq!(alone, 23);
+        let by_turns = (0..10_000).flat_map(|k| [k, 900_000 + k, 50_000 + k]);
+        assert_eq!(reads(by_turns).0, 3 * alone);
+    }
+
+    #[test]
+    fn nothing_is_read_ahead_for_who_jumps() {
+        assert_eq!(reads((0..100).map(|k| k * 1_000)), (100, 100));
+    }
+}

@@ -1,0 +1,60 @@
+//! Body segments sorted by their indexes. Their ranges overlap where compaction has merged files from far apart, so they lie in layers:
+//! within one no two overlap. An entry is found by a binary search in each layer, and there are few.
+
+use std::sync::Arc;
+
+use super::BodySegment;
+
+/// See the top of the file.
+#[derive(Clone, Default)]
+pub(super) struct Layers(Vec<Layer>);
+
+/// Segments whose ranges do not overlap, by growing index.
+#[derive(Clone)]
+pub(super) struct Layer(Vec<Arc<BodySegment>>);
+
+impl Layers {
+    /// Into the first layer that has room for its range.
+    pub(super) fn add(&mut self, segment: Arc<BodySegment>) {
+        for layer in &mut self.0 {
+            let at = layer.before(segment.first_index());
+            let next = layer.0.get(at);
+            if next.is_none_or(|next| next.first_index() > segment.last_index()) {
+                return layer.0.insert(at, segment);
+            }
+        }
+        self.0.push(Layer(vec![segment]));
+    }
+
+    pub(super) fn remove(&mut self, ids: &[u64]) {
+        self.0.retain_mut(|Layer(segments)| {
+            segments.retain(|segment| !ids.contains(&segment.id()));
+            !segments.is_empty()
+        });
+    }
+
+    /// The newest segment that holds an entry.
+    pub(super) fn holder(&self, index: u64) -> Option<&BodySegment> {
+        self.iter()
+            .filter_map(|layer| layer.reaching(index))
+            .filter(|segment| segment.holds(index))
+            .max_by_key(|segment| segment.id())
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Layer> {
+        self.0.iter()
+    }
+}
+
+impl Layer {
+    /// The first segment that holds this index or a later one.
+    pub(super) fn reaching(&self, index: u64) -> Option<&BodySegment> {
+        self.0.get(self.before(index)).map(Arc::as_ref)
+    }
+
+    /// How many segments end before an index.
+    fn before(&self, index: u64) -> usize {
+        self.0
+            .partition_point(|segment| segment.last_index() < index)
+    }
+}
