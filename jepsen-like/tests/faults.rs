@@ -1,6 +1,9 @@
 //! The long forms in small, and faults of a single machine: a disk that refuses to sync, a wrong clock.
 #![allow(clippy::unwrap_used)]
 
+#[path = "faults/reads.rs"]
+mod reads;
+
 use std::env;
 use std::time::Instant;
 

@@ -4,6 +4,8 @@
 //! * a file `fsync-fails` in it: every sync of a file or folder fails with EIO;
 //! * a file `fsync-hangs`: every sync waits until the file is gone;
 //! * a file `fsync-takes-ms`: every sync takes so much longer;
+//! * a file `read-hangs`: every read of a file waits until that file is gone, and says so in the log;
+//! * a file `read-takes-ms`: every read takes so much longer;
 //! * a file `snapshots-full`: there is no room for another snapshot file;
 //! * a file `fsync-lies`: a sync of a file says that it was done and does nothing, a planted bug;
 //! * a file `task-panics` or `thread-panics`: one that nobody joins does so;
@@ -17,6 +19,7 @@
 //! For tests only, and no part of what is installed.
 
 use std::ffi::OsString;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -33,7 +36,7 @@ use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::EnvFilter;
 
-/// How often a sync that hangs looks whether it may go on.
+/// How often a sync or a read that hangs looks whether it may go on.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Ends as the shipped program does, with a sentence and not with a backtrace, which takes a second to write.
@@ -137,6 +140,19 @@ impl Faults {
         drop(thread.spawn(|| panic!("planted")));
     }
 
+    fn delay_read(&self) {
+        let hangs = || self.0.join("read-hangs").exists();
+        if hangs() {
+            drop(writeln!(io::stderr(), "a read hangs"));
+        }
+        while hangs() {
+            thread::sleep(LOOK_EVERY);
+        }
+        if let Some(ms) = self.number("read-takes-ms") {
+            thread::sleep(Duration::from_millis(ms));
+        }
+    }
+
     fn wall_ms(&self) -> u64 {
         let real = SystemTime::now()
             .duration_since(UNIX_EPOCH)
@@ -208,6 +224,7 @@ impl Disk for FaultyDisk {
 
 impl DiskFile for FaultyFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.faults.delay_read();
         self.file.read_at(buf, offset)
     }
 

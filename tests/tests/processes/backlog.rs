@@ -4,6 +4,8 @@
 //! Figures are printed as a table. Wherever the machine is shared, ratios within one run and CPU per message are
 //! what holds still.
 
+#[cfg(target_os = "linux")]
+mod cold;
 mod load;
 
 use std::collections::BTreeMap;

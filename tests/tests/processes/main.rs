@@ -9,6 +9,7 @@
 //! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `away` |
 //! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000 of one shape | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
+//! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | does not run | `3072`, `21` (`--ignored`; release) | the backlog that `backlog::cold` reads from the disk |
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |
