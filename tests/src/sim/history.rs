@@ -477,7 +477,7 @@ impl Record {
                     let body = bodies.get(place as u32, item);
                     let body = body.ok_or_else(|| format!("message {id} has no body"))?;
                     if publish.request.is_some() {
-                        self.note_requested(&body.message, now);
+                        self.note_requested(body.message, now);
                     }
                     self.writes.stored(id, body.message.clone())?;
                     self.deliveries.taken(id, range.queues);
