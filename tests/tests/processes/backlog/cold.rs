@@ -52,8 +52,10 @@ async fn a_backlog_from_the_disk_does_not_hold_up_another_queue() {
     };
     let alone = round(&cluster, with_reader(&cluster, rest)).await;
 
-    let bad = [&without, &beside].map(|rounds| quartile(rounds, 3).p99_ms);
-    println!("upper quartiles of p99, without and beside: {bad:.2?} ms");
+    for nth in 1..=3 {
+        let both = [&without, &beside].map(|rounds| quartile(rounds, nth).p99_ms);
+        println!("quartile {nth} of p99, without and beside: {both:.2?} ms");
+    }
     let (without, beside) = (quartile(&without, 1), quartile(&beside, 1));
     let ratio = beside.p99_ms / without.p99_ms;
     println!("without: {without:.2?}\nbeside: {beside:.2?}\nalone: {alone:.2?}");
