@@ -118,7 +118,7 @@ pub(crate) const OWN_ADDRESS_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node without a leader asks this often whether it still belongs to the cluster.
 pub(crate) const STANDING_LOOK: Duration = Duration::from_secs(1);
 /// The file `past` is written so often while members acknowledge entries.
-pub(crate) const PAST_WRITE_EVERY: Duration = Duration::from_millis(200);
+pub(crate) const PAST_WRITE_EVERY: Duration = Duration::from_millis(100);
 /// Without a sign of a leader for so long, a node asks whether it still belongs to the cluster.
 pub(crate) const LEADER_SILENCE_MAX: Duration = Duration::from_secs(2);
 /// How often a watched cluster is looked at, where the client does not say.

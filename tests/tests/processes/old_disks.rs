@@ -220,3 +220,25 @@ async fn old_disks_learn_of_a_voter_that_came_after_their_time() {
     shop.start(&[4]);
     shop.has_everything().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_holds_what_an_operator_gave_up_says_so_and_stops_nobody_else() {
+    let mut shop = Shop::open().await;
+    shop.stop(&[3, 2]).await;
+    shop.shell(2, TAKE);
+    shop.start(&[2]);
+    shop.sell().await;
+    shop.stop(&[2, 1]).await;
+    shop.shell(2, PUT_BACK);
+    shop.start_once_with(2, TRUST_DISK);
+    shop.start(&[3]);
+    // Beyond every term that node 1 has seen.
+    for _ in 0..4 {
+        shop.cluster.serves(2).await;
+        shop.cluster.ok(&["cluster", "transfer"]).await;
+    }
+    shop.cluster.queue("after the loss").create().await;
+    shop.start(&[1]);
+    shop.is_refused(1, &["FORKED", "Keep this folder"]).await;
+    shop.cluster.queue("after its return").create().await;
+}

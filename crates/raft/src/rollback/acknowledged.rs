@@ -40,6 +40,8 @@ impl Acknowledgements {
 pub(super) struct Held {
     pub(super) term: u64,
     index: u64,
+    /// Of its last entry.
+    entry_term: u64,
 }
 
 impl Held {
@@ -50,12 +52,17 @@ impl Held {
             .and_then(|vote| codec::vote_from_disk(&vote).ok());
         Self {
             term: vote.map_or(0, |vote| vote.leader_id().term),
+            entry_term: state.last.map_or(0, |last| last.term),
             index: state.last.map_or(0, |last| last.index),
         }
     }
 
     /// What it has forgotten, in words.
     pub(super) fn lacks(self, had: &Acknowledged) -> Option<String> {
+        // A later leader has all that was committed, unless an operator let the cluster go on without it. To stop for that mends nothing.
+        if self.entry_term > had.term {
+            return None;
+        }
         // A later leader may cut off what was not committed.
         let kept = match self.term > had.term {
             true => had.committed_index,
@@ -88,7 +95,15 @@ mod tests {
             index: 100,
             committed_index: 90,
         };
-        let is_old = |term, index| Held { term, index }.lacks(&had).is_some();
+        let is_old = |term, index| {
+            Held {
+                term,
+                index,
+                entry_term: 4,
+            }
+            .lacks(&had)
+            .is_some()
+        };
         assert!(!is_old(5, 100) && !is_old(6, 90));
         assert!(is_old(5, 99) && is_old(6, 89) && is_old(4, 200));
     }

@@ -88,6 +88,12 @@ impl RollbackGuard {
         let doubt = past
             .doubt
             .filter(|_| !past.trust_disk && !past.accept_loss && log.state().vote.is_some());
+        if let Some(why) = past.doubt.filter(|_| past.trust_disk || past.accept_loss) {
+            tracing::warn!(
+                why,
+                "this node's disk is used unverified, as its settings say: if it was put back, confirmed messages can be lost"
+            );
+        }
         let standing = Standing {
             doubt,
             floor: doubt.is_none().then(Floor::default),
@@ -117,7 +123,11 @@ impl RollbackGuard {
             if one.node_id != self.shared.node_id.0 {
                 self.acknowledged.note(*one);
             } else if let Some(lack) = Held::by(&self.log).lacks(one) {
-                self.found_old(*one, &format!("{lack} (says node {teller})"));
+                let source = match teller == self.shared.node_id {
+                    true => "as it was told before this start".to_owned(),
+                    false => format!("says node {teller}"),
+                };
+                self.found_old(*one, &format!("{lack} ({source})"));
             }
         }
     }
@@ -146,7 +156,7 @@ impl RollbackGuard {
         let refusal = format!(
             "OLD_DISK: this disk is an older state of node {node}: {lack}. Was it put back to a snapshot, or is the folder a copy? \
              If the newest disk is there, mount that at `data_dir`. Else start this node once with --catch-up (`catch_up = true`): \
-             it takes what it lacks from the others before it votes again"
+             it takes what it lacks from the others, which must all be up or have a leader"
         );
         // Else `verify` stops it in a moment.
         if took_part {
@@ -199,6 +209,15 @@ impl RollbackGuard {
                 last: floor.last_log_id.map(codec::id_from_peer),
             });
         }
+        if let Some(index) = self.contradicted(term, request) {
+            let node = self.shared.node_id;
+            self.shared.fail(&format!(
+                "FORKED: this node holds confirmed entries that its leader, node {leader}, lacks (entry {index} differs): the others went on \
+                 from older disks while it was away. Keep this folder, which alone has these messages. Do `ticketrail cluster remove {node}`, \
+                 and let an empty node join in its place"
+            ));
+            return Err(AppendOutcome::Unverified);
+        }
         // A leader of a term that is over hears that from Raft.
         if self.may_follow(term) || term < Held::by(&self.log).term {
             return Ok(());
@@ -207,6 +226,19 @@ impl RollbackGuard {
             Some(_) => Err(AppendOutcome::OldDisk),
             None => Err(AppendOutcome::Unverified),
         }
+    }
+
+    /// An entry that is committed here, and that a leader who is not outdated has otherwise. Raft takes such entries for equal, unseen.
+    fn contradicted(&self, term: u64, request: &peer::AppendEntriesRequest) -> Option<u64> {
+        let committed = self.log.state().committed?;
+        let ids = request
+            .prev_log_id
+            .into_iter()
+            .chain(request.entries.iter().filter_map(|entry| entry.log_id));
+        let mut settled = ids.take_while(|id| id.index <= committed);
+        let other =
+            settled.find(|id| self.log.term_of(id.index).is_some_and(|own| own != id.term))?;
+        (term >= Held::by(&self.log).term).then_some(other.index)
     }
 
     /// What the next process shall know.
@@ -243,7 +275,7 @@ impl RollbackGuard {
             None if nodes.is_empty() => format!("{doubt}: it asks the others how far they are"),
             None => format!(
                 "{doubt}: it waits for {}, which may hold confirmed messages that this disk lacks; \
-                 if that cannot come back, start this node once with {way_out}",
+                 if that cannot come back, start this node once with {way_out}, and remove what stays away",
                 nodes.join(" and ")
             ),
         })

@@ -89,7 +89,7 @@ pub(super) async fn show(context: &Context) -> Result {
 
 fn headline(seen: &GetClusterResponse) -> String {
     let leader = match seen.leader_node_id {
-        0 => "no leader: a majority of the nodes must be up".to_owned(),
+        0 => "no leader: a majority of the nodes must be up and able to vote".to_owned(),
         node => format!("node {node} leads"),
     };
     format!(
