@@ -301,7 +301,8 @@ async fn a_deleted_queue_ends_the_worker(cluster: &Cluster, client: &Client) {
     told.notified().await;
     let summary = worker.summary();
     complete(&summary);
-    assert_eq!((summary.begun, summary.lost), (1, 1));
+    // A handler that is quicker than the end of the stream has its late ack taken, and never answered.
+    assert_eq!((summary.begun, summary.lost + summary.unanswered), (1, 1));
 }
 
 /// Handlers run, in reach are others, and the node that the worker is connected to dies; whichever that is.
