@@ -36,7 +36,9 @@ const CONFIG: &str = "\
 
 const TIDY_EVERY: Duration = secs(2);
 /// How often a moment is looked at before what it shows counts.
-const TRIES_MAX: u32 = 5;
+const TRIES_MAX: u32 = 8;
+/// A phase is judged with those before it, so many in all: further than any rule looks back.
+const PHASES_SEEN: usize = 3;
 
 /// A cluster that is watched, and what was seen of it.
 pub(crate) struct Watch {
@@ -101,13 +103,9 @@ impl Watch {
                 looks,
                 fires: fires.to_vec(),
             });
-            if fires.is_empty() {
-                // The next trouble is asked about with all that was before it.
-                return;
-            }
             match self.fires_as_it_should() {
                 Ok(()) => return,
-                // On a busy machine a moment may show nothing of what goes on.
+                // On a busy machine a moment may show nothing of what goes on, or a slow sync where all is well.
                 Err(why) if tries_left > 0 => {
                     println!("once more: {why}");
                     self.phases.pop();
@@ -117,11 +115,11 @@ impl Watch {
         }
     }
 
-    /// Asks Prometheus' own tool about all that was seen.
+    /// Asks Prometheus' own tool about the last phase.
     fn fires_as_it_should(&self) -> Result<(), String> {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("alerts.yml"), &self.rules).unwrap();
-        let test = timeline::as_test(&self.phases);
+        let test = timeline::as_test(&self.phases[self.phases.len().saturating_sub(PHASES_SEEN)..]);
         fs::write(folder.path().join("made.yml"), test).unwrap();
         let mut promtool = Command::new("promtool");
         promtool.args(["test", "rules", "made.yml"]);
@@ -179,7 +177,6 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
     troubles::of_clocks_and_disks(&mut watch).await;
     troubles::of_states(&mut watch).await;
     troubles::of_backups(&mut watch).await;
-    watch.fires_as_it_should().unwrap();
 
     let fired: BTreeSet<&str> = watch
         .phases

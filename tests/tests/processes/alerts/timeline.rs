@@ -52,7 +52,7 @@ fn is_counter(name: &str) -> bool {
         .any(|end| name.split('{').next().unwrap_or_default().ends_with(end))
 }
 
-/// The test of promtool's that has these phases one after the other.
+/// The test of promtool's that has these phases one after the other, and asks what fires at the end of the last one.
 pub(super) fn as_test(phases: &[Phase]) -> String {
     let nodes: BTreeSet<u64> = phases[0].looks[0].nodes.keys().copied().collect();
     let mut text = String::from(
@@ -73,10 +73,8 @@ pub(super) fn as_test(phases: &[Phase]) -> String {
         }
     }
     text += "    promql_expr_test:\n";
-    let mut end = 0;
-    for phase in phases {
-        end += phase.minutes;
-        let minute = end - 1;
+    let minute = phases.iter().map(|phase| phase.minutes).sum::<u32>() - 1;
+    if let Some(phase) = phases.last() {
         if phase.fires.is_empty() {
             // A failure shows what fires.
             let expression = "ALERTS{alertstate=\"firing\"}";

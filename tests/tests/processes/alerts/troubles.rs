@@ -235,7 +235,11 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
 
 /// A value of a node; the first of them, where it has several.
 pub(super) async fn number(watch: &Watch, id: NodeId, name: &str) -> f64 {
-    let answer = http::get(&watch.addresses[&id], "/metrics").await;
+    number_at(&watch.addresses[&id], name).await
+}
+
+async fn number_at(address: &str, name: &str) -> f64 {
+    let answer = http::get(address, "/metrics").await;
     let text = answer.map(|answer| answer.body).unwrap_or_default();
     let line = text.lines().find(|line| line.starts_with(name));
     let value = line.and_then(|line| line.rsplit_once(' ')?.1.parse().ok());
@@ -342,21 +346,26 @@ async fn of_full_disks(watch: &mut Watch) {
         })
         .await;
     let blocked = "ticketrail_publishes_blocked{bound=\"disk\"}";
-    until("a full disk to refuse publishes", secs(60), async || {
-        // What the log has put by is room, too, until it is used.
-        disk.leave(20 << 20).unwrap();
-        let large = || item("idle", vec![7; MIB - 100]);
-        send(&cluster, vec![large(), large(), large()]).await;
-        let found = number(watch, 1, blocked).await;
-        if found == 1.0 { Ok(()) } else { Err(found) }
-    })
-    .await;
+    let address = watch.addresses[&1].clone();
+    // Again and again, since the node makes room by itself: it removes old snapshot files, and uses segments again.
+    let fill = async || {
+        until("a full disk to refuse publishes", secs(60), async || {
+            // What the log has put by is room, too, until it is used.
+            disk.leave(20 << 20).unwrap();
+            let large = || item("idle", vec![7; MIB - 100]);
+            send(&cluster, vec![large(), large(), large()]).await;
+            let found = number_at(&address, blocked).await;
+            if found == 1.0 { Ok(()) } else { Err(found) }
+        })
+        .await;
+    };
+    fill().await;
     let fires = [
         "TicketrailDiskLow",
         "TicketrailDiskFull",
         "TicketrailPublishesBlocked",
     ];
-    watch.trouble(&fires, async || {}).await;
+    watch.trouble(&fires, fill).await;
     disk.relieve().unwrap();
     reaches(watch, 1, blocked, 0.0).await;
     watch.well().await;
