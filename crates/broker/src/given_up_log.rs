@@ -21,6 +21,8 @@ const LINES_MAX: usize = 100;
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     noted: Mutex<Noted>,
+    /// Messages that went with queues that nobody used, by namespace and queue.
+    unused: Mutex<BTreeMap<(String, String), u64>>,
     came: Notify,
 }
 
@@ -66,6 +68,20 @@ impl Notes {
         note.reasons.insert(reason);
         drop(noted);
         self.came.notify_one();
+    }
+
+    /// Messages went with a queue that nobody used.
+    pub(crate) fn add_unused(&self, namespace: &str, queue: &str, count: u64) {
+        let mut unused = self.unused();
+        let key = (namespace.to_owned(), queue.to_owned());
+        if unused.len() < LINES_MAX || unused.contains_key(&key) {
+            *unused.entry(key).or_default() += count;
+            self.came.notify_one();
+        }
+    }
+
+    fn unused(&self) -> MutexGuard<'_, BTreeMap<(String, String), u64>> {
+        self.unused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn take(&self) -> Noted {
@@ -134,6 +150,15 @@ pub(crate) async fn tell(inner: Arc<Inner>) {
             if let Some(named) = named.filter(|named| !named.is_on_its_way(fate)) {
                 tell_one(&named, cause, fate, &note);
             }
+        }
+        let unused = std::mem::take(&mut *notes.unused());
+        for ((namespace, queue), count) in unused.into_iter().filter(|_| leads) {
+            tracing::info!(
+                namespace,
+                queue,
+                count,
+                "a queue that nobody used is deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
+            );
         }
         tokio::time::sleep(PAUSE).await;
     }

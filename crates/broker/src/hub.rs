@@ -371,6 +371,16 @@ impl Hub {
                     }
                     continue;
                 }
+                Event::RemovedUnused {
+                    namespace,
+                    name,
+                    count,
+                } => {
+                    if !applied.replaying {
+                        self.given_up.add_unused(namespace, name, *count);
+                    }
+                    continue;
+                }
                 Event::Ready { queue } | Event::QueueDeleted { queue, .. } => {
                     if let Some(bell) = lock(&self.polls).get(queue) {
                         bell.notify_waiters();

@@ -201,6 +201,7 @@ impl State {
                 expires_at: queue.expires_at(None, context.wall_now),
             };
             queue.append(run, &arrival, context);
+            queue.note_arrival(context);
             let came = match by {
                 Move::DeadLetter => &mut queue.counters.dead_lettered_in,
                 Move::Redrive(_) | Move::Undo => &mut queue.counters.redriven_in,

@@ -447,6 +447,16 @@ impl Fold {
                     GivenUp::Dropped => 2,
                 });
             }
+            Event::RemovedUnused {
+                namespace,
+                name,
+                count,
+            } => {
+                self.word(7);
+                self.text(namespace);
+                self.text(name);
+                self.word(*count);
+            }
             Event::QueueDeleted {
                 queue,
                 namespace,

@@ -118,6 +118,7 @@ impl State {
             Some(_) => {
                 let deliveries = queue.group.returned.get(first).unwrap_or(0);
                 queue.make_ready(first, 1, deliveries, context);
+                queue.note_arrival(context);
             }
             None => context.halt("a delay without its message"),
         }

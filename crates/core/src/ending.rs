@@ -3,13 +3,14 @@
 use alloc::boxed::Box;
 
 use crate::apply_context::ApplyContext;
+use crate::event::Event;
 use crate::id::{LeaseTime, QueueId, SessionId};
 use crate::limits::DELETED_PER_COMMAND_MAX;
 use crate::outcome::Rejection;
 use crate::queue::Queue;
 use crate::row::QueueRow;
 use crate::state::State;
-use crate::version::SHORT_ENTRIES;
+use crate::version::{PENDING_IS_USE, SHORT_ENTRIES};
 
 /// What a queue that ends by itself knows of that; few do.
 #[derive(Clone, Copy, Default)]
@@ -62,6 +63,13 @@ impl Queue {
         }
     }
 
+    /// What was still to come is there: a delay or a pause is over, or a dead letter arrives. Its consumers have the whole time to take it.
+    pub(crate) fn note_arrival(&mut self, context: &mut ApplyContext) {
+        if context.has(PENDING_IS_USE) {
+            self.note_use(context);
+        }
+    }
+
     /// A session on it has ended.
     pub(crate) fn note_end_of_session(&mut self, context: &mut ApplyContext) {
         match self.exclusive() {
@@ -99,17 +107,41 @@ impl State {
         }
     }
 
+    /// Whether something in a queue is still to come: a delay, a retry, the end of a pause, the target of its dead letters, or a job on them.
+    /// A message that is ready is none of it, or the queue of everybody who asked and died would stay for ever.
+    fn has_pending(&self, queue: &Queue) -> bool {
+        let waits_for_target =
+            queue.settings.dead_letter.is_some() && !queue.group.parked.is_empty();
+        let mut jobs = self.jobs.values();
+        queue.group.waiting() > 0
+            || queue.settings.paused
+            || waits_for_target
+            || queue.group.messages() > 0
+                && jobs.any(|job| job.queue == queue.id && !job.has_ended())
+    }
+
     /// Deletes a queue whose time is over, unless it is in use: how many messages and bindings were removed.
     fn end_unused(&mut self, id: QueueId) -> usize {
+        let queue = self.queues.get(&id).filter(|_| self.has(PENDING_IS_USE));
+        let shared = queue.filter(|queue| queue.exclusive().is_none());
+        let is_shared = shared.is_some();
+        let has_pending = shared.is_some_and(|queue| self.has_pending(queue));
         let Some((queue, context)) = self.change(id) else {
             self.context.halt("the end of a queue without it");
             return 0;
         };
-        if !queue.group.sessions.is_empty() || queue.group.in_flight > 0 {
+        if !queue.group.sessions.is_empty() || queue.group.in_flight > 0 || has_pending {
             queue.note_use(context);
             return 0;
         }
         let (mut removed, is_empty) = queue.purge_all(context);
+        if is_shared && removed > 0 {
+            context.events.push(Event::RemovedUnused {
+                namespace: queue.namespace.clone().into(),
+                name: queue.name.clone().into(),
+                count: removed,
+            });
+        }
         self.look_at_parking(id);
         if !is_empty {
             return removed as usize;

@@ -65,6 +65,15 @@ pub enum Event {
         /// What became of them.
         fate: GivenUp,
     },
+    /// Messages go with their queue, which nobody used for as long as it may be unused.
+    RemovedUnused {
+        /// The queue's namespace.
+        namespace: String,
+        /// Its name.
+        name: String,
+        /// How many.
+        count: u64,
+    },
     /// A queue is gone; those who wait on it must be told.
     QueueDeleted {
         /// The queue's incarnation.

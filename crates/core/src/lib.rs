@@ -38,6 +38,8 @@ pub mod digest;
 mod due;
 mod effort;
 mod ending;
+#[cfg(test)]
+mod ending_stories;
 pub mod event;
 pub mod exchange;
 mod expiry;

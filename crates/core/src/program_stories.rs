@@ -525,7 +525,7 @@ fn a_queue_that_nobody_uses_is_deleted_with_what_is_in_it() {
         script.run(command);
     }
     assert_eq!(script.pass(9_999), vec![""; 0]);
-    assert_eq!(script.pass(1), vec!["q2 `r` deleted"]);
+    assert_eq!(script.pass(1), vec!["`r` loses 1", "q2 `r` deleted"]);
     assert_eq!(script.state.next_deadline(), None);
 }
 
@@ -540,7 +540,7 @@ fn a_queue_with_a_consumer_or_a_leased_message_is_in_use() {
     script.receive("r", 1, "a");
     assert_eq!(script.pass(30_000), vec!["q2 ready"]);
     assert_eq!(script.pass(9_999), vec![""; 0]);
-    assert_eq!(script.pass(1), vec!["q2 `r` deleted"]);
+    assert_eq!(script.pass(1), vec!["`r` loses 1", "q2 `r` deleted"]);
 }
 
 #[test]
@@ -578,7 +578,7 @@ fn a_long_backlog_of_an_unused_queue_goes_in_steps() {
     assert_eq!(script.counts("r"), [25_000 - max, 0, 0, 0]);
     assert_eq!(script.state.next_deadline(), Some(script.state.lease_now()));
     script.pass(1);
-    assert_eq!(script.pass(1), vec!["q2 `r` deleted"]);
+    assert_eq!(script.pass(1), vec!["`r` loses 5000", "q2 `r` deleted"]);
 }
 
 #[test]
@@ -593,8 +593,8 @@ fn the_end_of_a_long_queue_holds_up_nothing_else() {
     script.run(create("r", idle(1_000)));
     let thousand = |_| publish("r", 1_000);
     script.entry(Stamps::default(), (0..25).map(thousand).collect());
-    assert_eq!(script.pass(1_000), vec![""; 0]);
-    assert_eq!(script.pass(1), vec!["q1 ready"]);
+    assert_eq!(script.pass(1_000), vec!["`r` loses 10000"]);
+    assert_eq!(script.pass(1), vec!["`r` loses 10000", "q1 ready"]);
     let max = limits::PURGE_MESSAGES_MAX;
     assert_eq!(script.counts("r"), [25_000 - 2 * max, 0, 0, 0]);
 }
@@ -606,7 +606,12 @@ fn queues_that_end_together_go_with_so_many_messages_at_a_time() {
         script.run(create(queue, idle(1_000)));
         script.run(publish(queue, 600));
     }
-    let told = vec!["q2 `r` deleted", "q3 `s` deleted"];
+    let told = vec![
+        "`r` loses 600",
+        "q2 `r` deleted",
+        "`s` loses 600",
+        "q3 `s` deleted",
+    ];
     assert_eq!(script.pass(1_000), told);
-    assert_eq!(script.pass(1), vec!["q4 `t` deleted"]);
+    assert_eq!(script.pass(1), vec!["`t` loses 600", "q4 `t` deleted"]);
 }

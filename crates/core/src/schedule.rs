@@ -39,6 +39,7 @@ impl State {
             {
                 queue.group.take_out(offset, 1, context);
                 queue.make_ready(offset, 1, 0, context);
+                queue.note_arrival(context);
                 self.hand_out();
                 fired += 1;
             }

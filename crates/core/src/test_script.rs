@@ -414,6 +414,7 @@ fn event_in_words(event: &Event) -> String {
             reason,
             fate,
         } => format!("q{queue} gives up {count}: {reason:?}, {fate:?}"),
+        Event::RemovedUnused { name, count, .. } => format!("`{name}` loses {count}"),
         Event::QueueDeleted { queue, name, .. } => format!("q{queue} `{name}` deleted"),
     }
 }

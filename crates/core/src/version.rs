@@ -46,6 +46,9 @@ pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 /// Queues end by themselves: with their only consumer, or when nobody uses them.
 pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
+/// A queue does not end unused while something in it is still to come, and tells how many messages went with it.
+pub const PENDING_IS_USE: u32 = RELEASE_0_3_0;
+
 /// No entry takes long: what is large is deleted in parts, a queue hands out and gives up a bounded number of messages in an entry, and what
 /// expires in one queue does not keep others waiting.
 pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;

@@ -116,7 +116,10 @@ fn owner(event: &Event) -> Option<NodeId> {
         | Event::LeasesLost { owner, .. }
         | Event::SessionEnded { owner, .. } => Some(owner.node),
         Event::SessionMoved { from, .. } => Some(from.node),
-        Event::Ready { .. } | Event::GivenUp { .. } | Event::QueueDeleted { .. } => None,
+        Event::Ready { .. }
+        | Event::GivenUp { .. }
+        | Event::RemovedUnused { .. }
+        | Event::QueueDeleted { .. } => None,
     }
 }
 

@@ -213,6 +213,7 @@ const PLACES: [&str; 75] = [
     "taken back",
     "time has come",
     "unused queue deleted",
+    "unused queue in which something is still to come",
     "unused queue that goes in steps",
     "unused queue that somebody has messages of",
 ];
@@ -427,6 +428,7 @@ fn event_name(event: &Event) -> &'static str {
         Event::SessionMoved { .. } => "SessionMoved",
         Event::Ready { .. } => "Ready",
         Event::GivenUp { .. } => "GivenUp",
+        Event::RemovedUnused { .. } => "RemovedUnused",
         Event::QueueDeleted { .. } => "QueueDeleted",
     }
 }

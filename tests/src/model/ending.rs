@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::AttachConsumer;
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{LeaseTime, QueueId, QueueSettings, SessionId, limits};
+use ticketrail_core::{Event, LeaseTime, QueueId, QueueSettings, SessionId, limits};
 
 use super::queues::{check_length, check_name, first_to_purge};
 use super::state::{Model, Queue, Standing};
@@ -29,6 +29,26 @@ impl Model {
         self.queue_mut(id).used_at = now;
     }
 
+    /// Since version 3 the end of a delay or of a pause, and a letter that arrives, are uses.
+    pub(super) fn came_at_last(&mut self, id: QueueId) {
+        if self.version >= 3 {
+            self.use_queue(id);
+        }
+    }
+
+    fn is_still_to_come(&self, queue: &Queue) -> bool {
+        let has_job = self
+            .jobs
+            .values()
+            .any(|job| job.queue == queue.id && !job.has_ended());
+        let comes = |m: &super::Message| match m.standing {
+            Standing::Delayed { .. } | Standing::Scheduled { .. } => true,
+            Standing::Parked { .. } => has_job || queue.settings.dead_letter.is_some(),
+            Standing::Ready | Standing::Leased { .. } => has_job,
+        };
+        self.version >= 3 && (queue.settings.paused || queue.messages.iter().any(comes))
+    }
+
     /// A session ends, and with it the queue that was made for it.
     pub(super) fn leave_queue(&mut self, session: SessionId) {
         let now = self.lease_now;
@@ -50,7 +70,19 @@ impl Model {
             self.use_queue(id);
             return 0;
         }
+        if queue.exclusive.is_none() && self.is_still_to_come(queue) {
+            self.reached("unused queue in which something is still to come");
+            self.use_queue(id);
+            return 0;
+        }
         let first = first_to_purge(&queue.to_purge(true, true));
+        if self.version >= 3 && queue.exclusive.is_none() && !first.is_empty() {
+            self.events.push(Event::RemovedUnused {
+                namespace: queue.namespace.clone(),
+                name: queue.name.clone(),
+                count: first.len() as u64,
+            });
+        }
         if first.len() < queue.messages.len() {
             self.reached("unused queue that goes in steps");
             let queue = self.queue_mut(id);

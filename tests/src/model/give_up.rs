@@ -142,6 +142,7 @@ impl Model {
         self.arrive(target, letter);
         self.queue_mut(id).tally.dead_lettered_out += 1;
         self.queue_mut(target).tally.dead_lettered_in += 1;
+        self.came_at_last(target);
     }
 
     /// Puts a message at the end of a queue that never had it.

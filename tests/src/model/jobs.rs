@@ -293,6 +293,7 @@ impl Model {
         for target in targets {
             self.arrive(target, message.clone());
             self.queue_mut(target).tally.redriven_in += 1;
+            self.came_at_last(target);
         }
         Moved::Yes
     }
@@ -342,6 +343,7 @@ impl Model {
                 },
             );
             self.queue_mut(job.queue).tally.redriven_in += 1;
+            self.came_at_last(job.queue);
         }
         let message = self.queue_mut(job.queue).message_mut(offset);
         message.history.redriven_by = None;

@@ -200,6 +200,7 @@ impl Model {
         for target in targets {
             self.arrive(target, message.clone());
             self.queue_mut(target).tally.dead_lettered_in += 1;
+            self.came_at_last(target);
         }
         true
     }

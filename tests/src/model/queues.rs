@@ -217,6 +217,9 @@ impl Model {
         if self.queues[&id].settings.idle_expiry_ms != settings.idle_expiry_ms {
             self.use_queue(id);
         }
+        if self.queues[&id].settings.paused && !settings.paused {
+            self.came_at_last(id);
+        }
         let queue = self.queue_mut(id);
         if queue.settings != settings {
             queue.revision += 1;

@@ -39,6 +39,7 @@ impl Model {
             }
             self.reached("time has come");
             self.make_ready(queue, offset);
+            self.came_at_last(queue);
             self.deal_everywhere();
             fired += 1;
         }
@@ -132,6 +133,7 @@ impl Model {
             Timer::Delay(queue, offset) => {
                 self.reached("delay ended");
                 self.make_ready(queue, offset);
+                self.came_at_last(queue);
             }
             Timer::Grace(session) => return self.end_grace(session, most),
             Timer::KeptFree(queue) => {

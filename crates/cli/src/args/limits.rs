@@ -27,8 +27,8 @@ pub(crate) struct LimitOptions {
     /// for a new queue: none]
     #[arg(long, value_parser = parse_rate, value_name = "N")]
     pub(crate) rate: Option<OrNone<f64>>,
-    /// Delete the queue, with what is in it, when nobody used it for so long, such as 1h. It is used while it has a consumer or
-    /// somebody works on a message, and whenever somebody receives from it, publishes to it by its name or creates it again; or none
+    /// Delete the queue and its ready messages when nobody used it for so long, such as 1h; or none. Uses are: a consumer, a lease, a
+    /// delay, a retry, a pause, a dead letter that arrives, and whoever receives from it, publishes to it by its name or creates it again
     /// [default for a new queue: none]
     #[arg(long, value_parser = parse_duration_or_none, value_name = "DURATION")]
     pub(crate) idle_expiry: Option<OrNone<Duration>>,

@@ -43,7 +43,8 @@ impl State {
                 group.end_wait_for_allowance(context);
                 group.allowance = None;
             }
-            group.became_ready |= before.paused && !settings.paused;
+            let is_resumed = before.paused && !settings.paused;
+            group.became_ready |= is_resumed;
             if before.single_active_consumer && !settings.single_active_consumer {
                 group.active = None;
                 group.became_ready = true;
@@ -53,6 +54,8 @@ impl State {
             queue.revision = revision;
             if other_idle_expiry {
                 queue.note_use(context);
+            } else if is_resumed {
+                queue.note_arrival(context);
             }
         }
         if other_target {
