@@ -5,7 +5,7 @@
 //! gets it; long polls are woken. Nothing here blocks and nothing allocates per message.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -104,6 +104,7 @@ pub(crate) struct Hub {
     lease_now: AtomicU64,
     wall_now: AtomicU64,
     next_deadline: AtomicU64,
+    knows_requests: AtomicBool,
     moved: Notify,
     began: Instant,
     /// When it was, in milliseconds since then.
@@ -135,6 +136,7 @@ impl Hub {
             lease_now: AtomicU64::new(0),
             wall_now: AtomicU64::new(0),
             next_deadline: AtomicU64::new(NO_DEADLINE),
+            knows_requests: AtomicBool::new(false),
             moved: Notify::new(),
             began: Instant::now(),
             applied_at: AtomicU64::new(0),
@@ -261,6 +263,11 @@ impl Hub {
         WallTime(self.wall_now.load(Ordering::Acquire))
     }
 
+    /// See [`State::knows_requests`].
+    pub(crate) fn knows_requests(&self) -> bool {
+        self.knows_requests.load(Ordering::Acquire)
+    }
+
     /// The earliest thing that falls due, after it.
     pub(crate) fn next_deadline(&self) -> Option<LeaseTime> {
         match self.next_deadline.load(Ordering::Acquire) {
@@ -289,7 +296,9 @@ impl Hub {
         self.wall_now.store(state.wall_now().0, Ordering::Release);
         let new_deadline = self.next_deadline.swap(deadline, Ordering::AcqRel) != deadline;
         let new_term = self.applied_term.swap(term, Ordering::AcqRel) != term;
-        if new_deadline || new_term {
+        let knows = state.knows_requests();
+        let other_requests = self.knows_requests.swap(knows, Ordering::AcqRel) != knows;
+        if new_deadline || new_term || other_requests {
             self.moved.notify_one();
         }
         if new_term {

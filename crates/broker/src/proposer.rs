@@ -10,14 +10,14 @@
 //! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
 //! the log has room for, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
 //! When something falls due and no traffic moves replicated time, an entry without commands (a
-//! tick) does; when nothing is pending an idle cluster writes nothing.
+//! tick) does; when nothing is pending and no request is known by its id, an idle cluster writes nothing.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use ticketrail_core::limits::ENTRY_EFFORT_MAX;
+use ticketrail_core::limits::{ENTRY_EFFORT_MAX, REQUEST_TICK_MS};
 use ticketrail_core::{LeaseTime, Stamps};
 use ticketrail_proto::stored;
 use ticketrail_raft::{Leadership, ProposeError, Replica, Watcher};
@@ -233,7 +233,10 @@ impl Proposer {
     }
 
     fn tick_at(&self, reign: &Reign) -> Option<Instant> {
-        let due = self.hub.next_deadline()?;
+        let Some(due) = self.hub.next_deadline() else {
+            let at = reign.lease.last_at() + Duration::from_millis(REQUEST_TICK_MS);
+            return self.hub.knows_requests().then_some(at);
+        };
         let at = tick_at(due, self.hub.lease_now(), &reign.lease, Instant::now());
         Some(at)
     }

@@ -546,7 +546,8 @@ pub struct Publish {
     /// A dead letter that is gone when the messages are stored: they take its place. If it is not there any more, or somebody holds it:
     /// `DeadLetterNotFound`, before anything else. Only together with `atomic` and without a producer. Not known to version 1.
     pub takes: Option<MessageAt>,
-    /// Makes the publish known again for [`crate::limits::REQUEST_MEMORY_MS`] of lease time after it was stored. Only together with `atomic`, without a
+    /// Makes the publish known again for [`crate::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
+    /// [`crate::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a
     /// producer and without `takes`, else `InvalidField`. The same again is answered as the first time, as `duplicate`, before its messages are looked at;
     /// with another digest: `RequestReused`. What is refused is not remembered. While as many are remembered as may be: `TooMany`. Not known to
     /// version 1.

@@ -9,7 +9,7 @@ use crate::limits;
 use crate::producer;
 use crate::row::RowKey;
 use crate::state::State;
-use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES, SHORT_ENTRIES};
+use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES};
 
 impl State {
     /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
@@ -36,6 +36,13 @@ impl State {
         let by_lease_time = timer.into_iter().chain(end);
         let next = by_lease_time.chain(by_wall_time).min()?;
         Some(next.max(now))
+    }
+
+    /// Whether requests are known by their ids. The next entry is then due after [`limits::REQUEST_TICK_MS`], or a quiet time would be taken for an
+    /// outage.
+    #[must_use]
+    pub fn knows_requests(&self) -> bool {
+        self.has(REQUESTS_OUTLAST_OUTAGES) && self.requests.any_known(self.context.wall_now)
     }
 
     /// Does what is due, oldest first and so much at most; then lets parked messages go. Queues end last, since a long one takes many

@@ -119,8 +119,13 @@ pub const SETTLED_BUCKET_MS: u64 = 10_000;
 pub const ATTEMPT_MEMORY_MS: u64 = 300_000;
 /// Receive attempts remembered per queue; beyond it the oldest are forgotten.
 pub const ATTEMPTS_MAX: usize = 10_000;
-/// How long a publish is known by the id of its request, in ms of lease time.
+/// How long a publish is known by the id of its request, in ms of wall time; after an outage so long once more.
 pub const REQUEST_MEMORY_MS: u64 = 300_000;
+/// While requests are known, a leader makes an entry at least this often, in ms.
+pub const REQUEST_TICK_MS: u64 = 20_000;
+/// So a longer step of wall time between two entries is an outage, in ms.
+pub const OUTAGE_MS: u64 = 30_000;
+const _: () = assert!(REQUEST_TICK_MS < OUTAGE_MS && OUTAGE_MS < REQUEST_MEMORY_MS);
 /// So many requests to publish are remembered in a cluster at most, some 110 bytes each: 13,000 a second.
 pub const REQUESTS_MAX: usize = if cfg!(test) { 600 } else { 4_000_000 };
 /// So many of them are one row of the state.

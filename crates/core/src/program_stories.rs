@@ -275,14 +275,45 @@ fn a_request_that_comes_again_is_stored_once_and_answered_as_the_first_time() {
 fn a_request_is_forgotten_by_wall_time_also_where_little_happens() {
     let mut script = newest();
     script.run(asked(7, 1, &[("q", 1)]));
-    // An hour later the next entry comes; lease time moves by a second at most.
+    for _ in 0..limits::REQUEST_MEMORY_MS / limits::REQUEST_TICK_MS {
+        assert!(script.state.knows_requests());
+        leap(&mut script, limits::REQUEST_TICK_MS);
+    }
+    assert!(!script.state.knows_requests(), "the cluster falls silent");
+    leap(&mut script, 3_600_000);
+    assert!(!is_known(&mut script, 7));
+}
+
+/// The next entry comes so much later; lease time does not follow.
+fn leap(script: &mut Script, ms: u64) {
     let stamps = Stamps {
         lease_now: script.state.lease_now(),
-        wall_now: script.state.wall_now().plus_ms(3_600_000),
+        wall_now: script.state.wall_now().plus_ms(ms),
     };
     script.entry(stamps, vec![]);
-    let (later, _) = published(script.run(asked(7, 1, &[("q", 1)])));
-    assert!(!later[0].duplicate);
+}
+
+/// Publishes under this id: whether that was a duplicate.
+fn is_known(script: &mut Script, id: u128) -> bool {
+    published(script.run(asked(id, 1, &[("q", 1)]))).0[0].duplicate
+}
+
+#[test]
+fn a_request_is_known_for_its_whole_time_after_each_outage() {
+    let mut script = newest();
+    script.run(asked(1, 1, &[("q", 1)]));
+    script.pass(limits::REQUEST_MEMORY_MS - 1);
+    script.run(asked(2, 1, &[("q", 1)]));
+    script.run(asked(3, 1, &[("q", 1)]));
+    script.pass(1);
+    leap(&mut script, 360_000);
+    script.pass(10_000);
+    leap(&mut script, 86_400_000);
+    assert!(!is_known(&mut script, 1), "its time was over before");
+    script.pass(limits::REQUEST_MEMORY_MS - 1);
+    assert!(is_known(&mut script, 2));
+    script.pass(1);
+    assert!(!is_known(&mut script, 3));
 }
 
 #[test]

@@ -2,15 +2,18 @@
 //!
 //! They are kept in chunks, in the order in which they were stored, and forgotten chunk by chunk. The newest chunk stays: it tells
 //! which number the next request gets.
+//!
+//! They are forgotten by wall time, since lease time stands still in a quiet cluster. Nobody can repeat a request during an outage, so whatever
+//! was known before one gets a [`Reprieve`]. An outage shows as a leap of wall time: while requests are known, a leader makes entries more often.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::command::PublishRequest;
 use crate::id::{MessageId, WallTime};
-use crate::limits::{REQUEST_CHUNK, REQUEST_MEMORY_MS, REQUESTS_MAX};
+use crate::limits::{OUTAGE_MS, REQUEST_CHUNK, REQUEST_MEMORY_MS, REQUESTS_MAX};
 use crate::outcome::{AcceptedRange, Rejection};
-use crate::row::{Copies, RequestRow};
+use crate::row::{Copies, Reprieve, RequestRow};
 use crate::tracked::Tracked;
 
 /// See the top of the file.
@@ -22,9 +25,30 @@ pub(crate) struct Requests {
     by_id: BTreeMap<u128, u64>,
     /// Number that the next one gets.
     next: u64,
+    /// Of the last outage.
+    pub(crate) reprieve: Option<Reprieve>,
 }
 
 impl Requests {
+    /// Whether any request is known.
+    pub(crate) fn any_known(&self, now: WallTime) -> bool {
+        let newest = self.next.checked_sub(1).and_then(|last| self.get(last));
+        newest.is_some_and(|newest| !self.is_over(newest, now))
+    }
+
+    /// Wall time goes from one entry to the next.
+    pub(crate) fn note_step(&mut self, before: WallTime, now: WallTime) {
+        if now <= before.plus_ms(OUTAGE_MS) || !self.any_known(before) {
+            return;
+        }
+        let known_from = WallTime(before.0.saturating_sub(REQUEST_MEMORY_MS - 1));
+        let running = self.reprieve.filter(|reprieve| before < reprieve.until);
+        self.reprieve = Some(Reprieve {
+            stored_from: running.map_or(known_from, |reprieve| reprieve.stored_from),
+            until: now.plus_ms(REQUEST_MEMORY_MS),
+        });
+    }
+
     /// What the same request was answered, if it was stored not long ago, in this namespace: one that had the name before was `created_at`
     /// another time.
     pub(crate) fn answer(
@@ -36,7 +60,7 @@ impl Requests {
         let known = self.by_id.get(&request.id);
         let known = known.and_then(|number| self.get(*number));
         let known = known.filter(|known| created_at.is_none_or(|at| known.stored_at >= at));
-        match known.filter(|known| !is_over(known, now)) {
+        match known.filter(|known| !self.is_over(known, now)) {
             Some(known) if known.digest == request.digest => Ok(Some(accepted(known))),
             Some(_) => Err(Rejection::RequestReused),
             None if self.is_full(now) => Err(Rejection::TooMany {
@@ -81,7 +105,7 @@ impl Requests {
         let (chunk, rows) = self.chunks.first()?;
         let chunk = *chunk;
         let is_newest = chunk == self.next.saturating_sub(1) / REQUEST_CHUNK;
-        if is_newest || !rows.last().is_some_and(|last| is_over(last, now)) {
+        if is_newest || !rows.last().is_some_and(|last| self.is_over(last, now)) {
             return None;
         }
         let rows = self.chunks.remove(&chunk)?;
@@ -129,20 +153,22 @@ impl Requests {
         }
         let mut over: u64 = 0;
         for rows in self.chunks.values() {
-            if rows.last().is_some_and(|last| is_over(last, now)) {
+            if rows.last().is_some_and(|last| self.is_over(last, now)) {
                 over = over.saturating_add(rows.len() as u64);
                 continue;
             }
-            let old = rows.iter().take_while(|row| is_over(row, now));
+            let old = rows.iter().take_while(|row| self.is_over(row, now));
             over = over.saturating_add(old.count() as u64);
             break;
         }
         there.saturating_sub(over) >= max
     }
-}
 
-fn is_over(row: &RequestRow, now: WallTime) -> bool {
-    row.stored_at.plus_ms(REQUEST_MEMORY_MS) <= now
+    fn is_over(&self, row: &RequestRow, now: WallTime) -> bool {
+        let spares =
+            |reprieve: Reprieve| reprieve.stored_from <= row.stored_at && now < reprieve.until;
+        row.stored_at.plus_ms(REQUEST_MEMORY_MS) <= now && !self.reprieve.is_some_and(spares)
+    }
 }
 
 /// The answer to a request that was stored before.

@@ -265,6 +265,7 @@ fn set_meta(state: &mut State, meta: MetaRow) {
     state.next_job = meta.next_job;
     state.next_message_id = meta.next_message_id;
     state.unroutable = meta.unroutable;
+    state.requests.reprieve = meta.reprieve;
 }
 
 fn index_queue(state: &mut State, id: QueueId) -> bool {

@@ -216,6 +216,17 @@ pub struct MetaRow {
     pub next_message_id: MessageId,
     /// Messages accepted that reached no queue.
     pub unroutable: u64,
+    /// What the last outage did for the requests that were known then.
+    pub reprieve: Option<Reprieve>,
+}
+
+/// Requests that are known for longer than usual, since nobody could repeat them during an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reprieve {
+    /// Those that were stored at this time or later.
+    pub stored_from: WallTime,
+    /// None of them is forgotten before this time.
+    pub until: WallTime,
 }
 
 /// An idempotent producer.

@@ -172,6 +172,7 @@ impl State {
             next_job: self.next_job,
             next_message_id: self.next_message_id,
             unroutable: self.unroutable,
+            reprieve: self.requests.reprieve,
         })
     }
 }

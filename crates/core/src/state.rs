@@ -28,7 +28,7 @@ use crate::queue::Queue;
 use crate::requests::Requests;
 use crate::row::NodeRow;
 use crate::tracked::Tracked;
-use crate::version::{CREATION_TIMES, SHORT_ENTRIES, STATE_VERSION};
+use crate::version::{CREATION_TIMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES, STATE_VERSION};
 
 /// What an entry did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -187,7 +187,11 @@ impl State {
         let now = self.context.lease_now;
         let limit = now.plus_ms(limits::LEASE_STEP_MS_MAX);
         self.context.lease_now = now.max(stamps.lease_now.min(limit));
-        self.context.wall_now = self.context.wall_now.max(stamps.wall_now);
+        let before = self.context.wall_now;
+        self.context.wall_now = before.max(stamps.wall_now);
+        if self.has(REQUESTS_OUTLAST_OUTAGES) {
+            self.requests.note_step(before, self.context.wall_now);
+        }
     }
 
     /// Sets how much may happen by itself, and takes up what the last entry left over.

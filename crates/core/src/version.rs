@@ -46,6 +46,9 @@ pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 /// Queues end by themselves: with their only consumer, or when nobody uses them.
 pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
+/// The ids of requests outlast a time in which the cluster did not work.
+pub const REQUESTS_OUTLAST_OUTAGES: u32 = RELEASE_0_3_0;
+
 /// A queue does not end unused while something in it is still to come, and tells how many messages went with it.
 pub const PENDING_IS_USE: u32 = RELEASE_0_3_0;
 

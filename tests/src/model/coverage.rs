@@ -128,18 +128,19 @@ const REJECTIONS: [&str; 36] = [
     "NodeIdUsed",
 ];
 
-const EVENTS: [&str; 7] = [
+const EVENTS: [&str; 8] = [
     "Delivered",
     "LeasesLost",
     "SessionEnded",
     "SessionMoved",
     "Ready",
     "GivenUp",
+    "RemovedUnused",
     "QueueDeleted",
 ];
 
 /// Rare ways through the model.
-const PLACES: [&str; 75] = [
+const PLACES: [&str; 77] = [
     "a delivery that its rate allows again",
     "a job that waits for room",
     "a job was forgotten",
@@ -207,6 +208,7 @@ const PLACES: [&str; 75] = [
     "redelivery",
     "redriven",
     "request to publish forgotten",
+    "request to publish outlasts an outage",
     "request to publish that came again",
     "sent on to an alternate exchange",
     "session came back within its grace",

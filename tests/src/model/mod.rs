@@ -87,7 +87,11 @@ impl Model {
         let before = self.lease_now;
         self.lease_now = self.lease_now.max(stamps.lease_now.min(limit));
         self.fill_up(self.lease_now.0 - before.0);
+        let leap_ms = stamps.wall_now.0.saturating_sub(self.wall_now.0);
         self.wall_now = self.wall_now.max(stamps.wall_now);
+        if self.version >= 3 && leap_ms > limits::OUTAGE_MS {
+            self.spare_requests();
+        }
         self.forget_settled();
         self.forget_requests();
     }

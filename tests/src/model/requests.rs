@@ -1,8 +1,8 @@
 //! Requests to publish that come again.
 
 use ticketrail_core::command::{Publish, PublishRequest};
+use ticketrail_core::limits;
 use ticketrail_core::outcome::{AcceptedRange, Outcome, Rejection};
-use ticketrail_core::{WallTime, limits};
 
 use super::state::{Model, Request};
 use super::{Answer, normal::invalid};
@@ -56,15 +56,25 @@ impl Model {
             id: request.id,
             digest: request.digest,
             at: self.wall_now,
+            ends: self.wall_now.plus_ms(limits::REQUEST_MEMORY_MS),
             accepted: accepted.clone(),
         });
     }
 
+    /// After an outage the time of all that were known begins anew.
+    pub(super) fn spare_requests(&mut self) {
+        for request in &mut self.requests {
+            request.ends = self.wall_now.plus_ms(limits::REQUEST_MEMORY_MS);
+        }
+        if !self.requests.is_empty() {
+            self.reached("request to publish outlasts an outage");
+        }
+    }
+
     pub(super) fn forget_requests(&mut self) {
         let now = self.wall_now;
-        let ends = |at: WallTime| at.plus_ms(limits::REQUEST_MEMORY_MS);
         let before = self.requests.len();
-        self.requests.retain(|request| now < ends(request.at));
+        self.requests.retain(|request| now < request.ends);
         if self.requests.len() < before {
             self.reached("request to publish forgotten");
         }

@@ -277,6 +277,8 @@ pub struct Request {
     pub digest: u64,
     /// When they were stored.
     pub at: WallTime,
+    /// When it is forgotten.
+    pub ends: WallTime,
     /// What was answered.
     pub accepted: Vec<AcceptedRange>,
 }

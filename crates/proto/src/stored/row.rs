@@ -3,7 +3,7 @@
 use prost::Message as _;
 use ticketrail_core::row::{
     BindingRow, ExchangeRow, Landmark, MetaRow, NamespaceRow, NodeRow, ParkedRow, ProducerRow,
-    QueueRow, Remembered, RouteTarget, Row,
+    QueueRow, Remembered, Reprieve, RouteTarget, Row,
 };
 use ticketrail_core::{
     DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId, SessionId,
@@ -95,6 +95,10 @@ fn meta(row: &MetaRow) -> store::MetaRow {
             FIRST_JOB => 0,
             next => next.0,
         },
+        reprieve: row.reprieve.map(|reprieve| store::Reprieve {
+            stored_from_ms: reprieve.stored_from.0,
+            until_ms: reprieve.until.0,
+        }),
     }
 }
 
@@ -240,6 +244,10 @@ fn meta_from(row: store::MetaRow) -> Result<MetaRow, DecodeError> {
         next_job: JobId(row.next_job_id).max(FIRST_JOB),
         next_message_id: MessageId(row.next_message_id),
         unroutable: row.unroutable,
+        reprieve: row.reprieve.map(|reprieve| Reprieve {
+            stored_from: WallTime(reprieve.stored_from_ms),
+            until: WallTime(reprieve.until_ms),
+        }),
     })
 }
 

@@ -16,6 +16,8 @@ impl Pair {
         equal("lease time", &model.lease_now, &core.lease_now())?;
         equal("wall time", &model.wall_now, &core.wall_now())?;
         equal("unroutable", &model.unroutable, &core.unroutable())?;
+        let knows_requests = model.version >= 3 && !model.requests.is_empty();
+        equal("requests", &knows_requests, &core.knows_requests())?;
         let nodes = core
             .nodes()
             .map(|(id, node)| (id, (!node.retired).then_some(node.disk)));

@@ -147,6 +147,10 @@ fn cluster_row() -> impl Strategy<Value = Row> {
                     next_job: JobId(queue.max(1)),
                     next_message_id: MessageId(id),
                     unroutable: lost,
+                    reprieve: (lost % 2 == 1).then_some(ticketrail_core::row::Reprieve {
+                        stored_from: WallTime(lost / 3),
+                        until: WallTime(lost),
+                    }),
                 })
             }
         ),

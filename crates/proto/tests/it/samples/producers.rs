@@ -6,7 +6,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 use ticketrail_proto::stored::encode_message;
 
-use super::rows::producer;
+use super::rows::{meta, producer};
 use super::{ID, message};
 
 pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
@@ -91,6 +91,18 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
                 landmarks: vec![landmark(1, u64::MAX), landmark(902, 7)],
                 rests: true,
                 ..producer()
+            }),
+        ),
+        (
+            "meta_after_an_outage",
+            RowKey::Meta,
+            Row::Meta(MetaRow {
+                version: 3,
+                reprieve: Some(Reprieve {
+                    stored_from: WallTime(123_000),
+                    until: WallTime(987_000),
+                }),
+                ..meta()
             }),
         ),
         (

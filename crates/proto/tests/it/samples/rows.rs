@@ -269,6 +269,7 @@ pub(super) fn meta() -> MetaRow {
         next_job: JobId(1),
         next_message_id: MessageId(1_234),
         unroutable: 5,
+        reprieve: None,
     }
 }
 
