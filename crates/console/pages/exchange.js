@@ -43,6 +43,7 @@ function whole(namespace, exchange, bindings) {
   return [
     h("p", {}, `A ${exchange.type} exchange: ${TYPES[exchange.type]}. What no binding takes `,
       exchange.alternate_exchange ? ["goes to ", other(exchange.alternate_exchange)] : "is refused, or dropped if its producer wants it so", "."),
+    exchange.unroutable > 0 ? h("p", { class: "bad" }, `Published here, confirmed, and dropped since no queue took them: ${exchange.unroutable.toLocaleString("en")}.`) : null,
     h("h2", {}, "Bindings"),
     scroll("bindings", h("table", {}, h("thead", {}, h("tr", {}, ["Key", "Headers", "To"].map((title) => h("th", { scope: "col" }, title)))), h("tbody", {}, rows)),
       more > 0 ? h("p", { class: "note" }, `${more} more.`) : null),

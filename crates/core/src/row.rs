@@ -160,6 +160,8 @@ pub struct ExchangeRow {
     pub alternate: Option<ExchangeId>,
     /// Number that its next binding gets.
     pub next_binding: u64,
+    /// Messages that were published to it and accepted, and reached no queue; counted from version 3 on.
+    pub unroutable: u64,
     /// When it was created.
     pub created_at: Option<WallTime>,
 }

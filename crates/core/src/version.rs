@@ -46,6 +46,9 @@ pub const LASTING_NAMES: u32 = RELEASE_0_2_0;
 /// Queues end by themselves: with their only consumer, or when nobody uses them.
 pub const ENDING_QUEUES: u32 = RELEASE_0_2_0;
 
+/// An exchange counts the messages that were published to it and reached no queue.
+pub const UNROUTABLE_BY_EXCHANGE: u32 = RELEASE_0_3_0;
+
 /// The ids of requests outlast a time in which the cluster did not work.
 pub const REQUESTS_OUTLAST_OUTAGES: u32 = RELEASE_0_3_0;
 

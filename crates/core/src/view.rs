@@ -128,6 +128,8 @@ pub struct ExchangeView<'a> {
     pub alternate_exchange: Option<&'a str>,
     /// How many bindings it has.
     pub bindings: u64,
+    /// Messages that were published to it and accepted, and reached no queue.
+    pub unroutable: u64,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
 }
@@ -278,6 +280,7 @@ impl State {
             kind: exchange.row.kind,
             alternate_exchange: alternate.map(|alternate| alternate.row.name.as_str()),
             bindings: exchange.bindings.len() as u64,
+            unroutable: exchange.row.unroutable,
             created_at: exchange.row.created_at,
         })
     }

@@ -71,6 +71,8 @@ pub(crate) const FRAMES_WAITING_MAX: usize = 4;
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
 /// Confirms that are told together when they are there at once.
 pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
+/// Exchanges that have a series for the messages that reached no queue.
+pub(crate) const LOSING_EXCHANGES_SHOWN_MAX: usize = 1_000;
 /// Messages that a `Peek` looks up at a time.
 pub(crate) const PEEK_STEP: usize = 16;
 /// After a client went away, its last settlements are still waited for so long.

@@ -46,6 +46,7 @@ impl Model {
             name: c.exchange.clone(),
             settings: c.settings.clone(),
             created_at: (self.version >= 2).then_some(self.wall_now),
+            unroutable: 0,
             bindings: Vec::new(),
         });
         Ok(Outcome::Declared { created: true })

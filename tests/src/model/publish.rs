@@ -105,6 +105,7 @@ impl Model {
             self.queue_mut(letter.queue).tally.moved += 1;
         }
         self.use_queues(c, &verdicts);
+        self.count_unroutable(c, &verdicts);
         let answer = self.keep(position, verdicts, &stored);
         if let Some(request) = request {
             self.remember_request(request, &answer);
@@ -121,6 +122,19 @@ impl Model {
                 for queue in queues {
                     self.use_queue(*queue);
                 }
+            }
+        }
+    }
+
+    /// Since version 3 each exchange knows how many of its messages were stored nowhere.
+    fn count_unroutable(&mut self, c: &Publish, verdicts: &[Verdict]) {
+        let runs = c.runs.iter();
+        let runs = runs.flat_map(|run| (0..run.count).map(move |_| run));
+        for (run, verdict) in runs.zip(verdicts) {
+            let is_lost = matches!(verdict, Verdict::Accepted(_, queues) if queues.is_empty());
+            for exchange in &mut self.exchanges {
+                let is_it = exchange.namespace == c.namespace && exchange.name == run.exchange;
+                exchange.unroutable += u64::from(self.version >= 3 && is_lost && is_it);
             }
         }
     }

@@ -76,6 +76,8 @@ pub struct Exchange {
     pub settings: ExchangeSettings,
     /// When it was created.
     pub created_at: Option<WallTime>,
+    /// Messages that were published to it and reached no queue, since version 3.
+    pub unroutable: u64,
     /// Its bindings, in the order in which they were made. Whatever they lead to is there.
     pub bindings: Vec<Binding>,
 }

@@ -6,15 +6,16 @@ use super::{name, time};
 use crate::units::show_count;
 pub(crate) use ticketrail_console::json::exchange::{alternate, json, type_word};
 
-pub(crate) const TITLES: [&str; 4] = ["NAME", "TYPE", "#BINDINGS", "ALTERNATE"];
+pub(crate) const TITLES: [&str; 5] = ["NAME", "TYPE", "#BINDINGS", "ALTERNATE", "#UNROUTABLE"];
 
-pub(crate) fn row(exchange: &Exchange) -> [String; 4] {
+pub(crate) fn row(exchange: &Exchange) -> [String; 5] {
     let settings = exchange.settings.clone().unwrap_or_default();
     [
         name(&exchange.name),
         type_word(&settings).to_owned(),
         show_count(exchange.bindings),
         name(&settings.alternate_exchange),
+        show_count(exchange.unroutable),
     ]
 }
 
@@ -30,6 +31,7 @@ pub(crate) fn pairs(exchange: &Exchange) -> Vec<(&'static str, String)> {
         ("type", type_word(&settings).to_owned()),
         ("bindings", show_count(exchange.bindings)),
         ("what none takes goes to", otherwise),
+        ("reached no queue", show_count(exchange.unroutable)),
     ];
     let created = time(exchange.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
@@ -53,9 +55,10 @@ mod tests {
                 alternate_exchange: "unrouted".to_owned(),
             }),
             bindings: 1_200,
+            unroutable: 7,
             ..Default::default()
         };
-        assert_eq!(row(&exchange), ["logs", "topic", "1,200", "unrouted"]);
+        assert_eq!(row(&exchange), ["logs", "topic", "1,200", "unrouted", "7"]);
         assert_eq!(json(&exchange)["alternate_exchange"], "unrouted");
         exchange.settings = None;
         assert_eq!(json(&exchange)["alternate_exchange"], Value::Null);

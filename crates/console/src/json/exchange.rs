@@ -15,6 +15,7 @@ pub fn json(exchange: &Exchange) -> Value {
         "type": type_word(&settings),
         "alternate_exchange": alternate(&settings),
         "bindings": exchange.bindings,
+        "unroutable": exchange.unroutable,
         "created_at": time(exchange.created_at.as_ref()),
     })
 }

@@ -37,6 +37,7 @@ impl State {
             kind: settings.kind,
             alternate,
             next_binding: 0,
+            unroutable: 0,
             created_at: self.creation_time(),
         };
         self.exchanges.insert(id, Exchange::new(row));

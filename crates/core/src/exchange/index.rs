@@ -122,6 +122,7 @@ mod tests {
             kind,
             alternate: None,
             next_binding: 0,
+            unroutable: 0,
             created_at: None,
         });
         for customer in 0..BINDINGS {

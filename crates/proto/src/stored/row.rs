@@ -109,6 +109,7 @@ fn exchange(row: &ExchangeRow) -> store::ExchangeRow {
         r#type: exchange_type(row.kind) as i32,
         alternate_id: row.alternate.map(|id| id.0),
         next_binding: row.next_binding,
+        unroutable: row.unroutable,
         created_at_ms: row.created_at.map(|time| time.0),
     }
 }
@@ -209,6 +210,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
             kind: exchange_type_from(row.r#type)?,
             alternate: row.alternate_id.map(ExchangeId),
             next_binding: row.next_binding,
+            unroutable: row.unroutable,
             created_at: row.created_at_ms.map(WallTime),
         }),
         Kind::Binding(row) => Row::Binding(BindingRow {

@@ -10,6 +10,16 @@ use crate::limits;
 pub(super) struct Exchanges {
     pub(super) count: u64,
     pub(super) bindings: u64,
+    /// Those whose messages reached no queue, up to [`limits::LOSING_EXCHANGES_SHOWN_MAX`].
+    pub(super) losing: Vec<Losing>,
+}
+
+/// An exchange, and how many of the messages that were published to it reached no queue.
+#[derive(Debug)]
+pub(super) struct Losing {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) unroutable: u64,
 }
 
 /// The last exchange that was counted, behind its namespace.
@@ -39,6 +49,14 @@ impl Exchanges {
             for exchange in state.exchanges(namespace, after) {
                 self.count += 1;
                 self.bindings += exchange.bindings;
+                if exchange.unroutable > 0 && self.losing.len() < limits::LOSING_EXCHANGES_SHOWN_MAX
+                {
+                    self.losing.push(Losing {
+                        namespace: namespace.to_owned(),
+                        name: exchange.name.to_owned(),
+                        unroutable: exchange.unroutable,
+                    });
+                }
                 room -= 1;
                 if room == 0 {
                     return Some((namespace.to_owned(), exchange.name.to_owned()));

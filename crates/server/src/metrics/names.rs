@@ -107,6 +107,8 @@ metrics! {
         "Bindings of all exchanges.";
     UNROUTABLE = Counter "ticketrail_unroutable_total" []
         "Messages accepted that reached no queue, and what producers put in the place of refused ones.";
+    EXCHANGE_UNROUTABLE = Counter "ticketrail_exchange_unroutable_total" ["namespace", "exchange"]
+        "Messages published to this exchange that reached no queue and were dropped; for up to 1,000 exchanges that have any.";
     PRODUCERS = Gauge "ticketrail_producers" []
         "Idempotent producers that are remembered.";
     ATTACHED_SESSIONS = Gauge "ticketrail_attached_sessions" []

@@ -87,6 +87,11 @@ impl Watched {
         queues.jobs.write(&mut text);
         text.one(&n::EXCHANGES, exchanges.count);
         text.one(&n::BINDINGS, exchanges.bindings);
+        text.begin(&n::EXCHANGE_UNROUTABLE);
+        for exchange in &exchanges.losing {
+            let labels = [exchange.namespace.as_str(), exchange.name.as_str()];
+            text.sample(&n::EXCHANGE_UNROUTABLE, &labels, exchange.unroutable);
+        }
         text.one(&n::SCRAPE_HELD_SECONDS, queues.held.as_secs_f64());
         text.one(&n::SCRAPE_SECONDS, start.elapsed().as_secs_f64());
         for (metric, value) in OF_EACH {

@@ -48,6 +48,18 @@ impl Pair {
                 let after = self.core.exchanges(namespace, Some(first)).count();
                 equal("exchanges after the first", &(model.len() - 1), &after)?;
             }
+            for exchange in &all {
+                let core = self
+                    .core
+                    .exchanges(namespace, None)
+                    .find(|view| view.id == exchange.id);
+                let core = core.map(|view| view.unroutable);
+                equal(
+                    "unroutable of an exchange",
+                    &Some(exchange.unroutable),
+                    &core,
+                )?;
+            }
             self.compare_bindings(namespace, &all)?;
         }
         Ok(())

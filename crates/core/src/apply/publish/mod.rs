@@ -23,7 +23,7 @@ use crate::producer::window;
 use crate::queue::Arrival;
 use crate::row::{Run, share};
 use crate::state::State;
-use crate::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS};
+use crate::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
 
 impl State {
     pub(super) fn publish(
@@ -139,6 +139,9 @@ impl State {
                     };
                     if let Some(run) = command.runs.get(run) {
                         self.put(&queues, run, body, count, id);
+                        if queues == Queues::None {
+                            self.count_unroutable(&command.namespace, &run.exchange, count);
+                        }
                     }
                     AcceptedRange {
                         first_item,
@@ -208,9 +211,7 @@ impl State {
             shared: false,
         };
         match queues {
-            Queues::None => {
-                self.unroutable = self.unroutable.saturating_add(u64::from(count));
-            }
+            Queues::None => {}
             Queues::One(queue) => self.put_in(*queue, row, run),
             Queues::Many(queues) => {
                 row.shared = true;
@@ -218,6 +219,19 @@ impl State {
                     self.put_in(*queue, row, run);
                 }
             }
+        }
+    }
+
+    /// Counts messages that are accepted and kept nowhere, also at the exchange that they were published to.
+    fn count_unroutable(&mut self, namespace: &str, exchange: &str, count: u32) {
+        let count = u64::from(count);
+        self.unroutable = self.unroutable.saturating_add(count);
+        let namespace = self.namespaces.get(namespace);
+        let id = namespace.and_then(|namespace| namespace.exchanges.get(exchange).copied());
+        if self.has(UNROUTABLE_BY_EXCHANGE)
+            && let Some(exchange) = id.and_then(|id| self.exchanges.get_mut(&id))
+        {
+            exchange.row.unroutable = exchange.row.unroutable.saturating_add(count);
         }
     }
 

@@ -103,6 +103,7 @@ fn exchange_row() -> impl Strategy<Value = Row> {
                     kind,
                     alternate: alternate.map(ExchangeId),
                     next_binding,
+                    unroutable: next_binding / 3,
                     created_at: created_at.map(WallTime),
                 })
             }

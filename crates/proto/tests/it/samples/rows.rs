@@ -219,6 +219,19 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             Row::Spans(vec![span(0, 3, 0)]),
         ),
         (
+            "exchange_that_lost_messages",
+            RowKey::Exchange(ExchangeId(2)),
+            Row::Exchange(ExchangeRow {
+                namespace: "default".to_owned(),
+                name: "orders".to_owned(),
+                kind: ExchangeType::Topic,
+                alternate: None,
+                next_binding: 1,
+                unroutable: 300,
+                created_at: None,
+            }),
+        ),
+        (
             "exchange",
             RowKey::Exchange(ExchangeId(3)),
             Row::Exchange(ExchangeRow {
@@ -227,6 +240,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
                 kind: ExchangeType::Headers,
                 alternate: Some(ExchangeId(2)),
                 next_binding: 8,
+                unroutable: 0,
                 created_at: Some(WallTime(1_800_000_000_000)),
             }),
         ),

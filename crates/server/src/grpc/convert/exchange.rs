@@ -79,6 +79,7 @@ pub(crate) fn exchange_to_proto(namespace: &str, view: ExchangeView<'_>) -> v1::
             view.alternate_exchange,
         )),
         bindings: view.bindings,
+        unroutable: view.unroutable,
         created_at: view.created_at.map(timestamp),
     }
 }
