@@ -30,6 +30,7 @@ mod run;
 mod spans;
 pub mod standard_error;
 mod stopping;
+mod tcp_watch;
 
 pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,

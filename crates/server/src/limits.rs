@@ -59,7 +59,7 @@ pub(crate) const STREAM_CREDIT_BYTES: u64 = 8 << 20;
 pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
 /// A client that was told to pause is told again so often, for as long as it lasts.
 pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
-/// A client that does not read what waits for it is cut off after so long.
+/// A client that does not read what waits for it is cut off after so long; a consumer after its lease, if that is longer.
 pub(crate) const SLOW_READER_MAX: Duration = Duration::from_secs(60);
 /// What HTTP/2 is handed of an answer at a time: the window that clients open at first.
 pub(crate) const ANSWER_PIECE_BYTES: usize = 64 << 10;
@@ -91,8 +91,13 @@ pub(crate) const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Idle connections are pinged so often.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
-/// A connection that does not answer a ping within this is closed.
+/// A peer that does not answer a ping within this is cut off.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A client has as long as the longest lease for that: a program of one thread answers none while it computes.
+pub(crate) const CLIENT_PING_TIMEOUT: Duration =
+    Duration::from_millis(ticketrail_core::limits::LEASE_MS_MAX);
+/// A connection whose other machine does not answer by TCP for so long is closed.
+pub(crate) const MACHINE_SILENCE_MAX: Duration = Duration::from_secs(30);
 /// The members are looked at so often, beside each change of the leader.
 pub(crate) const MEMBERS_LOOK: Duration = Duration::from_millis(250);
 /// How long a node is given to say who it is.

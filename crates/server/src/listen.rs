@@ -22,18 +22,20 @@ use crate::clients::{Client, Clients, OpenClient};
 use crate::host::files::{self, Caller, Lent, Loan};
 use crate::limits;
 use crate::metrics::{self, Connections};
+use crate::tcp_watch::TcpWatch;
 
 /// The HTTP/2 preface and an empty SETTINGS frame: the least that a client says at first. A peer's pipeline says more, too.
 const GREETING_BYTES: usize = 24 + 9;
 
-/// A connection that ends when `kill` is cancelled, or when the other side does not greet in time;
-/// HTTP/2 pings, or the kernel's, watch over it from then on.
+/// A connection that ends when `kill` is cancelled, when the other side does not greet in time, or when
+/// its machine is gone.
 pub(crate) struct Guarded {
     /// Before the stream, so that it is dropped first.
     _loan: Option<Loan>,
     stream: TcpStream,
     killed: Pin<Box<WaitForCancellationFutureOwned>>,
     greeting: Option<Greeting>,
+    watch: TcpWatch,
     connection: Connection,
     _room: OwnedSemaphorePermit,
     _counted: metrics::Connection,
@@ -137,10 +139,12 @@ impl Lobby {
             turn_away(stream, &why, door, &self.turned_away);
             return None;
         };
-        if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!(%from, %error, "a connection ended at once");
-            return None;
-        }
+        let watch = stream
+            .set_nodelay(true)
+            .and_then(|()| TcpWatch::start(&stream, limits::MACHINE_SILENCE_MAX));
+        let watch = watch
+            .inspect_err(|error| tracing::debug!(%from, %error, "a connection ended at once"))
+            .ok()?;
         // On a socket for both, an IPv4 address is written as one of IPv6.
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let (client, connected) = door
@@ -156,6 +160,7 @@ impl Lobby {
             stream,
             killed: Box::pin(kill.cancelled_owned()),
             greeting: Some(Greeting { bytes: 0, deadline }),
+            watch,
             connection: Connection {
                 from,
                 publish: PublishBudget::new(door.connection_bytes_max),
@@ -232,7 +237,7 @@ impl Guarded {
         {
             return Err(io::ErrorKind::TimedOut.into());
         }
-        Ok(())
+        self.watch.check(&self.stream, cx)
     }
 }
 

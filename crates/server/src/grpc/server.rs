@@ -71,6 +71,7 @@ pub(crate) fn routes(
 /// A gRPC server for clients, with our windows, pings and bounds.
 fn client_server() -> Server {
     server(limits::STREAM_WINDOW_BYTES, limits::CONNECTION_WINDOW_BYTES)
+        .http2_keepalive_timeout(Some(limits::CLIENT_PING_TIMEOUT))
 }
 
 /// The same for peers.
@@ -89,4 +90,39 @@ fn server(stream_window_bytes: u32, connection_window_bytes: u32) -> Server {
         .http2_max_header_list_size(limits::METADATA_BYTES_MAX)
         .http2_keepalive_interval(Some(limits::KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(limits::KEEPALIVE_TIMEOUT))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use futures::StreamExt as _;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    /// Whether a server ends the connection of somebody who greets, and then answers no ping for ten minutes.
+    async fn cuts_off_who_is_silent(mut server: Server) -> bool {
+        let (mut client, connection) = tokio::io::duplex(1 << 16);
+        let incoming = futures::stream::iter([std::io::Result::Ok(connection)])
+            .chain(futures::stream::pending());
+        let serving = server
+            .add_routes(tonic::service::Routes::default())
+            .serve_with_incoming(incoming);
+        let empty_settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+        let greeting = [&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &empty_settings].concat();
+        client.write_all(&greeting).await.unwrap();
+        let mut heard = Vec::new();
+        tokio::select! {
+            _ = serving => panic!("the server has ended"),
+            _ = client.read_to_end(&mut heard) => true,
+            () = tokio::time::sleep(Duration::from_secs(600)) => false,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_computes_and_answers_no_ping_stays_and_a_peer_does_not() {
+        assert!(!cuts_off_who_is_silent(client_server()).await);
+        assert!(cuts_off_who_is_silent(peer_server()).await);
+    }
 }

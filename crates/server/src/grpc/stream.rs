@@ -1,6 +1,7 @@
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures::{FutureExt, Stream, StreamExt, stream};
 use ticketrail_proto::error::{Problem, Reason};
@@ -22,6 +23,8 @@ pub(crate) struct Outbox<T> {
     waiting: VecDeque<T>,
     /// Since when nothing moved on although something waits.
     waiting_since: Option<Instant>,
+    /// How long that may last.
+    patience: Duration,
     /// Why it ended, for a client that reads again after it was cut off.
     last_word: Arc<OnceLock<Status>>,
 }
@@ -39,10 +42,16 @@ impl<T: Send + 'static> Outbox<T> {
                 sender,
                 waiting: VecDeque::new(),
                 waiting_since: None,
+                patience: limits::SLOW_READER_MAX,
                 last_word,
             },
             Box::pin(frames),
         )
+    }
+
+    /// The client may be silent for so long, where that is longer than usual: the lease of a consumer.
+    pub(crate) fn bear_silence_for(&mut self, time: Duration) {
+        self.patience = time.max(limits::SLOW_READER_MAX);
     }
 
     /// Puts a frame behind those that wait.
@@ -80,7 +89,7 @@ impl<T: Send + 'static> Outbox<T> {
                 let Ok(room) = room else {
                     tracing::info!("a client does not read what waits for it and is cut off");
                     // Nobody else sets it.
-                    let _ = self.last_word.set(cut_off().into_status());
+                    let _ = self.last_word.set(cut_off(self.patience).into_status());
                     return Err(Gone);
                 };
                 room.map_err(|_| Gone)?
@@ -101,7 +110,7 @@ impl<T: Send + 'static> Outbox<T> {
     /// When a client that reads nothing and says nothing is cut off.
     fn stuck_at(&mut self) -> Instant {
         let since = *self.waiting_since.get_or_insert_with(Instant::now);
-        since + limits::SLOW_READER_MAX
+        since + self.patience
     }
 
     /// Resolves when the client is gone.
@@ -129,10 +138,10 @@ impl<T: Send + 'static> Outbox<T> {
     }
 }
 
-fn cut_off() -> Problem {
+fn cut_off(after: Duration) -> Problem {
     let message = format!(
         "the stream was cut off: for {} s nothing that was sent on it was read, and nothing was said; open it again",
-        limits::SLOW_READER_MAX.as_secs()
+        after.as_secs()
     );
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
 }
@@ -179,5 +188,16 @@ mod tests {
         let told = frames.next().await.unwrap().unwrap_err();
         assert!(told.message().contains("cut off"), "{told}");
         assert!(frames.next().await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_consumer_may_be_silent_for_as_long_as_its_lease() {
+        let lease = 5 * limits::SLOW_READER_MAX;
+        let (mut outbox, _frames) = Outbox::new();
+        outbox.bear_silence_for(lease);
+        (0..=limits::FRAMES_WAITING_MAX).for_each(|place| outbox.push(place));
+        let began = Instant::now();
+        while outbox.advance().await.is_ok() {}
+        assert_eq!(began.elapsed(), lease);
     }
 }

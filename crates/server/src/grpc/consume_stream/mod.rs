@@ -57,6 +57,10 @@ pub(super) async fn serve(
     // That of the first frame, which is answered.
     drop(shares.next());
     session.shares = Some(shares);
+    let lease = opened
+        .lease_duration
+        .and_then(|lease| lease.try_into().ok());
+    outbox.bear_silence_for(lease.unwrap_or_default());
     outbox.push(frame(consume_response::Frame::Opened(opened)));
     match session.run(&mut frames, &mut outbox).await {
         Ok(()) => {

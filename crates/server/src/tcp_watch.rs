@@ -1,0 +1,130 @@
+//! Tells a machine that is gone from a program that is busy. The kernel of a busy program answers by TCP, also when nobody reads there.
+//!
+//! Keep-alive ends an idle connection. It is off while something is on its way, so then the kernel is asked whether it calls in vain.
+//! `TCP_USER_TIMEOUT` would do that, too, but also ends a connection whose other side answers that it has no room.
+
+use std::io;
+use std::pin::Pin;
+use std::task::Context;
+use std::time::Duration;
+
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, Sleep, sleep};
+
+/// So often in the time of silence that is borne a connection is probed, and looked at.
+const LOOKS: u32 = 6;
+
+/// Watches over one connection.
+pub(crate) struct TcpWatch {
+    silence_max: Duration,
+    next_look: Pin<Box<Sleep>>,
+}
+
+impl TcpWatch {
+    /// The connection shall end when its other machine has not answered for so long.
+    pub(crate) fn start(stream: &TcpStream, silence_max: Duration) -> io::Result<Self> {
+        // The kernel counts whole seconds.
+        let part = |parts: u32| (silence_max / LOOKS * parts).max(Duration::from_secs(1));
+        let keepalive = TcpKeepalive::new()
+            .with_time(part(LOOKS - 3))
+            .with_interval(part(1))
+            .with_retries(3);
+        SockRef::from(stream).set_tcp_keepalive(&keepalive)?;
+        let next_look = Box::pin(sleep(silence_max / LOOKS));
+        Ok(Self {
+            silence_max,
+            next_look,
+        })
+    }
+
+    /// An error where the other machine is gone. The task is woken for the next look.
+    pub(crate) fn check(&mut self, stream: &TcpStream, cx: &mut Context<'_>) -> io::Result<()> {
+        while self.next_look.as_mut().poll(cx).is_ready() {
+            if unanswered_for(stream).is_some_and(|silence| silence >= self.silence_max) {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            let next = Instant::now() + self.silence_max / LOOKS;
+            self.next_look.as_mut().reset(next);
+        }
+        Ok(())
+    }
+}
+
+/// For how long the other machine has been silent, if it was called in vain more than once.
+#[cfg(target_os = "linux")]
+fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
+    use std::os::fd::AsRawFd as _;
+
+    // SAFETY: `tcp_info` is plain numbers, for which zeroes are valid.
+    let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
+    let mut length = libc::socklen_t::try_from(size_of::<libc::tcp_info>()).ok()?;
+    let (socket, into) = (stream.as_raw_fd(), (&raw mut info).cast());
+    // SAFETY: the socket is open, and the kernel writes at most `length` bytes to `info`, which has as many.
+    let failed = unsafe {
+        libc::getsockopt(
+            socket,
+            libc::IPPROTO_TCP,
+            libc::TCP_INFO,
+            into,
+            &raw mut length,
+        )
+    };
+    let in_vain = info.tcpi_retransmits.max(info.tcpi_probes);
+    (failed == 0 && in_vain > 1).then(|| Duration::from_millis(info.tcpi_last_ack_recv.into()))
+}
+
+/// Other kernels end such a connection when they have tried for long enough.
+#[cfg(not(target_os = "linux"))]
+fn unanswered_for(_: &TcpStream) -> Option<Duration> {
+    None
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::future::poll_fn;
+    use std::task::Poll;
+
+    use socket2::SockFilter;
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::net::TcpListener;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    const SILENCE_MAX: Duration = Duration::from_millis(600);
+
+    /// The client's end, and ours.
+    async fn connection() -> (TcpStream, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await;
+        (client.unwrap(), listener.accept().await.unwrap().0)
+    }
+
+    async fn is_given_up_within(stream: &TcpStream, time: Duration) -> bool {
+        let mut watch = TcpWatch::start(stream, SILENCE_MAX).unwrap();
+        let given_up = poll_fn(|cx| match watch.check(stream, cx) {
+            Ok(()) => Poll::Pending,
+            Err(_) => Poll::Ready(()),
+        });
+        timeout(time, given_up).await.is_ok()
+    }
+
+    #[tokio::test]
+    async fn a_machine_that_does_not_answer_is_given_up() {
+        let (client, mut ours) = connection().await;
+        // The one instruction "return 0": its kernel drops all that comes.
+        let deaf = [SockFilter::new(0x06, 0, 0, 0)];
+        SockRef::from(&client).attach_filter(&deaf).unwrap();
+        ours.write_all(b"a ping").await.unwrap();
+        assert!(is_given_up_within(&ours, Duration::from_secs(20)).await);
+    }
+
+    #[tokio::test]
+    async fn a_program_that_reads_nothing_is_not() {
+        let (_client, ours) = connection().await;
+        ours.writable().await.unwrap();
+        while ours.try_write(&[7; 1 << 16]).is_ok() {}
+        assert!(!is_given_up_within(&ours, 6 * SILENCE_MAX).await);
+    }
+}
