@@ -17,7 +17,7 @@ pub(crate) enum Exchange {
         /// How it chooses among its bindings
         #[arg(long = "type", value_enum, value_name = "TYPE")]
         kind: ExchangeType,
-        /// The exchange that gets what none of the bindings takes [default: nobody does]
+        /// The exchange that gets what none of the bindings takes; each exchange behind this one needs its own [default: nobody does]
         #[arg(long, value_name = "EXCHANGE", value_parser = NonEmptyStringValueParser::new())]
         alternate: Option<String>,
     },
