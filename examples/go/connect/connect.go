@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"fmt"
 	"log"
 	"os"
 	"os/signal"
@@ -19,16 +20,12 @@ import (
 	_ "google.golang.org/grpc/health" // does what the service config says of it
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	ticketrail "ticketrail.example/ticketrail/v1"
 )
-
-// How calls are spread over the nodes, and more; seen from the root of the repository.
-const serviceConfig = "proto/retry-service-config.json"
 
 // Lease is how long a message stays with us without another word.
 var Lease = durationpb.New(30 * time.Second)
@@ -42,45 +39,40 @@ func Cluster() *grpc.ClientConn {
 	if nodes == "" {
 		nodes = "http://127.0.0.1:7400,7401,7402"
 	}
-	var addresses []resolver.Address
-	host := ""
-	for _, node := range strings.Split(strings.ReplaceAll(nodes, "http://", ""), ",") {
-		node = strings.Trim(node, " /")
-		if colon := strings.LastIndex(node, ":"); colon >= 0 {
-			host = node[:colon]
-		} else {
-			// A port alone belongs to the host before it, as on the command line.
-			node = host + ":" + node
-		}
-		addresses = append(addresses, resolver.Address{Addr: node})
-	}
-	known := manual.NewBuilderWithScheme("nodes")
-	known.InitialState(resolver.State{Addresses: addresses})
-
-	config, err := os.ReadFile(serviceConfig)
+	known, err := newNodes(nodes)
 	Must(err)
-	connection, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known), grpc.WithInsecure(),
-		grpc.WithDefaultServiceConfig(string(config)), grpc.WithUnaryInterceptor(repeat),
+	connection, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known.resolver), grpc.WithInsecure(),
+		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithUnaryInterceptor(repeat),
+		// Else HTTPS_PROXY gets the connections.
+		grpc.WithNoProxy(),
 		// A frozen node is left after both times together; 10 s are the least that the first one may be.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second, PermitWithoutStream: true}),
 		// A node that comes back after hours is used at once; unset, that takes up to two minutes.
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 3 * time.Second,
 			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second}}),
-		// For the largest message that there can be.
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(17<<20)))
+		// For the largest message that there can be, and so that gRPC repeats requests over 256 KiB.
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(17<<20), grpc.MaxRetryRPCBufferSize(17<<20)))
 	Must(err)
+	go known.follow(connection)
 	return connection
 }
 
 // repeat makes each call of a stub until it is done, or refused for good, or the deadline of its context is over. So a request must bear to come
 // twice: a publish by its producer's sequence or its request id, a receive by its attempt id, a settlement by its receipts. The cluster forgets
-// a request id after 5 minutes, so what may be stored under one is not sent for longer than 4.
+// a request id after 5 minutes, so what may be stored under one is not sent for longer than 4. A call that would take newer messages the second time is
+// repeated only where a node says that nothing was done.
 func repeat(ctx context.Context, method string, request, answer interface{}, connection *grpc.ClientConn,
 	call grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	// For one attempt: a node that has lost the others answers no sooner.
 	patience := 10 * time.Second
 	if receive, ok := request.(*ticketrail.ReceiveRequest); ok {
 		patience += receive.Wait.AsDuration() + receive.MaxBatchWait.AsDuration()
+	}
+	once := false
+	switch request.(type) {
+	case *ticketrail.PurgeQueueRequest, *ticketrail.EndLeasesRequest, *ticketrail.DeleteDeadLettersRequest:
+		// No attempt is spent while no node is there, and the one that is made has time for a large queue.
+		once, patience, options = true, 10*time.Minute, append([]grpc.CallOption{grpc.WaitForReady(true)}, options...)
 	}
 	var forgotten <-chan time.Time
 	for attempt := 1; ; attempt++ {
@@ -91,11 +83,15 @@ func repeat(ctx context.Context, method string, request, answer interface{}, con
 		said := func(key string) string { return strings.Join(trailer.Get("ticketrail-"+key), "") }
 		switch status.Code(err) {
 		case codes.Unavailable, codes.DeadlineExceeded:
+			nothingDone := said("reason") == "NO_LEADER" || said("reason") == "SHUTTING_DOWN"
+			if once && !nothingDone {
+				return err
+			}
 			publish, ok := request.(*ticketrail.PublishRequest)
 			if ok && status.Code(err) == codes.DeadlineExceeded {
 				patience *= 2 // it may be large, and the line slow
 			}
-			if ok && publish.RequestId != "" && forgotten == nil && said("reason") != "NO_LEADER" {
+			if ok && publish.RequestId != "" && forgotten == nil && !nothingDone {
 				forgotten = time.After(4 * time.Minute)
 			}
 		case codes.ResourceExhausted:
@@ -124,12 +120,56 @@ func repeat(ctx context.Context, method string, request, answer interface{}, con
 
 // Settle says how messages ended that Receive gave, up to 1,000 at a time; EXTEND keeps them for a Lease from now.
 func Settle(consumer ticketrail.ConsumerServiceClient, kind ticketrail.SettleKind, deliveries ...*ticketrail.Delivery) {
+	if len(deliveries) == 0 {
+		return // another worker was quicker
+	}
 	request := &ticketrail.SettleRequest{}
 	for _, delivery := range deliveries {
 		request.Items = append(request.Items, settlement(delivery.Receipt, kind))
 	}
 	_, err := consumer.Settle(context.Background(), request)
 	Must(err)
+}
+
+// SetAside gives up a message that Receive gave, logs why, and never loses it. It becomes a dead letter. Where the queue would drop it
+// instead, it counts as failed and is delivered again.
+func SetAside(connection *grpc.ClientConn, queue string, delivery *ticketrail.Delivery, why error) {
+	kept, err := keepsRejected(context.Background(), connection, queue)
+	Must(err)
+	kind, fate := ticketrail.SettleKind_SETTLE_KIND_REJECT, "is a dead letter"
+	if !kept {
+		kind, fate = ticketrail.SettleKind_SETTLE_KIND_NACK, "is delivered again, since the queue has no dead-letter queue"
+	}
+	log.Printf("message %d of `%s` %s: %v", delivery.MessageId, queue, fate, why)
+	Settle(ticketrail.NewConsumerServiceClient(connection), kind, delivery)
+}
+
+// keepsRejected says whether a message that is rejected there becomes a dead letter. Otherwise it is dropped.
+func keepsRejected(ctx context.Context, connection *grpc.ClientConn, queue string) (bool, error) {
+	answer, err := ticketrail.NewTopologyServiceClient(connection).GetQueue(ctx, &ticketrail.GetQueueRequest{Name: queue})
+	settings := answer.GetQueue().GetSettings()
+	return settings.GetDeadLetter() != nil || settings.GetOnReject() == ticketrail.RejectPolicy_REJECT_POLICY_PARK, err
+}
+
+// Key is the same each time this message is delivered from this queue, and names no other message. The id alone is not enough: copies of a
+// message share it, also as dead letters in one queue. Ids and offsets begin again in a new cluster, so the time of the publish is a part of it.
+func Key(queue string, delivery *ticketrail.Delivery) string {
+	return fmt.Sprintf("%s/%d/%d/%d", queue, delivery.Offset, delivery.MessageId, delivery.PublishedAt.AsTime().UnixMilli())
+}
+
+// Batches has the items in their order, in lists that one Publish takes: up to 100 messages and 4 MiB.
+func Batches(items []*ticketrail.PublishItem) (batches [][]*ticketrail.PublishItem) {
+	first, size := 0, 0
+	for next, item := range items {
+		if next > first && (next-first == 100 || size+proto.Size(item) > 4<<20) {
+			batches, first, size = append(batches, items[first:next]), next, 0
+		}
+		size += proto.Size(item)
+	}
+	if first < len(items) {
+		batches = append(batches, items[first:])
+	}
+	return batches
 }
 
 func settlement(receipt []byte, kind ticketrail.SettleKind) *ticketrail.SettleItem {

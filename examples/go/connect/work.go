@@ -6,6 +6,7 @@ import (
 	"log"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -17,7 +18,7 @@ const silenceMax = 3 * time.Second
 
 // job is a message that is worked on, or whose end the cluster has not confirmed.
 type job struct {
-	id      uint64
+	key     string
 	receipt []byte
 	kind    ticketrail.SettleKind // EXTEND, which keeps the lease, until the handler has ended
 	toldIn  uint64                // the settlement of this stream that told the end; 0: none did
@@ -26,18 +27,27 @@ type job struct {
 type worker struct {
 	open        *ticketrail.ConsumeOpen
 	handle      func(*ticketrail.Delivery) ticketrail.SettleKind
-	jobs        map[uint64]*job // by message id: what comes again meanwhile is not worked on twice
+	jobs        map[string]*job // by Key: what comes again meanwhile is not worked on twice
 	ended       chan job
 	interrupted <-chan struct{}
 }
 
 // Work has the messages of a queue handled, up to atOnce at a time, keeps their leases meanwhile, and settles them as handle says: ACK, NACK (again,
-// later) or REJECT (a dead letter). After an interrupt nothing more comes, and it returns when the rest is done.
+// later) or REJECT (a dead letter; dropped and logged where the queue has no dead-letter queue). After an interrupt nothing more comes, and it
+// returns when the rest is done. A handler that hangs keeps its message for ever: see Within.
 func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketrail.SettleKind) {
 	interrupted := Interrupted()
 	open := &ticketrail.ConsumeOpen{Queue: queue, Prefetch: &atOnce, LeaseDuration: Lease}
-	w := worker{open, handle, map[uint64]*job{}, make(chan job), interrupted.Done()}
-	consumer := ticketrail.NewConsumerServiceClient(Cluster())
+	connection := Cluster()
+	logged := func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
+		kind := handle(delivery)
+		if kind == ticketrail.SettleKind_SETTLE_KIND_REJECT {
+			logIfDropped(connection, queue, delivery)
+		}
+		return kind
+	}
+	w := worker{open, logged, map[string]*job{}, make(chan job), interrupted.Done()}
+	consumer := ticketrail.NewConsumerServiceClient(connection)
 	for interrupted.Err() == nil || len(w.jobs) > 0 {
 		err := w.stream(consumer)
 		switch code := status.Code(err); {
@@ -50,6 +60,35 @@ func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketr
 		}
 		log.Print("once more: ", err)
 		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// Within gives a handler a longest time for each message. Then the message counts as failed, and the handler's context is over. Go cannot end a
+// goroutine: a handler that does not look at its context goes on, and its result is ignored.
+func Within(longest time.Duration, handle func(context.Context, *ticketrail.Delivery) ticketrail.SettleKind) func(*ticketrail.Delivery) ticketrail.SettleKind {
+	return func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
+		ctx, end := context.WithTimeout(context.Background(), longest)
+		defer end()
+		result := make(chan ticketrail.SettleKind, 1)
+		go func() { result <- handle(ctx, delivery) }()
+		select {
+		case kind := <-result:
+			return kind
+		case <-ctx.Done():
+			log.Printf("message %d comes again: its handler still runs after %v", delivery.MessageId, longest)
+			return ticketrail.SettleKind_SETTLE_KIND_NACK
+		}
+	}
+}
+
+// logIfDropped leaves a trace of a rejected message that nothing keeps. It asks each time, since settings change.
+func logIfDropped(connection *grpc.ClientConn, queue string, delivery *ticketrail.Delivery) {
+	ctx, end := context.WithTimeout(context.Background(), 2*time.Second)
+	defer end()
+	if kept, err := keepsRejected(ctx, connection, queue); err != nil {
+		log.Printf("message %d of `%s` is rejected and dropped unless the queue keeps dead letters", delivery.MessageId, queue)
+	} else if !kept {
+		log.Printf("message %d of `%s` is rejected and dropped, since the queue has no dead-letter queue", delivery.MessageId, queue)
 	}
 }
 
@@ -96,9 +135,9 @@ func (w *worker) stream(consumer ticketrail.ConsumerServiceClient) error {
 					w.take(delivery)
 				}
 			case *ticketrail.ConsumeResponse_Settled:
-				for id, job := range w.jobs {
+				for key, job := range w.jobs {
 					if job.toldIn > 0 && job.toldIn <= frame.Settled.ThroughSettlement {
-						delete(w.jobs, id)
+						delete(w.jobs, key)
 					}
 				}
 			case *ticketrail.ConsumeResponse_Drained:
@@ -107,8 +146,8 @@ func (w *worker) stream(consumer ticketrail.ConsumerServiceClient) error {
 				return status.Error(codes.Unavailable, "the node stops")
 			}
 		case end := <-ended:
-			w.jobs[end.id].kind = end.kind
-			settle(w.jobs[end.id])
+			w.jobs[end.key].kind = end.kind
+			settle(w.jobs[end.key])
 		case <-interrupted:
 			interrupted = nil
 			_ = stream.Send(&ticketrail.ConsumeRequest{Frame: &ticketrail.ConsumeRequest_Drain{Drain: &ticketrail.ConsumeDrain{}}})
@@ -131,13 +170,14 @@ func (w *worker) stream(consumer ticketrail.ConsumerServiceClient) error {
 // take begins with a message, unless we have it already: then only its end is told once more, with the newer receipt. What we gave back as failed
 // comes for its next attempt, perhaps before the answer to that.
 func (w *worker) take(delivery *ticketrail.Delivery) {
-	id, known := delivery.MessageId, w.jobs[delivery.MessageId]
+	key := Key(w.open.Queue, delivery)
+	known := w.jobs[key]
 	if known != nil && (known.kind != ticketrail.SettleKind_SETTLE_KIND_NACK || delivery.RedeliveredToSession) {
 		known.receipt, known.toldIn = delivery.Receipt, 0
 		return
 	}
-	w.jobs[id] = &job{id, delivery.Receipt, ticketrail.SettleKind_SETTLE_KIND_EXTEND, 0}
-	go func() { w.ended <- job{id: id, kind: w.handle(delivery)} }()
+	w.jobs[key] = &job{key, delivery.Receipt, ticketrail.SettleKind_SETTLE_KIND_EXTEND, 0}
+	go func() { w.ended <- job{key: key, kind: w.handle(delivery)} }()
 }
 
 // received reads a stream until it breaks or its context is over.

@@ -20,5 +20,5 @@ from ticketrail.v1.publisher_service_pb2 import *
 from ticketrail.v1.queue_admin_service_pb2 import *
 from ticketrail.v1.topology_service_pb2 import *
 
-from ticketrail.cluster import Cluster, Repeat, connect
+from ticketrail.cluster import Cluster, Repeat, batches, connect, key, reason
 from ticketrail.worker import NotNow, Reject, work

@@ -2,18 +2,18 @@
 
 import copy
 import json
-import logging
 import os
-import socket
 import time
 import uuid
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import grpc
 
+from ticketrail.nodes import Nodes, log, parse
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import publisher_service_pb2 as publishing
+from ticketrail.v1 import topology_service_pb2 as topology
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from ticketrail.v1.consumer_service_pb2_grpc import ConsumerServiceStub
 from ticketrail.v1.dead_letter_service_pb2_grpc import DeadLetterServiceStub
@@ -22,15 +22,27 @@ from ticketrail.v1.publisher_service_pb2_grpc import PublisherServiceStub
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 
-log = logging.getLogger("ticketrail")
-
-# As proto/retry-service-config.json has it, so that this folder can be copied alone.
+# A second one of these would take messages that came after the first one.
+ONCE = [
+    {"service": "ticketrail.v1.QueueAdminService", "method": "PurgeQueue"},
+    {"service": "ticketrail.v1.QueueAdminService", "method": "EndLeases"},
+    {"service": "ticketrail.v1.DeadLetterService", "method": "DeleteDeadLetters"},
+]
+SERVICES = ("Publisher", "Consumer", "Topology", "QueueAdmin", "DeadLetter", "Cluster")
 RETRIES = {"maxAttempts": 5, "initialBackoff": "0.05s", "maxBackoff": "2s", "backoffMultiplier": 4}
+# As proto/retry-service-config.json has it, so that this folder can be copied alone.
 SERVICE_CONFIG = {
     "loadBalancingConfig": [{"round_robin": {}}],
     "healthCheckConfig": {"serviceName": ""},
-    "methodConfig": [{"name": [{}], "retryPolicy": {**RETRIES, "retryableStatusCodes": ["UNAVAILABLE"]}}],
+    "methodConfig": [
+        {
+            "name": [{"service": f"ticketrail.v1.{name}Service"} for name in SERVICES],
+            "retryPolicy": {**RETRIES, "retryableStatusCodes": ["UNAVAILABLE"]},
+        },
+        {"name": ONCE},
+    ],
 }
+# The table in proto/README.md has the same ones.
 OPTIONS = [
     ("grpc.service_config", json.dumps(SERVICE_CONFIG)),
     # Else it is made of all the addresses, which is none that HTTP/2 allows.
@@ -43,25 +55,30 @@ OPTIONS = [
     ("grpc.max_reconnect_backoff_ms", 2_000),
     # For the largest message that there can be.
     ("grpc.max_receive_message_length", 17 << 20),
+    # Else gRPC repeats no request over 256 KiB.
+    ("grpc.per_rpc_retry_buffer_size", 17 << 20),
+    # Else `http_proxy` gets the whole list of nodes as one host, which no `no_proxy` matches.
+    ("grpc.enable_http_proxy", 0),
+    # Else a new channel takes over the connections of the old one, and a balancer leads it to no other node.
+    ("grpc.use_local_subchannel_pool", 1),
 ]
 ANSWERED_WITHIN_S = 10  # else another node is asked: one that has just lost the others may be silent
+ONCE_WITHIN_S = 600
 KNOWN_FOR_S = 240  # the cluster forgets a request id after 5 minutes, and would store the same again
 NOTHING_DONE = ("NO_LEADER", "OVERLOADED", "QUEUE_FULL", "SHUTTING_DOWN")
+BATCH_MESSAGES_MAX = 100
+BATCH_BYTES_MAX = 4 << 20
+SETTLED_AT_ONCE_MAX = 1_000
 
 
 def connect(nodes: str = "") -> grpc.Channel:
-    """A channel to nodes such as `10.0.0.1:7400,10.0.0.2:7400`, any of which serves any call.
+    """A channel to nodes such as `10.0.0.1:7400,name:7400,[fd00::3]:7400`, any of which serves any call.
 
-    Without a name those of TICKETRAIL_NODES, else of TICKETRAIL_ENDPOINTS, else of `ticketrail dev`.
+    Without a name those of TICKETRAIL_NODES, else of TICKETRAIL_ENDPOINTS, else of `ticketrail dev`. A name
+    stands for all of its addresses, and is looked up again while the channel is used.
     """
     nodes = nodes or os.environ.get("TICKETRAIL_NODES") or os.environ.get("TICKETRAIL_ENDPOINTS", "")
-    addresses, host = [], ""
-    for node in (nodes or "127.0.0.1:7400,7401,7402").replace("http://", "").split(","):
-        # A port alone belongs to the host before it, as on the command line.
-        *named, port = node.strip(" /").rsplit(":", 1)
-        host = socket.gethostbyname(named[0]) if named else host
-        addresses.append(f"{host}:{port}")
-    return grpc.insecure_channel(f"ipv4:{','.join(addresses)}", OPTIONS)
+    return Nodes(parse(nodes or "127.0.0.1:7400,7401,7402"), OPTIONS)
 
 
 def said(error: grpc.RpcError, key: str) -> str:
@@ -84,19 +101,26 @@ def is_passing(error: grpc.RpcError) -> bool:
 class Repeat(grpc.UnaryUnaryClientInterceptor):
     """Repeats the calls of a channel until each is done or its `timeout` is over; without one as long as it takes.
 
-    A publish that may be stored, and is known by its request id alone, fails after 4 minutes.
+    A publish that may be stored, and is known by its request id alone, fails after 4 minutes. A call of `ONCE` is
+    repeated only where a node says that nothing was done.
     """
 
     def intercept_unary_unary(self, continuation: Callable, details: Any, request: Any) -> Any:
         request, pause_s, began = known_again(request), 0.05, time.monotonic()
-        end = began + (details.timeout or float("inf"))
+        end = began + (float("inf") if details.timeout is None else details.timeout)
         longest_s = ANSWERED_WITHIN_S
         if isinstance(request, consuming.ReceiveRequest):
             longest_s += request.wait.seconds + request.max_batch_wait.seconds
+        is_once = details.method in (f"/{name['service']}/{name['method']}" for name in ONCE)
+        if is_once:
+            # No attempt is spent while no node is there, and the one that is made has time for a large queue.
+            details, longest_s = details._replace(wait_for_ready=True), ONCE_WITHIN_S
         while True:
             timeout_s = min(end - time.monotonic(), longest_s)
             call = continuation(details._replace(timeout=timeout_s), request)
             if call.code() is grpc.StatusCode.OK or not is_passing(call):
+                return call
+            if is_once and reason(call) not in NOTHING_DONE:
                 return call
             if isinstance(request, publishing.PublishRequest):
                 if call.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
@@ -122,6 +146,29 @@ def known_again(request: Any) -> Any:
     return named
 
 
+def batches(items: Iterable[publishing.PublishItem]) -> Iterator[list[publishing.PublishItem]]:
+    """The items in their order, in lists that one Publish takes: up to 100 messages and 4 MiB."""
+    batch: list[publishing.PublishItem] = []
+    size = 0
+    for item in items:
+        if batch and (len(batch) == BATCH_MESSAGES_MAX or size + item.ByteSize() > BATCH_BYTES_MAX):
+            yield batch
+            batch, size = [], 0
+        batch.append(item)
+        size += item.ByteSize()
+    if batch:
+        yield batch
+
+
+def key(queue: str, delivery: consuming.Delivery) -> str:
+    """A text that is the same each time this message is delivered from this queue, and names no other message.
+
+    The id alone is not enough: copies of a message share it, also as dead letters in one queue. Ids and offsets begin
+    again in a new cluster, so the time of the publish is a part of it.
+    """
+    return f"{queue}/{delivery.offset}/{delivery.message_id}/{delivery.published_at.ToMilliseconds()}"
+
+
 class Cluster:
     """The calls of all services, each repeated until it is done."""
 
@@ -134,14 +181,48 @@ class Cluster:
         self.dead_letters = DeadLetterServiceStub(channel)
         self.nodes = ClusterServiceStub(channel)
 
-    def publish(self, queue: str, *messages: bytes | Message) -> None:
-        """Puts messages into a queue, 100 a call."""
+    def publish(self, queue: str, *messages: bytes | Message, timeout: float | None = None) -> None:
+        """Puts messages into a queue, up to 100 and 4 MiB a call. Each call stores all of its messages or none.
+
+        `timeout` is in seconds, for all calls together; without it a full queue or a cluster that is away is waited
+        for. A `grpc.RpcError` has `stored`: so many of the first messages are confirmed. After UNAVAILABLE or
+        DEADLINE_EXCEEDED those of the last call may be stored, too.
+        """
         bodies = (one if isinstance(one, Message) else Message(body=one) for one in messages)
         items = [publishing.PublishItem(routing_key=queue, message=message) for message in bodies]
-        for first in range(0, len(items), 100):
-            self.publisher.Publish(publishing.PublishRequest(items=items[first : first + 100]))
+        began, stored = time.monotonic(), 0
+        for batch in batches(items):
+            left_s = None if timeout is None else began + timeout - time.monotonic()
+            try:
+                self.publisher.Publish(publishing.PublishRequest(items=batch), timeout=left_s)
+            except grpc.RpcError as error:
+                error.stored = stored
+                if stored:
+                    log.warning("the first %d of %d messages are stored in `%s`", stored, len(items), queue)
+                raise
+            stored += len(batch)
 
     def acknowledge(self, deliveries: Iterable[consuming.Delivery]) -> None:
-        """Removes up to 1,000 messages that Receive gave."""
-        items = [consuming.SettleItem(receipt=d.receipt, kind=consuming.SETTLE_KIND_ACK) for d in deliveries]
-        self.consumer.Settle(consuming.SettleRequest(items=items))
+        """Removes messages that Receive gave, if there are any."""
+        self.settle(deliveries, consuming.SETTLE_KIND_ACK)
+
+    def set_aside(self, queue: str, delivery: consuming.Delivery, why: object) -> None:
+        """Gives up a message that Receive gave, logs why, and never loses it.
+
+        It becomes a dead letter. Where the queue would drop it instead, it counts as failed and is delivered again.
+        """
+        is_kept = self.keeps_rejected(queue)
+        fate = "is a dead letter" if is_kept else "is delivered again, since the queue has no dead-letter queue"
+        log.warning("message %d of `%s` %s: %s", delivery.message_id, queue, fate, why)
+        self.settle([delivery], consuming.SETTLE_KIND_REJECT if is_kept else consuming.SETTLE_KIND_NACK)
+
+    def keeps_rejected(self, queue: str, timeout: float | None = None) -> bool:
+        """Whether a message that is rejected there becomes a dead letter. Otherwise it is dropped."""
+        settings = self.topology.GetQueue(topology.GetQueueRequest(name=queue), timeout=timeout).queue.settings
+        return settings.HasField("dead_letter") or settings.on_reject == topology.REJECT_POLICY_PARK
+
+    def settle(self, deliveries: Iterable[consuming.Delivery], kind: "consuming.SettleKind") -> None:
+        """Ends the leases of any number of messages in one way."""
+        items = [consuming.SettleItem(receipt=delivery.receipt, kind=kind) for delivery in deliveries]
+        for first in range(0, len(items), SETTLED_AT_ONCE_MAX):
+            self.consumer.Settle(consuming.SettleRequest(items=items[first : first + SETTLED_AT_ONCE_MAX]))

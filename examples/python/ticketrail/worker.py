@@ -12,16 +12,22 @@ from queue import SimpleQueue
 
 import grpc
 
-from ticketrail.cluster import Cluster, is_passing, log, reason
+from ticketrail.cluster import Cluster, is_passing, key, log, reason
+from ticketrail.signals import handled_by
+from ticketrail.timed import Timed, TooManyHang
 from ticketrail.v1 import consumer_service_pb2 as consuming
 
 Handler = Callable[[consuming.Delivery], object]
 DELAY_MAX_S = 366 * 24 * 60 * 60  # a longer one is refused, and the message would stay leased
+SETTINGS_WITHIN_S = 2
 NOT_RUN = "a handler with `async def` or `yield` does nothing when it is called: run it in a plain function"
 
 
 class Reject(Exception):
-    """Raised by a handler: the message is hopeless, and becomes a dead letter."""
+    """Raised by a handler: the message is hopeless, and becomes a dead letter.
+
+    It is dropped where the queue has no dead-letter queue, unless `on_reject` parks it. The worker logs its id then.
+    """
 
 
 class NotNow(Exception):
@@ -32,40 +38,49 @@ class NotNow(Exception):
         self.delay = timedelta(seconds=min(max(seconds, 0), DELAY_MAX_S))
 
 
-def work(queue: str, handler: Handler, threads: int = 1, cluster: Cluster | None = None) -> None:
+def work(
+    queue: str, handler: Handler, threads: int = 1, cluster: Cluster | None = None, job_timeout: float | None = None
+) -> None:
     """Calls the handler with each message, in up to 1,000 threads, until Ctrl-C or SIGTERM; then finishes what runs.
 
     When the handler returns, however late, the message is done. When it raises, the message comes again, or see
     `Reject` and `NotNow`. Only the main thread can call this.
+
+    A handler that hangs keeps its message for ever, unless `job_timeout` gives it so many seconds. Then the message
+    counts as failed. Python cannot end a thread, so that handler goes on beside the others and its result is ignored.
+    With 100 such handlers `work` ends with a TimeoutError.
+
+    A handler that needs other processes takes them from `multiprocessing.get_context("spawn")`: a fork beside the
+    threads of gRPC may hang or crash.
 
     A handler with `async def` or `yield` is a TypeError: write `lambda delivery: asyncio.run(handler(delivery))`.
     """
     kinds = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
     if any(is_kind(handler) for is_kind in kinds):
         raise TypeError(NOT_RUN)
-    worker = Worker(queue, handler, threads, cluster or Cluster())
-    before = {number: signal.signal(number, worker.stop) for number in (signal.SIGINT, signal.SIGTERM)}
-    try:
+    timed = None if job_timeout is None else Timed(handler, job_timeout)
+    worker = Worker(queue, timed or handler, threads, cluster or Cluster())
+    with handled_by(worker.stop):
         while not worker.read_stream():
             time.sleep(0.2)  # the session has 5 s to come back
-    finally:
-        for number, handle in before.items():
-            signal.signal(number, handle)
+    if worker.gave_up:
+        raise worker.gave_up
 
 
 class Worker:
     """A consumer, which opens one stream after the other: each takes over the leases of the one before."""
 
     def __init__(self, queue: str, handler: Handler, threads: int, cluster: Cluster) -> None:
-        self.handler, self.threads, self.consumer = handler, threads, cluster.consumer
+        self.handler, self.threads, self.cluster = handler, threads, cluster
         self.pool = ThreadPoolExecutor(threads)
         self.opening = consuming.ConsumeOpen(queue=queue, prefetch=threads)
         self.is_stopping = False
+        self.gave_up: TooManyHang | None = None
         self.lock = threading.Lock()  # for what follows
         self.frames: SimpleQueue[consuming.ConsumeRequest | None] = SimpleQueue()  # to be sent
         self.is_drained = False
-        # The receipts of what is worked on, by offset: dead letters of one message have the same id.
-        self.held: dict[int, bytes] = {}
+        # The receipts of what is worked on, by `key`: dead letters of one message have the same id.
+        self.held: dict[str, bytes] = {}
         # The last settlements, by receipt. They may be lost with a stream, so they go again with the next one.
         self.settled: dict[bytes, consuming.SettleItem] = {}
         self.told = 0  # how many frames with settlements this stream was given
@@ -73,6 +88,9 @@ class Worker:
     def stop(self, number: int, _: object) -> None:
         """Handles a signal. The second one does not wait."""
         signal.signal(number, signal.SIG_DFL)
+        self.drain()
+
+    def drain(self) -> None:
         self.is_stopping = True
         self.frames.put(consuming.ConsumeRequest(drain=consuming.ConsumeDrain()))
 
@@ -85,7 +103,7 @@ class Worker:
             self.settle(*self.settled.values())
         if self.is_stopping:
             frames.put(consuming.ConsumeRequest(drain=consuming.ConsumeDrain()))
-        stream, has_ended = self.consumer.Consume(iter(frames.get, None)), threading.Event()
+        stream, has_ended = self.cluster.consumer.Consume(iter(frames.get, None)), threading.Event()
         try:
             for frame in stream:
                 if frame.HasField("opened"):
@@ -127,8 +145,9 @@ class Worker:
         with self.lock:
             if delivery.receipt in self.settled:
                 return
-            is_new = delivery.offset not in self.held
-            self.held[delivery.offset] = delivery.receipt
+            name = key(self.opening.queue, delivery)
+            is_new = name not in self.held
+            self.held[name] = delivery.receipt
         if is_new:
             self.pool.submit(self.handle, delivery)
 
@@ -139,20 +158,34 @@ class Worker:
             result = self.handler(delivery)
             if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
                 raise TypeError(NOT_RUN)  # behind a decorator or a lambda, where `work` did not see it
-        except Reject:
+        except Reject as why:
             item.kind = consuming.SETTLE_KIND_REJECT
+            self.log_if_dropped(delivery, why)
         except NotNow as why:
             item = consuming.SettleItem(kind=consuming.SETTLE_KIND_RELEASE, delay=why.delay)
-        except BaseException:
+        except BaseException as error:
             log.exception("message %s comes again", delivery.message_id)
             item.kind = consuming.SETTLE_KIND_NACK
+            if isinstance(error, TooManyHang) and not self.gave_up:
+                self.gave_up = error
+                self.drain()
         with self.lock:
-            item.receipt = self.held.pop(delivery.offset)
+            item.receipt = self.held.pop(key(self.opening.queue, delivery))
             self.settled[item.receipt] = item
             if len(self.settled) > self.threads:
                 del self.settled[next(iter(self.settled))]
             self.settle(item)
             self.leave_if_done()
+
+    def log_if_dropped(self, delivery: consuming.Delivery, why: Reject) -> None:
+        """Leaves a trace of a rejected message that nothing keeps. It asks each time, since settings change."""
+        try:
+            if self.cluster.keeps_rejected(self.opening.queue, timeout=SETTINGS_WITHIN_S):
+                return
+            fate = "and dropped, since the queue has no dead-letter queue"
+        except grpc.RpcError:
+            fate = "and dropped unless the queue keeps dead letters"
+        log.warning("message %d of `%s` is rejected %s: %r", delivery.message_id, self.opening.queue, fate, why)
 
     def renew(self, lease: timedelta, has_ended: threading.Event) -> None:
         """Says again and again what is still worked on."""
