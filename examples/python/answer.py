@@ -3,6 +3,7 @@
 Ctrl-C ends it.
 """
 
+import re
 import sys
 
 import grpc
@@ -13,15 +14,17 @@ cluster = tr.Cluster()
 
 def answer(delivery):
     question = delivery.message
-    left, right = question.body.split(b" * ")
+    factors = re.fullmatch(rb"(-?[0-9]{1,9}) \* (-?[0-9]{1,9})\s*", question.body)
+    if not factors or not question.properties.reply_to:
+        raise tr.Reject("a question is such as `6 * 7`, and has a `reply_to`")
     properties = tr.Properties(correlation_id=question.properties.correlation_id)
-    message = tr.Message(body=b"%d" % (int(left) * int(right)), properties=properties)
+    message = tr.Message(body=b"%d" % (int(factors[1]) * int(factors[2])), properties=properties)
     try:
-        cluster.publish(question.properties.reply_to, message)
+        # With a timeout: one asker whose queue is full must not hold a thread for ever.
+        cluster.publish(question.properties.reply_to, message, timeout=30)
     except grpc.RpcError as error:
-        if error.code() is not grpc.StatusCode.FAILED_PRECONDITION:
+        if tr.reason(error) != "UNROUTABLE":  # who asked is gone, and so is the queue
             raise
-        # UNROUTABLE: who asked is gone, and so is the queue.
 
 
 if __name__ == "__main__":

@@ -26,13 +26,12 @@ declare.CreateQueue(topology.CreateQueueRequest(name="pictures", settings=settin
 def work():
     """Takes and acknowledges all of them."""
     consumer = consuming_grpc.ConsumerServiceStub(channel)
-    wish = consuming.ReceiveRequest(queue="pictures", max_messages=20, wait=Duration(seconds=20))
+    request = consuming.ReceiveRequest(queue="pictures", max_messages=20, wait=Duration(seconds=5))
     done = 0
-    while done < PICTURES:
-        deliveries = consumer.Receive(wish, timeout=30).deliveries
+    # Where none comes, another worker has taken the rest.
+    while done < PICTURES and (deliveries := consumer.Receive(request, timeout=30).deliveries):
         items = [consuming.SettleItem(receipt=d.receipt, kind=consuming.SETTLE_KIND_ACK) for d in deliveries]
-        if items:
-            consumer.Settle(consuming.SettleRequest(queue="pictures", items=items), timeout=30)
+        consumer.Settle(consuming.SettleRequest(queue="pictures", items=items), timeout=30)
         done += len(items)
 
 
@@ -42,12 +41,12 @@ def has_room_for(items):
         publisher.Publish(publishing.PublishRequest(items=items), timeout=30)
         return True
     except grpc.RpcError as error:
-        if error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
+        if dict(error.trailing_metadata()).get("ticketrail-reason") in ("QUEUE_FULL", "OVERLOADED"):
             return False  # the queue is full, or the cluster short of something: later
         raise
 
 
-worker = threading.Thread(target=work)
+worker = None
 publisher = publishing_grpc.PublisherServiceStub(channel)
 for first in range(0, PICTURES, 10):
     items = [
@@ -55,9 +54,11 @@ for first in range(0, PICTURES, 10):
         for n in range(first, first + 10)
     ]
     while not has_room_for(items):
-        if not worker.is_alive():
+        if not (worker and worker.is_alive()):
             print(f"full after {first} pictures; now a worker begins", flush=True)
+            worker = threading.Thread(target=work)
             worker.start()
         time.sleep(0.1)  # `RetryInfo` in the details of the error has a better time
 print(f"{PICTURES} pictures published")
-worker.join()
+if worker:
+    worker.join()

@@ -9,7 +9,7 @@ from ticketrail.v1 import topology_service_pb2_grpc as topology_grpc
 from connect import connect
 from take import take
 
-QUEUES = ["cache", "search", "mail"]
+QUEUES = ["cache", "search", "newsletter"]
 
 channel = connect()
 declare = topology_grpc.TopologyServiceStub(channel)

@@ -8,6 +8,7 @@ Messages may come twice then. Ends with Ctrl-C.
 
 import queue
 import sys
+import time
 
 import grpc
 from ticketrail.v1 import consumer_service_pb2 as consuming
@@ -26,7 +27,7 @@ def consume(consumer, open_frame):
                 open_frame.session_id = frame.opened.session_id
             elif frame.HasField("deliveries"):
                 for delivery in frame.deliveries.deliveries:
-                    print("worked on", delivery.message.body.decode(), flush=True)
+                    print("worked on", delivery.message.body.decode(errors="replace"), flush=True)
                     done = consuming.SettleRange(
                         first_delivery_id=delivery.delivery_id, kind=consuming.SETTLE_KIND_ACK
                     )
@@ -47,9 +48,10 @@ def main(queue_name):
         except grpc.RpcError as error:
             if error.code() == grpc.StatusCode.NOT_FOUND and open_frame.session_id:
                 open_frame.session_id = b""  # away for too long: what was leased comes again by itself
-            elif error.code() != grpc.StatusCode.UNAVAILABLE:
+            elif error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.ABORTED):
                 raise
             print("the stream broke; once more:", error.details(), file=sys.stderr)
+            time.sleep(0.1)
 
 
 if __name__ == "__main__":

@@ -1,9 +1,10 @@
 """Long jobs, one at a time: python convert.py QUEUE
 
-A message is `MILLISECONDS NAME`, such as `600000 film`. However long it takes, it stays ours: also when nodes die
-or freeze. Ctrl-C ends it, when what was begun is done.
+A message is `MILLISECONDS NAME`, such as `600000 film`; any other text takes no time. However long it takes, it
+stays ours: also when nodes die or freeze. Ctrl-C ends it, when what was begun is done.
 """
 
+import re
 import sys
 import time
 
@@ -11,7 +12,8 @@ import ticketrail as tr
 
 
 def convert(delivery):
-    milliseconds, name = delivery.message.body.decode().split(" ", 1)
+    job = re.fullmatch(r"(?:([0-9]{1,9}) )?(.*)", delivery.message.body.decode(errors="replace"), re.DOTALL)
+    milliseconds, name = job.groups(default="0")
     print("began", name, flush=True)
     time.sleep(int(milliseconds) / 1_000)
     print("converted", name, flush=True)

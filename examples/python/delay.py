@@ -34,8 +34,8 @@ missing = publisher.CancelDelayed(cancel, timeout=30).missing_message_ids
 print("too late to cancel" if missing else "cancelled")
 
 consumer = consuming_grpc.ConsumerServiceStub(channel)
-wish = consuming.ReceiveRequest(queue="reminders", wait=Duration(seconds=20))
-for delivery in consumer.Receive(wish, timeout=30).deliveries:
-    print("reminders:", delivery.message.body.decode())
+request = consuming.ReceiveRequest(queue="reminders", wait=Duration(seconds=20))
+for delivery in consumer.Receive(request, timeout=30).deliveries:
+    print("reminders:", delivery.message.body.decode(errors="replace"))
     done = consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
     consumer.Settle(consuming.SettleRequest(queue="reminders", items=[done]), timeout=30)

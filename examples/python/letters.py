@@ -37,6 +37,8 @@ def main(queue):
         time.sleep(0.2)
         job = letters.GetJob(tr.GetJobRequest(job_id=job.id)).job
         print(job.moved, "put back", flush=True)
+    if job.left:
+        print(job.left, "left: a consumer holds them, or their queue is gone")
     print(tr.JobState.Name(job.state).removeprefix("JOB_STATE_").lower())
 
 

@@ -31,10 +31,13 @@ item = publishing.PublishItem(routing_key="mail", message=messages.Message(body=
 publishing_grpc.PublisherServiceStub(channel).Publish(publishing.PublishRequest(items=[item]), timeout=30)
 
 consumer = consuming_grpc.ConsumerServiceStub(channel)
-wish = consuming.ReceiveRequest(queue="mail", wait=Duration(seconds=20))
+request = consuming.ReceiveRequest(queue="mail", wait=Duration(seconds=5))
 failed_at = time.monotonic()
 for _ in range(settings.max_deliveries):
-    delivery = consumer.Receive(wish, timeout=30).deliveries[0]
+    deliveries = consumer.Receive(request, timeout=30).deliveries
+    if not deliveries:
+        break  # another worker has taken it
+    delivery = deliveries[0]
     print(f"try {delivery.delivery_count}, after {time.monotonic() - failed_at:.1f}s", flush=True)
     # With `delay=Duration(...)` the worker says when to try again, where it knows better than the queue.
     failed = consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_NACK)

@@ -25,12 +25,13 @@ items = [
 publishing_grpc.PublisherServiceStub(channel).Publish(publishing.PublishRequest(items=items), timeout=30)
 
 consumer = consuming_grpc.ConsumerServiceStub(channel)
-wish = consuming.ReceiveRequest(queue="texts", max_messages=10, wait=Duration(seconds=20))
+request = consuming.ReceiveRequest(queue="texts", max_messages=10, wait=Duration(seconds=5))
 began = time.monotonic()
 sent = 0
-while sent < len(items):
-    for delivery in consumer.Receive(wish, timeout=30).deliveries:
-        print(f"{delivery.message.body.decode()} after {time.monotonic() - began:.1f}s", flush=True)
+# Where none comes, another worker has taken the rest.
+while sent < len(items) and (deliveries := consumer.Receive(request, timeout=30).deliveries):
+    for delivery in deliveries:
+        print(f"{delivery.message.body.decode(errors='replace')} after {time.monotonic() - began:.1f}s", flush=True)
         done = consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
         consumer.Settle(consuming.SettleRequest(queue="texts", items=[done]), timeout=30)
         sent += 1

@@ -21,20 +21,20 @@ def main(queue):
     consumer = consuming_grpc.ConsumerServiceStub(connect())
     while True:
         # The attempt id makes a repeated call give the same leases once more, and no others.
-        wish = consuming.ReceiveRequest(
+        request = consuming.ReceiveRequest(
             queue=queue,
             max_messages=10,
             wait=Duration(seconds=10),
             receive_attempt_id=str(uuid.uuid4()),
         )
-        deliveries = consumer.Receive(wish, timeout=30).deliveries
+        deliveries = consumer.Receive(request, timeout=30).deliveries
         if not deliveries:
             continue  # none came within the wait
 
         for delivery in deliveries:
-            print("worked on", delivery.message.body.decode(), flush=True)
+            print("worked on", delivery.message.body.decode(errors="replace"), flush=True)
 
-        # NACK gives a message back, REJECT gives it up to the dead letters.
+        # NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
         items = [
             consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
             for delivery in deliveries
@@ -42,7 +42,7 @@ def main(queue):
         answer = consumer.Settle(consuming.SettleRequest(queue=queue, items=items), timeout=30)
         for delivery, result in zip(deliveries, answer.results):
             fate = "acknowledged" if result.outcome in DONE else "comes again:"
-            print(fate, delivery.message.body.decode(), flush=True)
+            print(fate, delivery.message.body.decode(errors="replace"), flush=True)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 """A pool of workers: python workers.py QUEUE THREADS
 
-A message is `MILLISECONDS NAME`, such as `50 ann`. Ctrl-C ends it, when what was begun is done.
+A message is `MILLISECONDS NAME`, such as `50 ann`; any other text takes no time. Ctrl-C ends it, when what was begun
+is done.
 """
 
+import re
 import sys
 import time
 
@@ -10,7 +12,8 @@ import ticketrail as tr
 
 
 def work(delivery):
-    milliseconds, name = delivery.message.body.decode().split(" ", 1)
+    job = re.fullmatch(r"(?:([0-9]{1,9}) )?(.*)", delivery.message.body.decode(errors="replace"), re.DOTALL)
+    milliseconds, name = job.groups(default="0")
     time.sleep(int(milliseconds) / 1_000)
     print(f"done {name}\n", end="", flush=True)  # in one piece, since others print, too
 

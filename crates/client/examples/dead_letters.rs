@@ -52,7 +52,7 @@ async fn main() -> anyhow::Result<()> {
 fn tell(letter: &PeekedMessage) {
     let body = letter.message.as_ref().map(|message| &message.body[..]);
     let text = String::from_utf8_lossy(body.unwrap_or_default());
-    if let Some(death) = letter.deaths.last() {
+    if let Some(death) = letter.deaths.iter().find(|death| death.is_last) {
         let (reason, queue) = (death.reason(), &death.queue);
         println!("{text}: {reason:?} in {queue}, {} times", death.count);
     }

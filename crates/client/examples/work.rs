@@ -47,7 +47,7 @@ async fn main() -> anyhow::Result<()> {
 }
 
 async fn work(job: Job) -> Result<(), Failure> {
-    // What is no text will never be: to the dead letters.
+    // What is no text will never be: to the dead-letter queue, or dropped where the queue has none.
     let text = std::str::from_utf8(job.body()).map_err(Failure::reject)?;
     println!("worked on {text}");
     Ok(())

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -21,23 +22,25 @@ func main() {
 		log.Fatal("usage: answer QUEUE")
 	}
 	publisher := ticketrail.NewPublisherServiceClient(connect.Cluster())
-	connect.Work(os.Args[1], 50, func(question *ticketrail.Delivery) ticketrail.SettleKind {
+	// With a longest time: one asker whose queue is full must not hold a handler for ever.
+	connect.Work(os.Args[1], 50, connect.Within(30*time.Second, func(ctx context.Context, question *ticketrail.Delivery) ticketrail.SettleKind {
 		var a, b int
-		if _, err := fmt.Sscanf(string(question.Message.Body), "%d * %d", &a, &b); err != nil {
-			log.Printf("%q: %v", question.Message.Body, err)
+		asked := question.Message.Properties
+		if _, err := fmt.Sscanf(string(question.Message.Body), "%d * %d", &a, &b); err != nil || asked.GetReplyTo() == "" {
+			log.Printf("message %d: a question is such as `6 * 7`, and has a `reply_to`", question.MessageId)
 			return ticketrail.SettleKind_SETTLE_KIND_REJECT
 		}
-		asked := question.Message.Properties
 		answer := &ticketrail.PublishItem{RoutingKey: asked.GetReplyTo(), Message: &ticketrail.Message{
 			Body:       []byte(fmt.Sprint(a * b)),
 			Properties: &ticketrail.Properties{CorrelationId: asked.GetCorrelationId()},
 		}}
-		_, err := publisher.Publish(context.Background(), &ticketrail.PublishRequest{
+		_, err := publisher.Publish(ctx, &ticketrail.PublishRequest{
 			Items: []*ticketrail.PublishItem{answer}, RequestId: connect.NewID(),
 		})
-		if status.Code(err) != codes.FailedPrecondition { // who asked is gone, and the queue too
-			connect.Must(err)
+		if err != nil && status.Code(err) != codes.FailedPrecondition { // who asked is gone, and the queue too
+			log.Printf("message %d comes again: %v", question.MessageId, err)
+			return ticketrail.SettleKind_SETTLE_KIND_NACK
 		}
 		return ticketrail.SettleKind_SETTLE_KIND_ACK
-	})
+	}))
 }

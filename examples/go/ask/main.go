@@ -21,10 +21,7 @@ import (
 	ticketrail "ticketrail.example/ticketrail/v1"
 )
 
-const (
-	patience = 10 * time.Second
-	batch    = 100
-)
+const patience = 10 * time.Second
 
 func main() {
 	if len(os.Args) != 3 {
@@ -36,14 +33,15 @@ func main() {
 	ctx, cluster := context.Background(), connect.Cluster()
 	topology := ticketrail.NewTopologyServiceClient(cluster)
 	settings := &ticketrail.QueueSettings{IdleExpiry: durationpb.New(30 * time.Second)}
-	_, err = topology.CreateQueue(ctx, &ticketrail.CreateQueueRequest{Name: answers, Settings: settings})
-	connect.Must(err)
 
 	open := map[string]bool{}
 	for n := 1; n <= count; n++ {
 		open[fmt.Sprint(n, " * 7")] = true
 	}
 	for len(open) > 0 {
+		// Each time: the queue is deleted while this machine sleeps.
+		_, err = topology.CreateQueue(ctx, &ticketrail.CreateQueueRequest{Name: answers, Settings: settings})
+		connect.Must(err)
 		var questions []*ticketrail.PublishItem
 		for question := range open {
 			questions = append(questions, &ticketrail.PublishItem{RoutingKey: queue, Message: &ticketrail.Message{
@@ -51,13 +49,9 @@ func main() {
 				Properties: &ticketrail.Properties{ReplyTo: answers, CorrelationId: question, Ttl: durationpb.New(patience)},
 			}})
 		}
-		for asked := 0; asked < len(questions); asked += batch {
-			end := asked + batch
-			if end > len(questions) {
-				end = len(questions)
-			}
+		for _, batch := range connect.Batches(questions) {
 			_, err := ticketrail.NewPublisherServiceClient(cluster).Publish(ctx, &ticketrail.PublishRequest{
-				Items: questions[asked:end], RequestId: connect.NewID(),
+				Items: batch, RequestId: connect.NewID(),
 			})
 			connect.Must(err)
 		}
@@ -76,6 +70,9 @@ func printAnswers(consumer ticketrail.ConsumerServiceClient, answers string, ope
 		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
 			Queue: answers, MaxMessages: proto.Uint32(1000), Wait: durationpb.New(time.Second), ReceiveAttemptId: connect.NewID(),
 		})
+		if status.Code(err) == codes.NotFound {
+			return
+		}
 		connect.Must(err)
 		for _, answer := range received.Deliveries {
 			question := answer.Message.Properties.GetCorrelationId()
@@ -84,8 +81,6 @@ func printAnswers(consumer ticketrail.ConsumerServiceClient, answers string, ope
 				delete(open, question)
 			}
 		}
-		if len(received.Deliveries) > 0 {
-			connect.Settle(consumer, ticketrail.SettleKind_SETTLE_KIND_ACK, received.Deliveries...)
-		}
+		connect.Settle(consumer, ticketrail.SettleKind_SETTLE_KIND_ACK, received.Deliveries...)
 	}
 }

@@ -34,7 +34,7 @@ func main() {
 			continue // the node stops; the leases go along to the next
 		case status.Code(err) == codes.NotFound && len(open.SessionId) > 0:
 			open.SessionId = nil // away for too long: what was leased comes again by itself
-		case status.Code(err) != codes.Unavailable:
+		case status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
 			log.Fatal(err)
 		}
 		log.Print("the stream broke; once more: ", err)

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -36,16 +38,11 @@ func main() {
 
 // work keeps the lease of a job until that has ended, and says how.
 func work(consumer ticketrail.ConsumerServiceClient, job *ticketrail.Delivery) ticketrail.SettleKind {
-	var milliseconds time.Duration
-	var name string
-	if _, err := fmt.Sscan(string(job.Message.Body), &milliseconds, &name); err != nil {
-		log.Printf("%q: %v", job.Message.Body, err)
-		return ticketrail.SettleKind_SETTLE_KIND_REJECT
-	}
+	takes, name := read(job.Message.Body)
 	fmt.Println("began", name)
 	extend := time.NewTicker(5 * time.Second)
 	defer extend.Stop()
-	for converted := time.After(milliseconds * time.Millisecond); ; {
+	for converted := time.After(takes); ; {
 		select {
 		case <-extend.C:
 			connect.Settle(consumer, ticketrail.SettleKind_SETTLE_KIND_EXTEND, job)
@@ -54,4 +51,14 @@ func work(consumer ticketrail.ConsumerServiceClient, job *ticketrail.Delivery) t
 			return ticketrail.SettleKind_SETTLE_KIND_ACK
 		}
 	}
+}
+
+// read takes apart `MILLISECONDS NAME`; any other text takes no time.
+func read(body []byte) (time.Duration, string) {
+	number, name, _ := strings.Cut(string(body), " ")
+	milliseconds, err := strconv.ParseUint(number, 10, 32)
+	if err != nil || name == "" {
+		return 0, string(body)
+	}
+	return time.Duration(milliseconds) * time.Millisecond, name
 }

@@ -43,20 +43,18 @@ func main() {
 		Queue: queue, Filter: &ticketrail.MessageFilter{Reasons: []ticketrail.DeathReason{reason}},
 	})
 	connect.Must(err)
-	for job, told := begun.Job, uint64(0); ; {
-		if job.Moved > told {
-			told = job.Moved
-			fmt.Println(told, "put back")
-		}
-		if job.EndedAt != nil {
-			break
-		}
+	job := begun.Job
+	for job.State == ticketrail.JobState_JOB_STATE_RUNNING {
 		time.Sleep(200 * time.Millisecond)
 		now, err := letters.GetJob(ctx, &ticketrail.GetJobRequest{JobId: job.Id})
 		connect.Must(err)
 		job = now.Job
+		fmt.Println(job.Moved, "put back")
 	}
-	fmt.Println("done")
+	if job.Left > 0 {
+		fmt.Println(job.Left, "left: a consumer holds them, or their queue is gone")
+	}
+	fmt.Println(strings.ToLower(strings.TrimPrefix(job.State.String(), "JOB_STATE_")))
 }
 
 func name(reason ticketrail.DeathReason) string {

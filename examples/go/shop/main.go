@@ -2,7 +2,7 @@
 //
 // Line n is the sequence n of a producer that has the name of the file, so the cluster knows how far it is: run it
 // again, also after a crash, and it goes on. What was sent last is sent again each time, and refused if the file does
-// not have it any more.
+// not have it any more. The name is FILE as you type it: `./orders.txt` is another list than `orders.txt`.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 	ticketrail "ticketrail.example/ticketrail/v1"
 )
 
-const batch = 50
+const sentAgain = 50
 
 func main() {
 	if len(os.Args) != 3 {
@@ -41,22 +41,21 @@ func main() {
 		log.Fatalf("%d orders of %s were sent, and it has %d", sent, file, len(orders))
 	}
 
-	first := sent - batch
+	first := sent - sentAgain
 	if first < 0 {
 		first = 0
 	}
-	for ; first < len(orders); first += batch {
-		request := &ticketrail.PublishRequest{Producer: &ticketrail.ProducerSequence{
-			ProducerId: producer.ProducerId, Epoch: producer.Epoch, FirstSequence: uint64(first) + 1,
-		}}
-		for n := first; n < first+batch && n < len(orders); n++ {
-			request.Items = append(request.Items, &ticketrail.PublishItem{
-				RoutingKey: queue,
-				Message:    &ticketrail.Message{Body: []byte(strings.TrimSuffix(orders[n], "\n"))},
-			})
+	var items []*ticketrail.PublishItem
+	for _, order := range orders[first:] {
+		message := &ticketrail.Message{Body: []byte(strings.TrimSuffix(order, "\n"))}
+		items = append(items, &ticketrail.PublishItem{RoutingKey: queue, Message: message})
+	}
+	for _, batch := range connect.Batches(items) {
+		sequence := &ticketrail.ProducerSequence{ProducerId: producer.ProducerId, Epoch: producer.Epoch, FirstSequence: uint64(first) + 1}
+		if _, err := publisher.Publish(context.Background(), &ticketrail.PublishRequest{Items: batch, Producer: sequence}); err != nil {
+			log.Fatalf("%s was refused in lines %d to %d: %v", file, first+1, first+len(batch), err)
 		}
-		_, err := publisher.Publish(context.Background(), request)
-		connect.Must(err)
+		first += len(batch)
 	}
 	fmt.Printf("sent %d orders\n", len(orders)-sent)
 }

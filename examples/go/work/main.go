@@ -39,7 +39,7 @@ func main() {
 		settle := &ticketrail.SettleRequest{Queue: queue}
 		for _, delivery := range received.Deliveries {
 			fmt.Printf("worked on %s\n", delivery.Message.Body)
-			// NACK gives a message back, REJECT gives it up to the dead letters.
+			// NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
 			settle.Items = append(settle.Items, &ticketrail.SettleItem{
 				Receipt: delivery.Receipt, Kind: ticketrail.SettleKind_SETTLE_KIND_ACK,
 			})

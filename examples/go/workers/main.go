@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"ticketrail.example/connect"
@@ -21,14 +22,19 @@ func main() {
 	threads, err := strconv.ParseUint(os.Args[2], 10, 16)
 	connect.Must(err)
 	connect.Work(os.Args[1], uint32(threads), func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
-		var milliseconds time.Duration
-		var name string
-		if _, err := fmt.Sscan(string(delivery.Message.Body), &milliseconds, &name); err != nil {
-			log.Printf("%q: %v", delivery.Message.Body, err)
-			return ticketrail.SettleKind_SETTLE_KIND_REJECT
-		}
-		time.Sleep(milliseconds * time.Millisecond)
+		takes, name := job(delivery.Message.Body)
+		time.Sleep(takes)
 		fmt.Println("done", name)
 		return ticketrail.SettleKind_SETTLE_KIND_ACK
 	})
+}
+
+// job reads `MILLISECONDS NAME`; any other text takes no time.
+func job(body []byte) (time.Duration, string) {
+	number, name, _ := strings.Cut(string(body), " ")
+	milliseconds, err := strconv.ParseUint(number, 10, 32)
+	if err != nil || name == "" {
+		return 0, string(body)
+	}
+	return time.Duration(milliseconds) * time.Millisecond, name
 }

@@ -60,6 +60,7 @@ settings = tr.QueueSettings(
 )
 topology = tr.Topology(
 {topology})
+# Queues of these names that exist already get these settings.
 cluster.topology.ApplyTopology(tr.ApplyTopologyRequest(topology=topology))
 
 
