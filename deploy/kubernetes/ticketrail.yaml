@@ -3,8 +3,11 @@
 #
 #     kubectl apply --namespace NAMESPACE --filename deploy/kubernetes/ticketrail.yaml
 #
-# Set the image, the size of the disks and their storage class first. Clients in the cluster use
-# `ticketrail.NAMESPACE.svc:7400`. docs/operations.md tells of upgrades, lost disks and more nodes.
+# Set the image, the size of the disks and their storage class first. Give clients in the cluster all three nodes:
+#
+#     TICKETRAIL_ENDPOINTS=ticketrail-1.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-2.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-3.ticketrail-nodes.NAMESPACE.svc:7400
+#
+# docs/operations.md tells of clients, upgrades, lost disks and more nodes.
 ---
 # Where the nodes find each other: also before they are ready, else a cluster that lost its majority never gets it back.
 apiVersion: v1
@@ -21,7 +24,7 @@ spec:
     - {name: peers, port: 7500, targetPort: peers}
     - {name: metrics, port: 7600, targetPort: metrics}
 ---
-# Where clients come in: any node that is ready.
+# One address for any node that is ready. A connection stays with its node, so programs that run for long name the nodes instead.
 apiVersion: v1
 kind: Service
 metadata:
@@ -97,6 +100,10 @@ spec:
               value: >-
                 1=ticketrail-1.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-1.ticketrail-nodes.$(POD_NAMESPACE).svc:7400,2=ticketrail-2.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-2.ticketrail-nodes.$(POD_NAMESPACE).svc:7400,3=ticketrail-3.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-3.ticketrail-nodes.$(POD_NAMESPACE).svc:7400
             - {name: TICKETRAIL_LOG_FORMAT, value: json}
+            # The image listens on IPv4. Where pods have IPv6 addresses, take these three in:
+            # - {name: TICKETRAIL_LISTEN, value: "[::]:7400"}
+            # - {name: TICKETRAIL_PEER_LISTEN, value: "[::]:7500"}
+            # - {name: TICKETRAIL_METRICS_LISTEN, value: "[::]:7600"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}

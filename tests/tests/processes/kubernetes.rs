@@ -119,6 +119,11 @@ fn the_program_takes_the_environment(resources: &[Value]) {
     };
     let members: Vec<_> = (first..after).map(member).collect();
     assert_eq!(bootstrap, members.join(","));
+    // The head of the file tells clients the same names.
+    let for_clients = members.iter().map(|one| one.split_once('@').unwrap().1);
+    let for_clients = for_clients.collect::<Vec<_>>().join(",");
+    let told = format!("TICKETRAIL_ENDPOINTS={for_clients}\n").replace(".shop.", ".NAMESPACE.");
+    assert!(fs::read_to_string(shipped()).unwrap().contains(&told));
     // Had it not understood the list, it would say so instead.
     let refused = Command::new(Program::Product.path())
         .arg("serve")
