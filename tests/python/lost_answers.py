@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import grpc
 import ticketrail as tr
+from ticketrail.v1.publisher_service_pb2_grpc import PublisherServiceStub
 
 
 class Clock:
@@ -51,6 +52,19 @@ def publish_while_time_flies(queue: str) -> None:
 def publish_impatiently(queue: str) -> None:
     with patch("ticketrail.cluster.ANSWERED_WITHIN_S", 0.3):
         tr.Cluster().publish(queue, b"once")
+
+
+def publish_large_by_stubs(queue: str) -> None:
+    item = tr.PublishItem(routing_key=queue, message=tr.Message(body=bytes(600_000)))
+    PublisherServiceStub(tr.connect()).Publish(tr.PublishRequest(items=[item], request_id="large"), timeout=50)
+
+
+def purge(queue: str) -> None:
+    try:
+        tr.Cluster().queues.PurgeQueue(tr.PurgeQueueRequest(queue=queue))
+        print("purged")
+    except grpc.RpcError:
+        print("unknown")
 
 
 def receive_6(queue: str) -> None:

@@ -257,16 +257,25 @@ async fn the_readme_works(cluster: &Cluster, python: &Path) {
     assert!(code.contains(README_NODES), "{code}");
     let nodes = addresses(cluster, cluster.leader().await);
     cluster.queue("orders").create().await;
-    let mut program = AsyncCommand::new(python);
-    program
-        .args(["-c", &code.replace(README_NODES, &nodes)])
-        .env("PYTHONPATH", python::generated())
-        .current_dir(root().join("examples/python"));
-    let mut program = Example::start(program, true);
+    let start = |code: &str| {
+        let mut program = AsyncCommand::new(python);
+        program
+            .args(["-c", &code.replace(README_NODES, &nodes)])
+            .env("PYTHONPATH", python::generated())
+            .current_dir(root().join("examples/python"));
+        Example::start(program, true)
+    };
+    let mut program = start(code);
     program.succeeded().await;
     assert_eq!(program.said(""), ["two coffees".to_owned()].into());
     let stats = cluster.stats("orders").await;
     assert_eq!((stats.published, stats.acknowledged), (1, 1));
+
+    // Nothing comes, as when another worker was quicker.
+    cluster.ok(&["queue", "pause", "orders"]).await;
+    let mut program = start(&code.replace("seconds=20", "seconds=0"));
+    program.succeeded().await;
+    assert_eq!(program.lines(""), [""; 0]);
 }
 
 /// The addresses of all nodes, one of them first: that is where a client of Rust connects.

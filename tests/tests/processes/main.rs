@@ -32,6 +32,7 @@ mod bad_input;
 mod bench;
 mod compose;
 mod console;
+mod copied;
 mod cut_off;
 mod dead_letters;
 mod dedup;

@@ -25,10 +25,12 @@ async fn what_the_package_repeats_is_done_once() {
             each_batch_is_stored_once(&scene("batches").await).await;
             nothing_is_repeated_when_its_id_is_forgotten(&scene("late").await).await;
             nothing_is_leased_twice(&scene("leased").await).await;
+            a_purge_is_repeated_only_if_nothing_was_done(&scene("purged").await).await;
         },
         async {
             a_worker_does_each_once(&scene("worked").await).await;
             a_call_that_meets_silence_is_made_again(&scene("silent").await).await;
+            grpc_repeats_a_large_request(&scene("large").await).await;
         },
     );
 }
@@ -82,6 +84,29 @@ async fn a_call_that_meets_silence_is_made_again(scene: &Scene<'_>) {
     scene.relay.plan("Publish", &[SilentAt(First)]);
     scene.program("publish_impatiently").succeeded().await;
     assert_eq!(scene.stats().await.published, 1);
+}
+
+async fn grpc_repeats_a_large_request(scene: &Scene<'_>) {
+    scene.relay.plan("Publish", &[Lost]);
+    scene.program("publish_large_by_stubs").succeeded().await;
+    assert_eq!(scene.relay.attempts(), 2);
+    assert_eq!(scene.stats().await.published, 1);
+}
+
+/// A second purge would take what was published since the first one.
+async fn a_purge_is_repeated_only_if_nothing_was_done(scene: &Scene<'_>) {
+    let no_leader = Refused(Reason::NoLeader, secs(0));
+    for (fate, attempts, end) in [
+        (Lost, 1, "unknown"),
+        (CutAt(First), 1, "unknown"),
+        (no_leader, 2, "purged"),
+    ] {
+        scene.relay.plan("PurgeQueue", &[fate]);
+        let mut program = scene.program("purge");
+        program.succeeded().await;
+        assert_eq!(program.lines(""), [end], "{fate:?}");
+        assert_eq!(scene.relay.attempts(), attempts, "{fate:?}");
+    }
 }
 
 async fn nothing_is_leased_twice(scene: &Scene<'_>) {
