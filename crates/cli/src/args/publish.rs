@@ -39,22 +39,31 @@ pub(crate) struct Publish {
     pub(crate) optional: bool,
     #[command(flatten)]
     pub(crate) split: SplitBy,
+    /// The input is still being written: leave out its last line unless that has a line end. With --stanzas or --separator the last
+    /// message needs its blank line or separator; without these it means --lines
+    #[arg(long)]
+    pub(crate) whole_lines: bool,
     /// Make it safe to run again, however much later: message n of the input is message n of this producer name, and what
     /// is stored already is not stored again. A name is for one input, which may grow at its end by whole
-    /// lines; a shorter one is refused, and one of which the first or the last messages are others than those that are stored.
+    /// lines. An input that is shorter, or whose first or last messages differ from the stored ones, is refused.
     /// See `ticketrail producer`
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) idempotent: Option<String>,
     /// Publish nothing unless the --idempotent name is so: a misspelt one would publish everything again
     #[arg(long, value_enum, value_name = "WHAT", requires = "idempotent")]
     pub(crate) name_must_be: Option<NameMustBe>,
-    /// Leave out the first N messages of the input, which are stored already
+    /// Message N of the input has changed since the --idempotent name stored it: publish it once more as it is now, and go on. The old
+    /// message is not removed. Later runs need not repeat this
+    #[arg(long, value_name = "N", requires = "idempotent", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) correct: Vec<u64>,
+    /// Leave out the first N messages of the input, which are stored already. An --idempotent name counts from behind them, so give it the
+    /// same N each time
     #[arg(
         long,
         value_name = "N",
         default_value_t = 0,
         hide_default_value = true,
-        conflicts_with = "idempotent"
+        overrides_with = "skip"
     )]
     pub(crate) skip: u64,
     /// A header for every message, such as -H source=shop
@@ -76,6 +85,12 @@ pub(crate) struct Publish {
     /// What the bodies are, such as application/json
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,
+    /// The queue in which an answer is awaited
+    #[arg(long, value_name = "QUEUE")]
+    pub(crate) reply_to: Option<String>,
+    /// Ties an answer to its question: an answer repeats that of the question
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    pub(crate) correlation_id: Option<String>,
 }
 
 /// What a script knows of its --idempotent name.

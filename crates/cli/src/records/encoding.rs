@@ -36,8 +36,13 @@ pub(super) enum Order {
 
 impl Encoding {
     /// The encoding of a text that begins with these bytes, and how many of them are its mark; nothing where it takes more of
-    /// the first message to tell.
-    pub(super) fn of(head: &[u8], ended: bool, cut_by: CutBy) -> Option<(Self, usize)> {
+    /// the first message to tell. `is_growing`: its end may be in the middle of a character.
+    pub(super) fn of(
+        head: &[u8],
+        ended: bool,
+        cut_by: CutBy,
+        is_growing: bool,
+    ) -> Option<(Self, usize)> {
         let may_become = |mark: &[u8]| mark.len() > head.len() && mark.starts_with(head);
         if !ended && MARKS.iter().any(|(mark, _)| may_become(mark)) {
             return None;
@@ -47,7 +52,9 @@ impl Encoding {
         }
         match cut_by {
             CutBy::Lines | CutBy::TextOfLines if !ended && !holds_a_line(head) => None,
-            CutBy::Lines | CutBy::TextOfLines | CutBy::Text => Some((unmarked(head), 0)),
+            CutBy::Lines | CutBy::TextOfLines | CutBy::Text => {
+                Some((unmarked(head, is_growing), 0))
+            }
             // Zeros may stand between messages.
             CutBy::Control | CutBy::Nothing => Some((Self::Bytes, 0)),
         }
@@ -86,18 +93,22 @@ fn holds_a_line(head: &[u8]) -> bool {
 }
 
 /// The encoding of a text without a mark: one of wide characters only where that is beyond doubt.
-fn unmarked(head: &[u8]) -> Encoding {
+fn unmarked(head: &[u8], is_growing: bool) -> Encoding {
     let head = &head[..head.len().min(HEAD_BYTES_MAX)];
     let order_of = |width| {
         let mut orders = [Order::Little, Order::Big].into_iter();
         orders.find(|order| is_text(head, width, *order))
     };
+    // One byte too many is half of a character where the text is still written, or has whole lines of wide characters.
+    let fits = |order: &Order| {
+        let mut numbers = head.chunks_exact(2).map(|pair| order.number(pair));
+        head.len().is_multiple_of(2) || is_growing || numbers.any(|number| number == 0x0A)
+    };
     match order_of(4) {
         Some(_) => Encoding::Utf32,
-        None if head.len().is_multiple_of(2) => {
-            order_of(2).map_or(Encoding::Bytes, Encoding::Utf16)
-        }
-        None => Encoding::Bytes,
+        None => order_of(2)
+            .filter(fits)
+            .map_or(Encoding::Bytes, Encoding::Utf16),
     }
 }
 

@@ -87,6 +87,8 @@ pub(crate) struct Record {
     pub(crate) body: Bytes,
     /// The line of the input in which it begins, from 1.
     pub(crate) line: u64,
+    /// It is the last one of a [growing](Records::growing) input, and its end is not written yet.
+    pub(crate) is_unfinished: bool,
 }
 
 /// The records of an input, in their order. What [`Text`] understands is read as UTF-8; other bytes pass.
@@ -103,6 +105,13 @@ impl Records {
             split,
             done: false,
         }
+    }
+
+    /// Says whether somebody still writes the input. Then its end does not end a record: only a line end, a blank line or the
+    /// separator does.
+    pub(crate) fn growing(mut self, is_growing: bool) -> Self {
+        self.input.is_growing = is_growing;
+        self
     }
 
     fn read(&mut self) -> io::Result<Option<Record>> {
@@ -130,36 +139,38 @@ impl Records {
         if self.until(b'\n', &mut record)? == 0 {
             return Ok(None);
         }
-        if record.last() == Some(&b'\n') {
-            record.pop();
+        match record.pop_if(|last| *last == b'\n') {
+            Some(_) => finished(record, line),
+            None => self.at_the_end(record, line),
         }
-        finished(record, line)
     }
 
     fn stanza(&mut self) -> io::Result<Option<Record>> {
         let mut line = self.input.line();
         let mut record = Vec::new();
-        loop {
+        let is_ended = loop {
             let start = record.len();
             if start == 0 {
                 line = self.input.line();
             }
             let read = self.until(b'\n', &mut record)?;
             let blank = record[start..].iter().all(u8::is_ascii_whitespace);
+            // Blanks without a line end may be the beginning of one more line.
+            let is_whole_line = read > 0 && record.last() == Some(&b'\n');
             if blank {
                 record.truncate(start);
             }
             if read == 0 || (blank && start > 0) {
-                break;
+                break is_whole_line;
             }
-        }
+        };
         if record.last() == Some(&b'\n') {
             record.pop();
         }
-        if record.is_empty() {
-            Ok(None)
-        } else {
-            finished(record, line)
+        match (record.is_empty(), is_ended) {
+            (true, _) => Ok(None),
+            (false, true) => finished(record, line),
+            (false, false) => self.at_the_end(record, line),
         }
     }
 
@@ -178,8 +189,16 @@ impl Records {
         if record.is_empty() {
             Ok(None)
         } else {
-            finished(record, line)
+            self.at_the_end(record, line)
         }
+    }
+
+    /// A record behind which the input ends without a line end, blank line or separator.
+    fn at_the_end(&self, record: Vec<u8>, line: u64) -> io::Result<Option<Record>> {
+        Ok(finished(record, line)?.map(|record| Record {
+            is_unfinished: self.input.is_growing,
+            ..record
+        }))
     }
 
     /// Reads through the next `byte`, but never much beyond the longest record.
@@ -228,6 +247,7 @@ fn finished(record: Vec<u8>, line: u64) -> io::Result<Option<Record>> {
     Ok(Some(Record {
         body: record.into(),
         line: line + feeds as u64,
+        is_unfinished: false,
     }))
 }
 

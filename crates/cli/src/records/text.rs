@@ -11,6 +11,8 @@ use super::{CutBy, RECORD_BYTES_MAX};
 pub(super) struct Text {
     input: Box<dyn BufRead + Send>,
     cut_by: CutBy,
+    /// Somebody still writes it: half of a character or of a line end at its end is no mistake, and waits for the next run.
+    pub(super) is_growing: bool,
     /// None until enough of the input is there to tell.
     encoding: Option<Encoding>,
     /// Whether a carriage return alone ends a line, as it does where there are no line feeds; none until that is known.
@@ -34,6 +36,7 @@ impl Text {
         Self {
             input,
             cut_by,
+            is_growing: false,
             encoding: (cut_by == CutBy::Nothing).then_some(Encoding::Bytes),
             returns_end_lines: None,
             raw: Vec::new(),
@@ -64,13 +67,15 @@ impl Text {
 
     fn decode(&mut self) {
         if self.encoding.is_none()
-            && let Some((encoding, mark)) = Encoding::of(&self.raw, self.ended, self.cut_by)
+            && let Some((encoding, mark)) =
+                Encoding::of(&self.raw, self.ended, self.cut_by, self.is_growing)
         {
             self.raw.drain(..mark);
             self.encoding = Some(encoding);
         }
         if let Some(encoding) = self.encoding {
-            let decoded = encoding.decode(&mut self.raw, &mut self.decoded, self.ended);
+            let is_finished = self.ended && !self.is_growing;
+            let decoded = encoding.decode(&mut self.raw, &mut self.decoded, is_finished);
             self.broken = decoded.err();
         }
     }
@@ -106,7 +111,7 @@ impl Text {
             match rest.first() {
                 Some(b'\n') => {}
                 // A line end that was cut in two.
-                None if is_last => self.ready.push(b'\n'),
+                None if is_last && !self.is_growing => self.ready.push(b'\n'),
                 _ => self.ready.push(alone),
             }
         }

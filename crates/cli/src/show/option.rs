@@ -1,12 +1,14 @@
 //! Fields of the API as somebody at a terminal knows them: by the options that fill them.
 
 /// Fields, and their options. A part of a field, such as `headers[3].key`, has the same one.
-const OPTIONS: [(&str, &str); 42] = [
+const OPTIONS: [(&str, &str); 44] = [
     ("properties.ttl", "--ttl"),
     ("properties.delay", "--delay"),
     ("properties.deliver_at", "--at"),
     ("properties.priority", "--priority"),
     ("properties.content_type", "--content-type"),
+    ("properties.correlation_id", "--correlation-id"),
+    ("properties.reply_to", "--reply-to"),
     ("headers", "--header"),
     ("settings.lease_duration", "--lease"),
     ("settings.max_deliveries", "--max-deliveries"),

@@ -19,6 +19,7 @@ fn real_input_is_published_whole() {
     a_name_is_as_a_script_knows_it_until_somebody_deletes_it(&dev);
     what_release_0_1_stored_is_known_again(&dev, folder.path());
     text_is_read_as_it_was_saved(&dev, folder.path());
+    crate::growing::each_line_is_published_once(&dev, folder.path());
     a_signal_leaves_word_how_to_go_on(&dev);
     a_full_queue_leaves_word_how_to_go_on(&dev, folder.path());
 }
@@ -143,6 +144,10 @@ fn text_is_read_as_it_was_saved(dev: &Dev, folder: &Path) {
     let publish = ["publish", "text", "--lines", "--file"];
     let (code, text) = dev.refused(&[&publish, &[input.to_str().unwrap()][..]].concat());
     assert!(code == 5 && text.contains("line 3: UTF-16"), "{text}");
+    assert!(
+        text.contains("--whole-lines") && text.contains("--skip 2"),
+        "{text}"
+    );
     let received = dev.json(&["receive", "text", "-n", "3", "--ack"]);
     let bodies: Vec<&str> = received
         .iter()

@@ -133,6 +133,36 @@ fn marks_encodings_and_line_ends_change_no_message() {
     }
 }
 
+#[test]
+fn wherever_a_growing_text_is_cut_off_it_gives_its_whole_messages_and_no_others() {
+    let text = "one; Grüße\n\nдва; 中文 🙂\n two\n--\nlast\n\n";
+    let whole = |bytes: &[u8], split: &Split| -> Vec<_> {
+        let records = Records::new(Box::new(Slow::new(bytes, usize::MAX)), split.clone());
+        let records = records.growing(true).map(Result::unwrap);
+        let records = records.filter(|record| !record.is_unfinished);
+        records.map(|record| record.body).collect()
+    };
+    let separator = Split::Separator(b"\n--\n".to_vec());
+    for (split, count, line_ends) in [
+        (Split::Lines, 7, &["\n", "\r\n", "\r"][..]),
+        (Split::Stanzas, 2, &["\n", "\r\n", "\r"]),
+        (separator, 1, &["\n", "\r\n"]),
+    ] {
+        for (name, mark, write) in SAVED {
+            for line_end in line_ends {
+                let saved = save(&text.replace('\n', line_end), mark, write);
+                let all = whole(&saved, &split);
+                assert_eq!(all.len(), count, "{name}, {line_end:?}, {split:?}");
+                for length in 0..saved.len() {
+                    let found = whole(&saved[..length], &split);
+                    let what = format!("{name}, {line_end:?}, {split:?}, {length} bytes");
+                    assert!(all.starts_with(&found), "{what}: {found:?}");
+                }
+            }
+        }
+    }
+}
+
 fn with_line_ends(bodies: &[Vec<u8>], line_end: &str) -> Vec<Vec<u8>> {
     let texts = bodies.iter().map(|body| std::str::from_utf8(body).unwrap());
     texts
@@ -208,6 +238,7 @@ fn what_cannot_be_read_is_named_behind_what_can() {
             2,
             "line 3: UTF-16 has an even number",
         ),
+        (b"a\0\n\0b".to_vec(), 1, "line 2: UTF-16 has an even number"),
         (utf16("a\n", b"\x00\xD8b\0\n\0"), 1, "line 2: here is half"),
         (utf16("a\nb", b"\x00\xD8"), 1, "line 2: here is half"),
         (utf32(b"\xFF\xFE\0\0"), 0, "line 1: this text is in UTF-32"),

@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
-use ticketrail_client::{Client, OpenedProducer, ProducerExpectation, Reason};
+use ticketrail_client::{OpenedProducer, ProducerExpectation, Published, Reason};
 
 use super::go_on::refused;
-use super::many::{Input, Place};
-use super::{Context, publication, source};
+use super::input::{Input, Place};
+use super::{Context, publication};
 use crate::args::{NameMustBe, Publish};
 use crate::failure::{Effect, Failure, Result};
 use crate::show;
@@ -49,69 +49,133 @@ pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProd
 
 /// The name that is published under, as it is now.
 pub(super) struct Before<'a> {
-    pub(super) client: &'a Client,
+    pub(super) context: &'a Context,
     pub(super) args: &'a Publish,
     pub(super) producer: &'a OpenedProducer,
 }
 
+/// A message of the input that is not the one that was stored in its place.
+pub(super) struct Changed {
+    pub(super) place: Place,
+    pub(super) body: Bytes,
+}
+
 impl Before<'_> {
     /// Takes as many messages from the input as were stored before, and sends those again that the cluster may know: it says
-    /// which is another one, and stores none of them.
+    /// which is another one, and stores none of them. Then publishes those that --correct names; how many.
     ///
     /// Nothing behind them is sent before all of this is answered, since the cluster would take it.
-    pub(super) async fn compare(&self, input: &mut Input<'_>) -> Result {
-        let stored = self.producer.last_sequence();
+    pub(super) async fn compare(&self, input: &mut Input<'_>) -> Result<u64> {
+        let args = self.args;
+        let is_stored = |number: &u64| *number > args.skip && *number <= self.last();
+        if let Some(number) = args.correct.iter().find(|number| !is_stored(number)) {
+            let name = self.name();
+            return Err(Failure::Refused(format!(
+                "--correct {number}: `{name}` has not stored that message; nothing was published"
+            )));
+        }
+        let changed = self.changed(input).await?;
+        let (named, others): (Vec<_>, Vec<_>) = changed
+            .into_iter()
+            .partition(|one| args.correct.contains(&one.place.number));
+        // A run without --whole-lines stored a part of the last one, and that is not whole yet.
+        let found = input.taken() + u64::from(input.unfinished().is_some());
+        // A copy that is not complete yet may end in the middle of a message.
+        let is_cut_off = |one: &Changed| {
+            found < self.last() && one.place.number == found && self.sequence(one.place) > 1
+        };
+        if let Some(first) = others.first().filter(|first| !is_cut_off(first)) {
+            return Err(match others.len() == 1 && found >= self.last() {
+                true => self.one_changed(first).await,
+                false => self.another_input(first),
+            });
+        }
+        if self.producer.last_sequence() > 0 && found < self.last() {
+            return Err(self.shorter(found));
+        }
+        self.correct(&named).await
+    }
+
+    /// The --idempotent name.
+    pub(super) fn name(&self) -> &str {
+        self.args.idempotent.as_deref().unwrap_or_default()
+    }
+
+    /// The number in the input of the last message that was stored.
+    pub(super) fn last(&self) -> u64 {
+        self.args.skip.saturating_add(self.producer.last_sequence())
+    }
+
+    /// The sequence of a message under the name.
+    pub(super) fn sequence(&self, place: Place) -> u64 {
+        place.number - self.args.skip
+    }
+
+    /// Those that differ, up to the second one that --correct does not name: that is another input.
+    async fn changed(&self, input: &mut Input<'_>) -> Result<Vec<Changed>> {
         let mut checks = FuturesOrdered::new();
-        while input.taken() < stored {
-            let Some((place, body)) = input.next().await? else {
+        let (mut changed, mut unnamed) = (Vec::new(), 0);
+        let mut is_read = false;
+        while unnamed < 2 {
+            if !is_read && input.taken() < self.last() && checks.len() < AT_A_TIME {
+                match input.next().await? {
+                    Some((place, body)) if self.may_be_known(place) => {
+                        checks.push_back(self.check(place, body));
+                    }
+                    next => is_read = next.is_none(),
+                }
+                continue;
+            }
+            let Some(checked) = checks.next().await else {
                 break;
             };
-            let is_last = place.number > stored.saturating_sub(LAST_KNOWN_MAX);
-            if place.number <= FIRST_KNOWN || is_last {
-                checks.push_back(self.check(place, body));
-            }
-            if checks.len() >= AT_A_TIME
-                && let Some(checked) = checks.next().await
-            {
-                checked?;
+            if let Some(one) = checked? {
+                unnamed += usize::from(!self.args.correct.contains(&one.place.number));
+                changed.push(one);
             }
         }
-        while let Some(checked) = checks.next().await {
-            checked?;
-        }
-        match input.taken() < stored {
-            true => Err(shorter(self.args, input.taken(), stored)),
-            false => Ok(()),
-        }
+        Ok(changed)
     }
 
-    /// Refused where the cluster knows another message in this place.
-    async fn check(&self, place: Place, body: Bytes) -> Result {
+    fn may_be_known(&self, place: Place) -> bool {
+        self.sequence(place) <= FIRST_KNOWN || self.last() - place.number < LAST_KNOWN_MAX
+    }
+
+    /// The message, where the cluster knows another one in its place, and not this one as its correction.
+    async fn check(&self, place: Place, body: Bytes) -> Result<Option<Changed>> {
         let forms = undecoded(&body, place.number == 1);
-        for body in std::iter::once(body).chain(forms) {
-            if self.is_known(place, body).await? {
-                return Ok(());
+        for form in std::iter::once(body.clone()).chain(forms) {
+            if self.known(place, form).await?.is_some() {
+                return Ok(None);
             }
         }
-        let name = self.args.idempotent.as_deref().unwrap_or_default();
-        let what = format!(
-            "{} is not what `{name}` stored before as message {} (SEQUENCE_REUSED)",
-            place.in_words(self.args),
-            show_count(place.number)
-        );
-        let was_last = place.number == self.producer.last_sequence();
-        Err(another_input(&what, was_last))
+        let changed = Changed { place, body };
+        Ok((!self.is_corrected(&changed).await?).then_some(changed))
     }
 
-    /// Sends this body again under its old sequence: `false` where the cluster knows another one.
-    async fn is_known(&self, place: Place, body: Bytes) -> Result<bool> {
+    /// Sends this body again under its old sequence: nothing where the cluster knows another one.
+    pub(super) async fn known(&self, place: Place, body: Bytes) -> Result<Option<Published>> {
+        self.send(self.producer, self.sequence(place), place, body)
+            .await
+    }
+
+    /// Publishes a body under a sequence: nothing where another one is stored under it.
+    pub(super) async fn send(
+        &self,
+        producer: &OpenedProducer,
+        sequence: u64,
+        place: Place,
+        body: Bytes,
+    ) -> Result<Option<Published>> {
         let sent = [publication(self.args, body)];
-        let stored = self
+        match self
+            .context
             .client
-            .publish_sequenced(self.producer, place.number, sent);
-        match stored.await {
-            Ok(_) => Ok(true),
-            Err(error) if error.is(Reason::SequenceReused) => Ok(false),
+            .publish_sequenced(producer, sequence, sent)
+            .await
+        {
+            Ok(published) => Ok(Some(published.into_iter().next().unwrap_or_default())),
+            Err(error) if error.is(Reason::SequenceReused) => Ok(None),
             Err(error) => Err(refused(self.args, place, error)),
         }
     }
@@ -140,31 +204,6 @@ fn undecoded(body: &[u8], is_first: bool) -> Vec<Bytes> {
     forms.retain(|form| form[..] != *body);
     forms.dedup();
     forms.into_iter().map(Bytes::from).collect()
-}
-
-fn shorter(args: &Publish, found: u64, stored_before: u64) -> Failure {
-    let what = format!(
-        "`{}` has stored {} message{} before, and {} has only {}",
-        args.idempotent.as_deref().unwrap_or_default(),
-        show_count(stored_before),
-        plural(stored_before),
-        source(args),
-        show_count(found),
-    );
-    another_input(&what, false)
-}
-
-/// `was_last`: what differs was the last message of the input before.
-fn another_input(what: &str, was_last: bool) -> Failure {
-    let cause = match was_last {
-        true => "\n  it was the last one then, and may have been written only in part",
-        false => "",
-    };
-    Failure::Refused(format!(
-        "{what}; nothing was published{cause}\n  an --idempotent name is for one input, which may only grow at its end, by whole \
-         lines: give another input another name\n  the queue or exchange, the headers, the content type, the priority and \
-         the times belong to it"
-    ))
 }
 
 /// Says how far the name is, before new messages are sent: who misspelt it may still stop them.

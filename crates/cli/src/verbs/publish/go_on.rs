@@ -1,10 +1,13 @@
 //! Where many messages stopped on their way, and how to go on.
 
+use std::io;
+
 use ticketrail_client::{Error, Reason};
 use tokio::signal::unix::SignalKind;
 
-use super::many::{Place, Tally};
-use super::{SAFE_WITH_NAME, explained, split};
+use super::input::Place;
+use super::many::Tally;
+use super::{SAFE_WITH_NAME, explained, source, split};
 use crate::args::Publish;
 use crate::failure::{Effect, Failure};
 use crate::records::Split;
@@ -33,6 +36,9 @@ pub(super) fn refused(args: &Publish, place: Place, error: Error) -> Failure {
             "somebody deleted the name `{name}`: the same command would publish all of it again"
         )),
         _ if is_wrong && is_option => failure,
+        Some(_) if is_wrong => failure.hint(
+            "correct that message in the input, and run the same command again: nothing is stored twice",
+        ),
         _ if is_wrong => failure.hint("correct that message: no server takes it as it is"),
         Some(_) if is_unknown => failure.with_effect(Effect::Repeatable),
         Some(_) => failure.hint("run the same command again to go on: nothing is stored twice"),
@@ -44,6 +50,42 @@ pub(super) fn refused(args: &Publish, place: Place, error: Error) -> Failure {
         true => failure.hint(go_on(stored)).with_effect(Effect::Partly),
         false => failure,
     }
+}
+
+/// The input cannot be read behind so many messages.
+pub(super) fn unreadable(args: &Publish, read: u64, error: &io::Error) -> Failure {
+    let mut lines = vec![format!("{}: {error}", source(args))];
+    if split(args) != Split::Whole
+        && !args.whole_lines
+        && error.kind() == io::ErrorKind::InvalidData
+    {
+        lines.push("if it is still being written, give --whole-lines".to_owned());
+    }
+    match &args.idempotent {
+        Some(_) => lines.push(
+            "when it can be read, run the same command again: nothing is stored twice".to_owned(),
+        ),
+        None if read > args.skip => lines.push(go_on(read)),
+        None => {}
+    }
+    Failure::Local(lines.join("\n  "))
+}
+
+/// That the last message was not published, since it is still being written, and how it will be.
+pub(super) fn left_out(args: &Publish, place: Place) -> String {
+    let skip = match &args.idempotent {
+        None if place.number - 1 > args.skip => format!(" with --skip {}", place.number - 1),
+        _ => String::new(),
+    };
+    // Alone it stands for --lines, without which all of the input would be one message.
+    let finished = match split(args) == Split::Lines && !args.split.lines {
+        true => "with --lines in the place of --whole-lines",
+        false => "without --whole-lines",
+    };
+    format!(
+        "{} has no end yet and is left out: run the same command{skip} later, or {finished} if the input is finished",
+        place.in_words(args)
+    )
 }
 
 /// How to publish the rest of an input, of which so many messages are stored.

@@ -1,10 +1,8 @@
 //! Many messages over one stream, in their order. The first one that is refused ends it.
 
-use std::io;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use ticketrail_client::{Confirm, Error, Producer};
 use tokio::signal::unix::SignalKind;
@@ -12,17 +10,16 @@ use tokio::sync::mpsc;
 
 use super::before::{self, Before};
 use super::delayed::{self, Waiting};
-use super::go_on::{refused, stopped};
-use super::{Context, destination_json, publication, source, split};
+use super::go_on::{left_out, refused, stopped};
+use super::input::{Input, Place};
+use super::{Context, destination_json, publication};
 use crate::args::Publish;
 use crate::failure::{Failure, Result};
-use crate::records::{Record, Records, Split};
+use crate::records::Records;
 use crate::show;
 use crate::signals;
 use crate::units::{plural, show_about, show_count};
 
-/// How many records wait between the reader and the producer.
-const RECORDS_AHEAD: usize = 1_024;
 /// How many confirms wait to be looked at: more than can be unconfirmed.
 const CONFIRMS_AHEAD: usize = 4_096;
 /// How long a signal leaves for the confirms of what was sent.
@@ -37,17 +34,16 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
     let stored_before = opened.last_sequence();
     let mut input = Input::new(args, records);
     while input.taken() < args.skip && input.next().await?.is_some() {}
-    if stored_before > 0 {
-        let before = Before {
-            client: &context.client,
-            args,
-            producer: &opened,
-        };
-        tokio::select! {
-            compared = before.compare(&mut input) => compared?,
-            by = signals::stop_signal() => return Err(stopped(args, by, &Tally::default())),
-        }
-    }
+    let before = Before {
+        context,
+        args,
+        producer: &opened,
+    };
+    let corrected = tokio::select! {
+        biased;
+        corrected = before.compare(&mut input) => corrected?,
+        by = signals::stop_signal() => return Err(stopped(args, by, &Tally::default())),
+    };
     before::tell(context, args, stored_before);
     let producer = context
         .client
@@ -79,6 +75,7 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
         }
     };
     let mut tally = counted.map_err(|error| Failure::local("counting", error))?;
+    (tally.corrected, tally.unfinished) = (corrected, input.unfinished());
     let reported = report(context, args, &tally, started.elapsed(), stored_before);
     if let Some((place, error)) = tally.failed.take() {
         return Err(refused(args, place, error));
@@ -89,68 +86,6 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
     sent?;
     reported?;
     Ok(producer.close().await?)
-}
-
-/// Where a message begins in the input.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
-    /// Of the message, from 1.
-    pub(super) number: u64,
-    line: u64,
-}
-
-impl Place {
-    pub(super) fn in_words(self, args: &Publish) -> String {
-        let (number, line) = (show_count(self.number), show_count(self.line));
-        match split(args) {
-            Split::Whole => source(args),
-            Split::Lines => format!("line {line} of {}", source(args)),
-            _ => format!("message {number} of {} (line {line})", source(args)),
-        }
-    }
-}
-
-/// The messages of the input. They are read on a thread of its own, since files and pipes block.
-pub(super) struct Input<'a> {
-    args: &'a Publish,
-    records: mpsc::Receiver<io::Result<Record>>,
-    taken: u64,
-}
-
-impl<'a> Input<'a> {
-    fn new(args: &'a Publish, records: Records) -> Self {
-        let (sender, receiver) = mpsc::channel(RECORDS_AHEAD);
-        tokio::task::spawn_blocking(move || {
-            for record in records {
-                if sender.blocking_send(record).is_err() {
-                    return;
-                }
-            }
-        });
-        Self {
-            args,
-            records: receiver,
-            taken: 0,
-        }
-    }
-
-    /// How many messages were taken from it.
-    pub(super) fn taken(&self) -> u64 {
-        self.taken
-    }
-
-    pub(super) async fn next(&mut self) -> Result<Option<(Place, Bytes)>> {
-        let Some(read) = self.records.recv().await else {
-            return Ok(None);
-        };
-        let record = read.map_err(|error| Failure::local(source(self.args), error))?;
-        self.taken += 1;
-        let place = Place {
-            number: self.taken,
-            line: record.line,
-        };
-        Ok(Some((place, record.body)))
-    }
 }
 
 /// Sends message after message until the input or the producer ends.
@@ -188,6 +123,10 @@ pub(super) struct Tally {
     /// The signal after which the confirms did not come in time, and how many did not.
     given_up: Option<SignalKind>,
     pub(super) unconfirmed: u64,
+    /// Old ones that had changed, and were published once more.
+    corrected: u64,
+    /// The one at the end that is still being written.
+    unfinished: Option<Place>,
 }
 
 /// Looks at the confirms in their order, until the first refusal.
@@ -261,6 +200,12 @@ fn report(
         if args.optional {
             object["dropped"] = dropped.into();
         }
+        if !args.correct.is_empty() {
+            object["corrected"] = tally.corrected.into();
+        }
+        if args.whole_lines {
+            object["unfinished_line"] = tally.unfinished.map(|place| place.line).into();
+        }
         if delayed::is_any(args) {
             object["message_ids"] = tally.ids.json();
         }
@@ -284,6 +229,9 @@ fn report(
     delayed::tell(context, args, &tally.ids);
     if dropped > 0 {
         show::remark(&dropped_in_words(dropped, stored));
+    }
+    if let Some(place) = tally.unfinished.filter(|_| tally.failed.is_none()) {
+        show::remark(&left_out(args, place));
     }
     Ok(())
 }

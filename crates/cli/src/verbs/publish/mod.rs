@@ -1,8 +1,12 @@
 //! `ticketrail publish`: one message, or a stream of them from real input (`many`).
 
 mod before;
+mod changed;
+mod command_line;
+mod correction;
 mod delayed;
 mod go_on;
+mod input;
 mod many;
 
 use std::fs::File;
@@ -29,11 +33,11 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
     let split = split(&args);
     if split != Split::Whole {
         if args.body.as_ref().is_some_and(|body| body != "-") {
-            let text =
-                "--lines, --stanzas and --separator cut a file or standard input, not a BODY";
+            let text = "--lines, --whole-lines, --stanzas and --separator cut a file or standard input, not a BODY";
             return Err(Failure::Usage(text.to_owned()));
         }
-        return many::publish(context, &args, Records::new(open(&args)?, split)).await;
+        let records = Records::new(open(&args)?, split).growing(args.whole_lines);
+        return many::publish(context, &args, records).await;
     }
     if args.skip > 0 {
         let text = "--skip leaves out messages of many: give --lines, --stanzas or --separator";
@@ -163,11 +167,16 @@ fn source(args: &Publish) -> String {
     }
 }
 
+fn is_standard_input(args: &Publish) -> bool {
+    let is_file = |path: &Path| path != Path::new("-");
+    args.body.as_ref().is_none_or(|body| body == "-") && !args.file.as_deref().is_some_and(is_file)
+}
+
 fn split(args: &Publish) -> Split {
     match &args.split.separator {
         Some(separator) => Split::Separator(separator.0.clone()),
-        None if args.split.lines => Split::Lines,
         None if args.split.stanzas => Split::Stanzas,
+        None if args.split.lines || args.whole_lines => Split::Lines,
         None => Split::Whole,
     }
 }
@@ -196,6 +205,12 @@ fn publication(args: &Publish, body: Bytes) -> Publication {
     }
     if let Some(content_type) = &args.content_type {
         message = message.content_type(content_type);
+    }
+    if let Some(queue) = &args.reply_to {
+        message = message.reply_to(queue);
+    }
+    if let Some(id) = &args.correlation_id {
+        message = message.correlation_id(id);
     }
     if let Some(priority) = args.priority {
         message = message.priority(priority);

@@ -1,0 +1,82 @@
+//! `--correct N`: a message that has changed since it was stored is published once more.
+//!
+//! The place of the old message is taken for good, so the new one has a producer name of its own. That stores it once, and tells later
+//! runs that the difference is settled.
+
+use ticketrail_client::{ProducerExpectation, Reason};
+
+use super::before::{Before, Changed};
+use super::go_on::refused;
+use crate::failure::Result;
+use crate::show;
+
+/// So much of a name stands in that of a correction, which may have 255 bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+impl Before<'_> {
+    /// Whether this message is the last correction that was published for its place.
+    pub(super) async fn is_corrected(&self, changed: &Changed) -> Result<bool> {
+        let (client, name) = (&self.context.client, self.name_of_correction(changed));
+        let opened = client.open_producer_expecting(&name, ProducerExpectation::Known);
+        let producer = match opened.await {
+            Ok(producer) if producer.last_sequence() > 0 => producer,
+            Ok(_) => return Ok(false),
+            // A cluster that is being upgraded from release 0.1.0 cannot be asked so.
+            Err(error) if error.is(Reason::ProducerNotFound) || error.is(Reason::NotYet) => {
+                return Ok(false);
+            }
+            Err(error) => return Err(refused(self.args, changed.place, error)),
+        };
+        let last = producer.last_sequence();
+        let known = self.send(&producer, last, changed.place, changed.body.clone());
+        Ok(known.await?.is_some())
+    }
+
+    /// Publishes these messages; how many they are.
+    pub(super) async fn correct(&self, all: &[Changed]) -> Result<u64> {
+        for changed in all {
+            let place = changed.place;
+            let name = self.name_of_correction(changed);
+            let opened = self.context.client.open_producer(&name).await;
+            let producer = opened.map_err(|error| refused(self.args, place, error))?;
+            let next = producer.last_sequence() + 1;
+            let published = self
+                .send(&producer, next, place, changed.body.clone())
+                .await?;
+            let id = published.unwrap_or_default().message_id;
+            let place = place.in_words(self.args);
+            self.remark(&format!("{place} is published as it is now: message {id}"));
+        }
+        for number in &self.args.correct {
+            if all.iter().all(|changed| changed.place.number != *number) {
+                self.remark(&format!(
+                    "--correct {number} publishes nothing: that message is stored as it is, is unfinished, or is too old to be compared"
+                ));
+            }
+        }
+        Ok(all.len() as u64)
+    }
+
+    fn remark(&self, text: &str) {
+        if !self.context.show.is_json() {
+            show::remark(text);
+        }
+    }
+
+    /// With a part of the producer's id: a name that is deleted and used again has no corrections.
+    fn name_of_correction(&self, changed: &Changed) -> String {
+        let id = show::hex(self.producer.id());
+        format!(
+            "{}.correction-{}.{}",
+            shortened(self.name()),
+            self.sequence(changed.place),
+            &id[id.len().saturating_sub(8)..]
+        )
+    }
+}
+
+/// A name that leaves room for an ending.
+pub(super) fn shortened(name: &str) -> &str {
+    let mut ends = (0..=name.len().min(NAME_BYTES_MAX)).rev();
+    &name[..ends.find(|end| name.is_char_boundary(*end)).unwrap_or(0)]
+}
