@@ -103,6 +103,7 @@ impl Queue {
             parked: group.parked.len(),
             bytes: u64::try_from(messages.bytes).unwrap_or(u64::MAX),
             consumers: group.sessions.len() as u64,
+            active: group.active.as_deref().copied(),
             next_offset: messages.next_offset,
             created_at: self.created_at,
             oldest_ready: oldest.map(|message| message.published_at),

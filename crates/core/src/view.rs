@@ -57,6 +57,8 @@ pub struct QueueView<'a> {
     pub bytes: u64,
     /// Sessions on it, those in their grace included.
     pub consumers: u64,
+    /// The one of them that gets messages, in a queue with a single active consumer.
+    pub active: Option<SessionId>,
     /// Offset that the next message gets.
     pub next_offset: Offset,
     /// When it was created; none where that was not recorded.

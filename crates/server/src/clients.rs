@@ -1,13 +1,20 @@
 //! Who is connected to this node: for an operator who wants to know before a stop, or because of a client that misbehaves.
 
+mod destinations;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use ticketrail_broker::namespace_or_default;
+use ticketrail_proto::v1::PublishItem;
 use tokio::time::Instant;
 use tonic::codegen::http::HeaderMap;
 use tonic::codegen::http::header::USER_AGENT;
+
+pub(crate) use destinations::Destination;
+use destinations::Destinations;
 
 /// Of what a client says it is.
 const PROGRAM_CHARS_MAX: usize = 100;
@@ -30,6 +37,7 @@ pub(crate) struct Client {
     calls: AtomicU64,
     publishes: AtomicBool,
     program: OnceLock<String>,
+    destinations: Mutex<Destinations>,
 }
 
 /// Keeps a connection among those that are open until it is dropped.
@@ -48,6 +56,7 @@ impl Clients {
             calls: AtomicU64::new(0),
             publishes: AtomicBool::new(false),
             program: OnceLock::new(),
+            destinations: Mutex::default(),
         });
         let place = self.came.fetch_add(1, Ordering::Relaxed);
         self.lock().insert(place, Arc::clone(&client));
@@ -86,6 +95,22 @@ impl Client {
             // Another call may have been quicker: it says the same.
             let _ = self.program.set(program);
         }
+    }
+
+    /// It sends a batch of messages, to a namespace whose name is checked.
+    pub(crate) fn sends(&self, namespace: &str, items: &[PublishItem]) {
+        let namespace = namespace_or_default(namespace);
+        self.lock().note(namespace, items, Instant::now());
+    }
+
+    /// Where it published to last, the latest first.
+    pub(crate) fn destinations(&self) -> Vec<Destination> {
+        self.lock().0.clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Destinations> {
+        let locked = self.destinations.lock();
+        locked.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// How many calls and streams it began.

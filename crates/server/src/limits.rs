@@ -175,6 +175,12 @@ pub(crate) const FULL_QUEUES_MAX: usize = 1_000;
 pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
 /// ...each with so many of its consumers.
 pub(crate) const CONSUMERS_TOLD_MAX: usize = 10;
+/// Queues and exchanges of which it is kept that a connection published to them...
+pub(crate) const DESTINATIONS_KEPT_MAX: usize = 10;
+/// ...and so many of all connections are told of in one answer.
+pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
+/// Queues and exchanges that the log names of those that one topology deleted.
+pub(crate) const DELETED_NAMED_MAX: usize = 100;
 /// Queues that are looked at before the state is let go of.
 pub(crate) const QUEUES_PER_HOLD: usize = 500;
 /// Text of an answer that is sent at a time.

@@ -7,7 +7,7 @@ use std::mem;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use ticketrail_core::{JobId, JobState, QueueId, State};
+use ticketrail_core::{JobId, JobState, JobTask, QueueId, State};
 use tokio::time::{Instant, sleep_until};
 
 use super::filter::MessageFilter;
@@ -42,6 +42,20 @@ pub(crate) async fn work(inner: Arc<Inner>) {
             () = inner.hub.letters().came(), if lead.is_leader => {}
             () = at(due) => {}
         }
+    }
+}
+
+/// Says how many letters a job has deleted, when it is done, cancelled or paused. The node that took the call has said who asked for it.
+fn tell_deleted(inner: &Inner, id: JobId) {
+    let job = inner.replica.with_state(|state| state.job(id).cloned());
+    if let Some(job) = job.filter(|job| job.task == JobTask::Delete) {
+        tracing::info!(
+            namespace = job.namespace,
+            name = job.queue_name,
+            messages = job.moved,
+            job = id.0,
+            "a job deleted dead letters"
+        );
     }
 }
 
@@ -96,6 +110,9 @@ impl Desk {
             let running = jobs.filter(|(_, job)| job.state == JobState::Running);
             running.map(|(id, _)| id).collect::<BTreeSet<JobId>>()
         });
+        for id in self.jobs.keys().filter(|id| !running.contains(id)) {
+            tell_deleted(inner, *id);
+        }
         self.jobs.retain(|id, _| running.contains(id));
         let now = Instant::now();
         for id in running {

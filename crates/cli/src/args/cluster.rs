@@ -23,11 +23,14 @@ pub(crate) enum Cluster {
         #[arg(long)]
         wait: bool,
     },
-    /// Show who is connected: where from, to which node, and what they consume
+    /// Show who is connected: where from, to which node, what they publish to and what they consume
     Clients {
         /// Only those that consume this queue
         #[arg(long)]
         queue: Option<String>,
+        /// Only those that publish to the queue or exchange of this name
+        #[arg(long, value_name = "NAME", conflicts_with = "queue")]
+        publishes_to: Option<String>,
     },
     /// Add a running node with an empty disk, as a learner; for a member: set its addresses
     ///

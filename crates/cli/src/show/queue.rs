@@ -61,6 +61,11 @@ pub(crate) fn pairs(
     if settings.single_active_consumer {
         let text = "one consumer at a time, others stand by";
         pairs.push(("messages go to", text.to_owned()));
+        pairs.extend(queue.active_consumer.as_ref().map(|active| {
+            let (session, node) = (super::hex(&active.session_id), active.node_id);
+            let text = format!("{} on node {node}, session {session}", active.client);
+            ("active consumer", text.trim_start().to_owned())
+        }));
     }
     pairs.push(("", String::new()));
     pairs.extend(stats_pairs(stats));

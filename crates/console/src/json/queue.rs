@@ -5,7 +5,7 @@ use ticketrail_client::overview::is_full;
 use ticketrail_client::proto::Queue;
 use ticketrail_client::{OverflowPolicy, QueueKind, QueueSettings, QueueStats, RejectPolicy};
 
-use super::{seconds, time};
+use super::{hex, seconds, time};
 
 /// A queue with its settings, and its counts where they are known.
 pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
@@ -19,6 +19,9 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "full": stats.map(|stats| refuses_messages(queue, stats)),
         "dead_letter_blocked": queue.dead_letter_blocked,
         "exclusive": queue.exclusive,
+        "active_consumer": queue.active_consumer.as_ref().map(|active| json!({
+            "session_id": hex(&active.session_id), "client": active.client, "node_id": active.node_id,
+        })),
         "settings": queue.settings.as_ref().map(settings_json),
         "stats": stats.map(stats_json),
     })

@@ -16,6 +16,7 @@ mod peek;
 mod publish_stream;
 mod publisher;
 mod queue_admin;
+mod removal;
 mod server;
 mod stream;
 mod topology;

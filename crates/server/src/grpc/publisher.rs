@@ -6,9 +6,10 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::publisher_service_server::PublisherService;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::call::{Deadline, MessageShares};
+use super::call::{Deadline, MessageShares, caller};
 use super::convert::{self, Checked};
 use super::publish_stream;
+use super::removal::Removal;
 use super::stream::{Frames, Outbox};
 use super::topology;
 use crate::limits;
@@ -38,7 +39,9 @@ impl PublisherService for Publisher {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let (outbox, frames) = Outbox::new();
         let node = self.0.clone();
-        let serve = publish_stream::serve(node, trace, request.into_inner(), shares, outbox);
+        let client = caller(&request);
+        let serve =
+            publish_stream::serve(node, client, trace, request.into_inner(), shares, outbox);
         self.0.streams.spawn(async move {
             serve.await;
             drop(place);
@@ -121,6 +124,7 @@ impl PublisherService for Publisher {
         &self,
         request: Request<v1::CancelDelayedRequest>,
     ) -> Result<Response<v1::CancelDelayedResponse>, Status> {
+        let removal = Removal::by(&request, "cancelled delayed messages");
         let (request, deadline) = self.0.taken(request)?;
         let v1::CancelDelayedRequest {
             namespace,
@@ -132,11 +136,18 @@ impl PublisherService for Publisher {
         if let Some(queue) = &queue {
             check::name(queue, "queue")?;
         }
-        let written = self
+        let ids = cancelled(message_ids)?;
+        let asked = ids.len();
+        let mut removal = removal.of(&namespace, queue.as_deref());
+        let cancelling = self
             .0
             .broker
-            .cancel_delayed(&namespace, queue, cancelled(message_ids)?, deadline)
-            .await?;
+            .cancel_delayed(&namespace, queue, ids, deadline);
+        let written = removal.outcome(cancelling).await?;
+        let messages = asked.saturating_sub(written.value.len()) as u64;
+        if messages > 0 {
+            removal.tell_messages(messages);
+        }
         let missing = written.value.into_iter();
         Ok(Response::new(v1::CancelDelayedResponse {
             missing_message_ids: missing.map(|message| message.0).collect(),
@@ -152,8 +163,12 @@ impl Publisher {
     ) -> Checked<v1::PublishResponse> {
         self.0.check_forward(&request)?;
         let (deadline, trace) = (Deadline::of(&request), convert::trace(&request));
+        let client = caller(&request);
         let request = request.into_inner();
         check::namespace(&request.namespace)?;
+        if let Some(client) = client {
+            client.sends(&request.namespace, &request.items);
+        }
         let known_by = convert::known_by(request.producer.as_ref(), &request.request_id)?;
         let mut publishing = self.0.spans.publishing(&request.items, &trace);
         let limits = &self.0.limits;

@@ -12,6 +12,7 @@ use tonic::{Request, Response, Status};
 use super::call::Deadline;
 use super::convert::{self, Checked, duration_to_proto};
 use super::leases;
+use super::removal::Removal;
 use crate::node::SharedNode;
 
 /// `ticketrail.v1.QueueAdminService`.
@@ -25,17 +26,18 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::PurgeQueueResponse>, Status> {
         self.0.check_forward(&request)?;
         let deadline = Deadline::of(&request);
+        let removal = Removal::by(&request, "purged a queue");
         let v1::PurgeQueueRequest {
             namespace,
             queue,
             include_delayed,
         } = request.into_inner();
         check::queue(&namespace, &queue, "queue")?;
-        let written = self
-            .0
-            .broker
-            .purge_queue(&namespace, &queue, include_delayed, deadline)
-            .await?;
+        let mut removal = removal.of(&namespace, Some(&queue));
+        let broker = &self.0.broker;
+        let purging = broker.purge_queue(&namespace, &queue, include_delayed, deadline);
+        let written = removal.outcome(purging).await?;
+        removal.tell_messages(written.value);
         Ok(Response::new(v1::PurgeQueueResponse {
             purged: written.value,
             position: written.position.map(convert::commit_position),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::{Value, json};
-use ticketrail_client::proto::{Client, ListClientsResponse};
+use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
 use ticketrail_client::{ClientOptions, Error};
 
 use super::super::Context;
@@ -25,7 +25,11 @@ const TITLES: [&str; 7] = [
     "CONSUMES",
 ];
 
-pub(super) async fn run(context: &Context, queue: Option<&str>) -> Result {
+pub(super) async fn run(
+    context: &Context,
+    queue: Option<&str>,
+    publishes_to: Option<&str>,
+) -> Result {
     let seen = super::status::ask_members(context).await;
     let up = seen.iter().filter(|one| one.answer.is_ok());
     let asked = up.map(|one| list(context, &one.endpoint));
@@ -44,6 +48,10 @@ pub(super) async fn run(context: &Context, queue: Option<&str>) -> Result {
         let wanted = clients.into_iter().filter(|client| {
             queue.is_none_or(|queue| client.consumers.iter().any(|one| one.queue == queue))
         });
+        let wanted = wanted.filter(|client| {
+            let mut all = client.destinations.iter();
+            publishes_to.is_none_or(|to| all.any(|one| one.queue == to || one.exchange == to))
+        });
         rows.extend(wanted.map(|client| (node_id, client)));
     }
     if context.show.is_json() {
@@ -55,7 +63,7 @@ pub(super) async fn run(context: &Context, queue: Option<&str>) -> Result {
     if !rows.is_empty() {
         let mut table = show::table(&TITLES);
         for (node, client) in &rows {
-            table.add_row(cells(*node, client));
+            table.add_row(cells(*node, client, &context.global.namespace));
         }
         context.show.line(&show::lines(&table))?;
     }
@@ -64,9 +72,11 @@ pub(super) async fn run(context: &Context, queue: Option<&str>) -> Result {
         0 => String::new(),
         others => format!(", and {} more that no node lists", show_count(others)),
     };
-    let of = queue.map_or_else(String::new, |queue| {
-        format!(" that consume `{}`", name(queue))
-    });
+    let of = match (queue, publishes_to) {
+        (Some(queue), _) => format!(" that consume `{}`", name(queue)),
+        (None, Some(to)) => format!(" that publish to `{}`", name(to)),
+        (None, None) => String::new(),
+    };
     show::remark(&format!(
         "{} connection{}{of}{more}",
         show_count(count),
@@ -82,12 +92,13 @@ async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, 
     options.connect_lazy([endpoint])?.clients().await
 }
 
-fn cells(node: u64, client: &Client) -> [String; 7] {
-    let consumes = client.consumers.iter().map(|one| match one.messages {
-        0 => name(&one.queue),
-        held => format!("{} ({} held)", name(&one.queue), show_count(held)),
-    });
-    let consumes: Vec<String> = consumes.collect();
+/// `namespace`: that of this command, which need not be named.
+fn cells(node: u64, client: &Client, namespace: &str) -> [String; 7] {
+    let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
+    let destinations = client.destinations.iter();
+    let publishes: Vec<String> = destinations
+        .map(|one| destination(one, namespace))
+        .collect();
     let or_dash = |text: String| {
         if text.is_empty() {
             "-".to_owned()
@@ -101,9 +112,37 @@ fn cells(node: u64, client: &Client) -> [String; 7] {
         about(client.connected_for.as_ref()),
         or_dash(name(&client.program)),
         show_count(client.calls),
-        if client.publishes { "yes" } else { "-" }.to_owned(),
+        match client.publishes && publishes.is_empty() {
+            // It has sent no message yet, or its node is of an older release.
+            true => "yes".to_owned(),
+            false => or_dash(publishes.join(", ")),
+        },
         or_dash(consumes.join(", ")),
     ]
+}
+
+fn consumer(consumer: &ClientConsumer) -> String {
+    let role = consumer.active.map(|is_active| match is_active {
+        true => "active".to_owned(),
+        false => "stands by".to_owned(),
+    });
+    let held = (consumer.messages > 0).then(|| format!("{} held", show_count(consumer.messages)));
+    let remarks: Vec<String> = role.into_iter().chain(held).collect();
+    match remarks.is_empty() {
+        true => name(&consumer.queue),
+        false => format!("{} ({})", name(&consumer.queue), remarks.join(", ")),
+    }
+}
+
+fn destination(destination: &ClientDestination, namespace: &str) -> String {
+    let mut text = match destination.exchange.as_str() {
+        "" => name(&destination.queue),
+        exchange => format!("exchange {}", name(exchange)),
+    };
+    if destination.namespace != namespace {
+        text = format!("{text} in {}", name(&destination.namespace));
+    }
+    format!("{text} ({} sent)", show_count(destination.messages))
 }
 
 fn object(node: u64, client: &Client) -> Value {
@@ -115,6 +154,17 @@ fn object(node: u64, client: &Client) -> Value {
             "session_id": hex(&one.session_id),
             "prefetch": one.prefetch,
             "messages": one.messages,
+            "active": one.active,
+        })
+    });
+    let destinations = client.destinations.iter().map(|one| {
+        let named = |name: &str| (!name.is_empty()).then(|| name.to_owned());
+        json!({
+            "namespace": one.namespace,
+            "queue": named(&one.queue),
+            "exchange": named(&one.exchange),
+            "messages": one.messages,
+            "idle_for_seconds": duration(one.idle_for.as_ref()).map(|time| time.as_secs_f64()),
         })
     });
     json!({
@@ -124,6 +174,7 @@ fn object(node: u64, client: &Client) -> Value {
         "program": client.program,
         "calls": client.calls,
         "publishes": client.publishes,
+        "destinations": destinations.collect::<Vec<_>>(),
         "consumers": consumers.collect::<Vec<_>>(),
     })
 }

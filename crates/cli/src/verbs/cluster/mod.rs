@@ -17,7 +17,10 @@ pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
         Cluster::Status { watch: false } => status::show(context).await,
         Cluster::Status { watch: true } => status::watch(context).await,
         Cluster::CanStop { node, wait } => can_stop::run(context, node, wait).await,
-        Cluster::Clients { queue } => clients::run(context, queue.as_deref()).await,
+        Cluster::Clients {
+            queue,
+            publishes_to,
+        } => clients::run(context, queue.as_deref(), publishes_to.as_deref()).await,
         Cluster::Add {
             node,
             peer,

@@ -21,6 +21,7 @@ use tower::{Layer, Service};
 
 use self::kind::{is_standard, kind_of};
 use self::unread::in_pieces;
+use crate::clients::Client;
 use crate::limits;
 use crate::listen::Connection;
 use crate::metrics::Calls;
@@ -59,6 +60,11 @@ impl Deadline {
 pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<SocketAddr> {
     let connection = request.extensions().get::<Connection>();
     connection.map(|connection| connection.from)
+}
+
+/// What is known of the client of a call.
+pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Option<Arc<Client>> {
+    request.extensions().get::<Connection>()?.client.clone()
 }
 
 /// What the messages of an answer take of the memory. A response extension, held until the client has taken the answer.

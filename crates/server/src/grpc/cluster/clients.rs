@@ -6,11 +6,12 @@ use std::net::SocketAddr;
 use ticketrail_core::State;
 use ticketrail_proto::v1;
 
+use crate::clients::Destination;
 use crate::grpc::convert::{self, duration_to_proto};
 use crate::limits;
 use crate::node::Node;
 
-/// The clients of this node, the oldest connection first, each with what it consumes.
+/// The clients of this node, the oldest connection first, each with what it consumes and publishes to.
 pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
     let open = node.clients.open();
     let mut consumers = node
@@ -19,6 +20,12 @@ pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
         .with_state(|state| consumers_of(node, state));
     let client_count = u32::try_from(open.len()).unwrap_or(u32::MAX);
     let clients = open.into_iter().take(limits::CLIENTS_TOLD_MAX);
+    let mut room = limits::DESTINATIONS_TOLD_MAX;
+    let mut destinations = |mut all: Vec<Destination>| {
+        all.truncate(room);
+        room -= all.len();
+        all.into_iter().map(destination).collect()
+    };
     let clients = clients.map(|client| v1::Client {
         address: client.address.to_string(),
         connected_for: Some(duration_to_proto(client.since.elapsed())),
@@ -26,11 +33,22 @@ pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
         calls: client.call_count(),
         publishes: client.publishes(),
         consumers: consumers.remove(&client.address).unwrap_or_default(),
+        destinations: destinations(client.destinations()),
     });
     v1::ListClientsResponse {
         node_id: node.id.0,
         clients: clients.collect(),
         client_count,
+    }
+}
+
+fn destination(destination: Destination) -> v1::ClientDestination {
+    v1::ClientDestination {
+        namespace: destination.namespace,
+        exchange: destination.exchange,
+        queue: destination.queue,
+        messages: destination.messages,
+        idle_for: Some(duration_to_proto(destination.last.elapsed())),
     }
 }
 
@@ -52,6 +70,8 @@ fn consumers_of(node: &Node, state: &State) -> HashMap<SocketAddr, Vec<v1::Clien
                 session_id: convert::id_to_proto(session.session.0),
                 prefetch: session.prefetch,
                 messages: session.held,
+                active: (queue.settings.single_active_consumer)
+                    .then_some(queue.active == Some(session.session)),
             });
         }
     }

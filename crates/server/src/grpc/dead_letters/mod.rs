@@ -9,6 +9,7 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::dead_letter_service_server::DeadLetterService;
 use tonic::{Request, Response, Status};
 
+use super::removal::Removal;
 use crate::node::SharedNode;
 
 /// `ticketrail.v1.DeadLetterService`.
@@ -37,7 +38,12 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::DeleteDeadLettersRequest>,
     ) -> Answer<v1::DeleteDeadLettersResponse> {
-        let job = Some(jobs::delete(&self.0, request).await?);
+        let asked = request.get_ref();
+        let removal = Removal::by(&request, "started to delete dead letters");
+        let mut removal = removal.of(&asked.namespace, Some(&asked.queue));
+        let job = removal.outcome(jobs::delete(&self.0, request)).await?;
+        removal.tell_job(job.id);
+        let job = Some(job);
         Ok(Response::new(v1::DeleteDeadLettersResponse { job }))
     }
 

@@ -5,6 +5,7 @@ mod flow;
 
 use std::collections::VecDeque;
 use std::mem;
+use std::sync::Arc;
 
 use futures::FutureExt;
 use ticketrail_broker::{
@@ -21,6 +22,7 @@ use self::flow::Flow;
 use super::call::MessageShares;
 use super::convert::{self, Checked};
 use super::stream::{Gone, Outbox, next_frame};
+use crate::clients::Client;
 use crate::limits;
 use crate::node::SharedNode;
 use crate::spans::Publishing;
@@ -31,6 +33,7 @@ type Out = Outbox<v1::PublishStreamResponse>;
 /// Serves one stream to its end.
 pub(super) async fn serve(
     node: SharedNode,
+    client: Option<Arc<Client>>,
     trace: Trace,
     mut frames: Frames,
     shares: MessageShares,
@@ -55,6 +58,7 @@ pub(super) async fn serve(
                 flow: Flow::new(node.broker.admission(), &shares),
                 shares,
                 node,
+                client,
                 trace,
                 namespace,
                 stream,
@@ -237,6 +241,7 @@ impl NextSequence {
 
 struct Session {
     node: SharedNode,
+    client: Option<Arc<Client>>,
     flow: Flow,
     shares: MessageShares,
     trace: Trace,
@@ -323,6 +328,9 @@ impl Session {
                 None => Problem::invalid_field("frame", "`batch`"),
             });
         };
+        if let Some(client) = &self.client {
+            client.sends(&self.namespace, &batch.items);
+        }
         let count = batch.items.len() as u64;
         let mut publishing = self.node.spans.publishing(&batch.items, &self.trace);
         let (limits, broker) = (&self.node.limits, &self.node.broker);

@@ -1,16 +1,19 @@
 //! A namespace as a whole.
 
-use ticketrail_broker::{ApplyOptions, check};
+use ticketrail_broker::{ApplyOptions, ChangeKind, Subject, TopologyChange, check};
 use ticketrail_proto::v1;
 use tonic::Request;
 
 use super::Topology;
 use crate::grpc::convert::{self, Checked};
+use crate::grpc::removal::Removal;
+use crate::limits::DELETED_NAMED_MAX;
 
 pub(super) async fn apply(
     topology: &Topology,
     request: Request<v1::ApplyTopologyRequest>,
 ) -> Checked<v1::ApplyTopologyResponse> {
+    let removal = Removal::by(&request, "deleted what its topology does not declare");
     let (request, deadline) = topology.taken(request, |request| request)?;
     check::namespace(&request.namespace)?;
     let declared = convert::topology(request.topology)?;
@@ -18,14 +21,41 @@ pub(super) async fn apply(
         delete_others: request.delete_others,
         validate_only: request.validate_only,
     };
-    let changes = topology
+    let namespace = &request.namespace;
+    let applying = topology
         .broker
-        .apply_topology(&request.namespace, &declared, options, deadline)
-        .await?;
+        .apply_topology(namespace, &declared, options, deadline);
+    let changes = if options.delete_others && !options.validate_only {
+        let mut removal = removal.of(namespace, None);
+        let changes = removal.outcome(applying).await?;
+        if let Some(names) = deleted(&changes) {
+            // Only empty queues are deleted so.
+            removal.of(namespace, Some(&names)).tell_messages(0);
+        }
+        changes
+    } else {
+        applying.await?
+    };
     let changes = changes.into_iter().map(convert::topology_change);
     Ok(v1::ApplyTopologyResponse {
         changes: changes.collect(),
     })
+}
+
+/// What these changes deleted, in words; none where they deleted nothing.
+fn deleted(changes: &[TopologyChange]) -> Option<String> {
+    let (mut names, mut others, mut bindings) = (Vec::new(), 0, 0);
+    for change in changes.iter().filter(|one| one.kind == ChangeKind::Delete) {
+        match &change.subject {
+            Subject::Binding(_) => bindings += 1,
+            _ if names.len() == DELETED_NAMED_MAX => others += 1,
+            Subject::Queue(name) => names.push(format!("queue {name}")),
+            Subject::Exchange(name) => names.push(format!("exchange {name}")),
+        }
+    }
+    names.extend((others > 0).then(|| format!("other queues and exchanges: {others}")));
+    names.extend((bindings > 0).then(|| format!("bindings: {bindings}")));
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 pub(super) async fn export(

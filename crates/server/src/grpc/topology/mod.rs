@@ -17,6 +17,7 @@ use tonic::{Request, Response, Status};
 
 use super::convert::{self, Checked};
 use super::queue_admin::stats;
+use super::removal::Removal;
 use crate::limits;
 use crate::node::SharedNode;
 
@@ -94,9 +95,13 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::DeleteNamespaceRequest>,
     ) -> Answer<v1::DeleteNamespaceResponse> {
+        let removal = Removal::by(&request, "deleted a namespace");
         let (name, deadline) = self.taken(request, |request| request.name)?;
         check::name(&name, "name")?;
-        let written = self.broker.delete_namespace(&name, deadline).await?;
+        let mut removal = removal.of(&name, None);
+        let deleting = self.broker.delete_namespace(&name, deadline);
+        let written = removal.outcome(deleting).await?;
+        removal.tell();
         let position = written.position.map(convert::commit_position);
         Ok(Response::new(v1::DeleteNamespaceResponse { position }))
     }
@@ -135,7 +140,10 @@ impl TopologyService for Topology {
         check::queue(&namespace, &name, "name")?;
         let queue = self
             .broker
-            .read_queue(&namespace, &name, deadline, |_, view| queue(view))
+            .read_queue(&namespace, &name, deadline, |state, view| v1::Queue {
+                active_consumer: active_consumer(state, view),
+                ..queue(view)
+            })
             .await?;
         Ok(Response::new(v1::GetQueueResponse { queue: Some(queue) }))
     }
@@ -153,6 +161,7 @@ impl TopologyService for Topology {
         let read = self.broker.read(deadline, |state| {
             let told = |view: QueueView<'_>| v1::Queue {
                 stats: request.with_stats.then(|| stats(state, view, &self.broker)),
+                active_consumer: active_consumer(state, view),
                 ..queue(view)
             };
             state.has_namespace(namespace).then(|| {
@@ -201,16 +210,19 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::DeleteQueueRequest>,
     ) -> Answer<v1::DeleteQueueResponse> {
+        let removal = Removal::by(&request, "deleted a queue");
         let (request, deadline) = self.taken(request, |request| request)?;
         check::queue(&request.namespace, &request.name, "name")?;
         check::not_yet(!request.etag.is_empty(), "etag")?;
         check::not_yet(request.validate_only, "validate_only")?;
         let (namespace, name, if_empty) =
             (&request.namespace, &request.name, request.only_if_empty);
-        let written = self
+        let mut removal = removal.of(namespace, Some(name));
+        let deleting = self
             .broker
-            .delete_queue(namespace, name, if_empty, deadline)
-            .await?;
+            .delete_queue(namespace, name, if_empty, deadline);
+        let written = removal.outcome(deleting).await?;
+        removal.tell_messages(written.value.messages);
         Ok(Response::new(v1::DeleteQueueResponse {
             deleted_messages: written.value.messages,
             position: written.position.map(convert::commit_position),
@@ -250,7 +262,12 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::DeleteExchangeRequest>,
     ) -> Answer<v1::DeleteExchangeResponse> {
-        answer(exchanges::delete(self, request).await)
+        let asked = request.get_ref();
+        let removal = Removal::by(&request, "deleted an exchange");
+        let mut removal = removal.of(&asked.namespace, Some(&asked.name));
+        let deleted = removal.outcome(exchanges::delete(self, request)).await?;
+        removal.tell();
+        Ok(Response::new(deleted))
     }
 
     async fn create_binding(
@@ -340,7 +357,18 @@ fn queue(view: QueueView<'_>) -> v1::Queue {
         dead_letter_blocked: view.parked > 0,
         exclusive: view.exclusive,
         stats: None,
+        active_consumer: None,
     }
+}
+
+fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {
+    let active = state.session(view.active?)?;
+    let client = active.client.map(|address| address.to_string());
+    Some(v1::ActiveConsumer {
+        session_id: convert::id_to_proto(active.session.0),
+        client: client.unwrap_or_default(),
+        node_id: active.owner.node.0,
+    })
 }
 
 /// The first `size` items, and the token of the page after them.

@@ -1,0 +1,133 @@
+//! The line in the log for a call that removes something: what, how many messages, and which client asked for it.
+//!
+//! The node that took the call writes it, since only that one knows the client. A call that was refused has no line.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ticketrail_broker::namespace_or_default;
+use ticketrail_proto::error::{Problem, Reason};
+use tonic::Request;
+
+use super::call::caller;
+use super::convert::Checked;
+use crate::clients::Client;
+
+/// A call that removes something.
+pub(super) struct Removal {
+    client: Option<Arc<Client>>,
+    /// Such as "purged a queue": it fits behind "a client" and behind "a client may have".
+    did: &'static str,
+    namespace: String,
+    name: Option<String>,
+    /// It went to the cluster, and no sure answer has come.
+    is_unknown: bool,
+}
+
+impl Removal {
+    /// What the client of this request did, if it succeeds.
+    pub(super) fn by<T>(request: &Request<T>, did: &'static str) -> Self {
+        Self {
+            client: caller(request),
+            did,
+            namespace: String::new(),
+            name: None,
+            is_unknown: false,
+        }
+    }
+
+    /// Where, and the name of the queue or exchange, if it is about one.
+    pub(super) fn of(mut self, namespace: &str, name: Option<&str>) -> Self {
+        namespace_or_default(namespace).clone_into(&mut self.namespace);
+        self.name = name.map(str::to_owned);
+        self
+    }
+
+    /// Waits for the work. Where its outcome stays unknown, also because the client goes away meanwhile, the log says so.
+    pub(super) async fn outcome<T>(
+        &mut self,
+        work: impl Future<Output = Checked<T>>,
+    ) -> Checked<T> {
+        self.is_unknown = true;
+        let outcome = work.await;
+        self.is_unknown = outcome.as_ref().is_err_and(may_be_done);
+        outcome
+    }
+
+    /// It is done, and there were no messages to count.
+    pub(super) fn tell(&self) {
+        self.write("", None, None);
+    }
+
+    /// It is done, and so many messages are gone.
+    pub(super) fn tell_messages(&self, messages: u64) {
+        self.write("", Some(messages), None);
+    }
+
+    /// This job does it. The leader tells the count when the job ends.
+    pub(super) fn tell_job(&self, job: u64) {
+        self.write("", None, Some(job));
+    }
+
+    fn write(&self, perhaps: &str, messages: Option<u64>, job: Option<u64>) {
+        let client = self.client.as_deref();
+        let address: Option<SocketAddr> = client.map(|client| client.address);
+        tracing::info!(
+            namespace = self.namespace,
+            name = self.name,
+            messages,
+            job,
+            client = address.map(tracing::field::display),
+            program = client.map(Client::program),
+            "a client {perhaps}{}",
+            self.did
+        );
+    }
+}
+
+impl Drop for Removal {
+    fn drop(&mut self) {
+        if self.is_unknown {
+            self.write("may have ", None, None);
+        }
+    }
+}
+
+/// Whether all or a part may be done in spite of this refusal. `made` counts the steps of a topology that are done.
+fn may_be_done(problem: &Problem) -> bool {
+    let is_unknown = matches!(
+        problem.reason(),
+        Reason::OutcomeUnknown | Reason::DeadlinePassed
+    );
+    let metadata = problem.clone().into_refusal().metadata;
+    is_unknown || metadata.get("made").is_some_and(|made| made != "0")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+    use std::time::Duration;
+
+    use futures::FutureExt;
+
+    use super::*;
+
+    fn is_unknown_after(work: impl Future<Output = Checked<()>>) -> bool {
+        let mut removal = Removal::by(&Request::new(()), "purged a queue");
+        // Polled once and dropped, as when its client goes away.
+        drop(removal.outcome(work).now_or_never());
+        removal.is_unknown
+    }
+
+    #[test]
+    fn what_may_have_been_done_is_not_passed_over() {
+        let after = |problem| is_unknown_after(ready(Err(problem)));
+        assert!(is_unknown_after(pending()));
+        assert!(after(Problem::outcome_unknown(Duration::ZERO)));
+        let not_empty = || Problem::new(Reason::QueueNotEmpty, "it has messages");
+        assert!(after(not_empty().with("made", 3)));
+        assert!(!after(not_empty().with("made", 0)));
+        assert!(!after(Problem::no_leader(Duration::ZERO)));
+        assert!(!is_unknown_after(ready(Ok(()))));
+    }
+}
