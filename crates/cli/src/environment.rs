@@ -6,7 +6,7 @@ use clap::CommandFactory;
 
 use crate::args::Arguments;
 use crate::failure::{Failure, Result};
-use crate::verbs::nearest;
+use crate::verbs::{is_of_a_message, nearest};
 
 const PREFIX: &str = "TICKETRAIL_";
 
@@ -49,7 +49,8 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let Some(rest) = name.strip_prefix(PREFIX) else {
             continue;
         };
-        if known.iter().any(|one| one.variable == rest) || is_of_a_service(rest) {
+        let is_known = known.iter().any(|one| one.variable == rest);
+        if is_known || is_of_a_service(rest) || is_of_a_message(&name) {
             continue;
         }
         if let Some(key) = ticketrail_server::setting_called(rest) {
@@ -123,6 +124,8 @@ mod tests {
             "TICKETRAIL_PORT",
             "TICKETRAIL_PORT_7400_TCP_ADDR",
             "TICKETRAIL_NODES_SERVICE_HOST",
+            "TICKETRAIL_REPLY_TO",
+            "TICKETRAIL_HEADER_LISTEN",
             "PATH",
         ] {
             assert_eq!(told(name), Ok(Vec::new()), "{name}");

@@ -1,6 +1,7 @@
 //! When this process is asked to end: Ctrl-C, SIGTERM, or the end of its terminal (SIGHUP).
 
 use std::io;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use ticketrail_client::CancellationToken;
@@ -11,6 +12,9 @@ use crate::failure::Failure;
 
 /// Signals within such a time are one request: `timeout` sends one to its command and one to the group that this is in.
 const ONE_REQUEST: Duration = Duration::from_millis(300);
+
+/// The first request that [`watch`] heard.
+static FIRST: OnceLock<SignalKind> = OnceLock::new();
 
 /// Resolves at the first request to end. The signals are watched from the first poll on.
 pub(crate) async fn to_stop() {
@@ -48,6 +52,11 @@ pub(crate) fn watch(last: impl FnOnce() + Send + 'static) -> CancellationToken {
     watch_for(watched(), ONE_REQUEST, last)
 }
 
+/// The signal that cancelled the token of [`watch`], if one has.
+pub(crate) fn first() -> Option<SignalKind> {
+    FIRST.get().copied()
+}
+
 fn watch_for(
     signals: Option<Watched>,
     one_request: Duration,
@@ -57,7 +66,8 @@ fn watch_for(
     if let Some(mut signals) = signals {
         let asked = stop.clone();
         tokio::spawn(async move {
-            signals.next().await;
+            let by = signals.next().await;
+            FIRST.get_or_init(|| by);
             asked.cancel();
             // Of a terminal that ends both the shell and the kernel tell: that is nobody who asks again.
             signals.hangup = None;

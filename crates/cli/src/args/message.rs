@@ -59,7 +59,7 @@ pub(crate) struct SettleHow {
     /// Failed: back to its place in the queue
     #[arg(long)]
     pub(crate) nack: bool,
-    /// Hopeless: to the dead-letter queue
+    /// Hopeless: to the dead-letter queue, or dropped where the queue has none
     #[arg(long)]
     pub(crate) reject: bool,
     /// Not started, or not now: back to its place, not counted
@@ -76,20 +76,32 @@ pub(crate) struct SettleHow {
 /// counted. At a terminal it is a screenful, unless --prefetch or --count say more; in a pipe or a file up to 10,000.
 ///
 /// Ctrl-C, SIGTERM and the end of its terminal (but under nohup) let the commands end that run, and give back what was not
-/// begun, not counted; asked again after a moment, it kills them and ends at once, with exit code 5.
+/// begun, not counted; asked again after a moment, it kills them and ends at once, with exit code 5. A signal that comes before
+/// --count is reached gives exit code 129, 130 or 143.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Consume {
-    /// The queue
+    /// The queue; with --exclusive the cluster makes a name up if none is given
+    #[arg(
+        required_unless_present = "exclusive",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub(crate) queue: String,
+    /// Create the queue for this consumer alone: others may publish to it and bind it. It is deleted, with its messages, when this
+    /// command ends. Without --exec it acknowledges as --ack does
+    #[arg(long)]
+    pub(crate) exclusive: bool,
     /// Acknowledge each message that was printed and, in a pipe, taken by whoever reads it, or left there for a second
     #[arg(long, conflicts_with = "exec")]
     pub(crate) ack: bool,
     /// Run this shell command for each message, with the body on standard input. Exit 0 acknowledges, exit 65
-    /// rejects (to the dead-letter queue), anything else gives it back to be tried again; 126 and 127, a
+    /// rejects (to the dead-letter queue, or dropped where the queue has none), anything else gives it back to be tried again; 126 and 127, a
     /// command that cannot be run, stop here until it has worked once, and the message is not counted. The
     /// lease is extended while it runs. After three messages in a row that failed the next one waits, up to a minute,
     /// until a command ends well. Environment: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE,
-    /// TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_HEADER_<KEY>
+    /// TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID, TICKETRAIL_CONTENT_TYPE,
+    /// TICKETRAIL_HEADER_<KEY>; and TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command works where
+    /// this one does
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
     /// Run so many commands at a time

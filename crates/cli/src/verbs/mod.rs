@@ -38,6 +38,7 @@ use crate::args::{
 use crate::failure::{Effect, Failure, Result};
 use crate::show::Show;
 use crate::{dev, serve};
+pub(crate) use consume::variables::is_of_a_message;
 use suggest::OfVerb;
 pub(crate) use suggest::nearest;
 

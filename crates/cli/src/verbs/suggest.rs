@@ -3,6 +3,7 @@
 use ticketrail_client::Error;
 
 use super::Context;
+use super::consume::variables::is_in_a_command;
 use crate::failure::{Failure, for_people};
 use crate::show;
 
@@ -55,7 +56,26 @@ async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Opt
     if !wanted.is_empty() && context.client.get_exchange(wanted).await.is_ok() {
         return Some(is_exchange(wanted, verb.with_exchange));
     }
+    let default = context.client.with_namespace("default");
+    if is_elsewhere(context) && default.get_queue(wanted).await.is_ok() {
+        return Some(in_default("a queue", wanted));
+    }
     missing_queue(context, wanted, for_people(error), verb.may_create).await
+}
+
+/// Whether the command works in another namespace than `default`.
+fn is_elsewhere(context: &Context) -> bool {
+    !matches!(context.global.namespace.as_str(), "" | "default")
+}
+
+/// What is missing here is in `default`, where the commands of `consume --exec` worked up to release 0.2.0.
+fn in_default(what: &str, name: &str) -> String {
+    let why = match is_in_a_command() {
+        true => "; a command of `consume --exec` inherits the namespace of its parent",
+        false => "",
+    };
+    let name = show::name(name);
+    format!("namespace `default` has {what} `{name}`: for that one give --namespace default{why}")
 }
 
 fn is_exchange(name: &str, command: &str) -> String {
@@ -82,6 +102,10 @@ pub(super) async fn missing_queue(
 
 async fn exchange(context: &Context, error: &Error, may_create: bool) -> Option<String> {
     let wanted = error.metadata("exchange")?;
+    let default = context.client.with_namespace("default");
+    if is_elsewhere(context) && default.get_exchange(wanted).await.is_ok() {
+        return Some(in_default("an exchange", wanted));
+    }
     let exchanges = context.client.list_exchanges().await.unwrap_or_default();
     let names = exchanges.iter().map(|one| one.name.as_str());
     let nearest = nearest(wanted, names).filter(|name| !is_told(for_people(error), name));

@@ -27,13 +27,14 @@ const NO_ROOM_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long the message that is being printed may take at the end: longer than it may be left by a reader that is there.
 const LAST_MAX: Duration = LEFT_MAX.saturating_mul(2);
 
+/// How many messages it acknowledged.
 pub(super) async fn run(
     context: &Context,
     args: &Consume,
     prefetch: u32,
     mut consumer: Consumer,
     stop: &CancellationToken,
-) -> Result {
+) -> Result<u64> {
     let mut printer = Printer::start(is_only(args));
     let mut messages = Messages {
         context,
@@ -63,7 +64,8 @@ pub(super) async fn run(
     answered?;
     closed?;
     all_in_time(messages.lost)?;
-    Ok(all_printed?)
+    all_printed?;
+    Ok(messages.acknowledged)
 }
 
 /// The messages that were taken, in the order in which they are printed.

@@ -12,13 +12,13 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::fate::{Failed, Fates};
 use super::super::receive::is_settled;
-use super::all_in_time;
 use super::command::{Commands, Ended};
 use super::pace::Pace;
-use crate::args::Consume;
+use super::{all_in_time, variables};
+use crate::args::{Consume, Global};
 use crate::failure::{Failure, Result};
 use crate::show::output::is_reader_gone;
-use crate::show::{message, remark};
+use crate::show::remark;
 use crate::units::{plural, show_duration};
 
 /// The exit code with which a command says that a message is hopeless: EX_DATAERR of sysexits.h.
@@ -35,6 +35,8 @@ pub(super) struct Work<'a> {
     /// Commands, until their messages are settled.
     running: JoinSet<Result<Done>>,
     pace: Pace,
+    /// How many messages were taken.
+    seen: u64,
     lost: u64,
 }
 
@@ -49,13 +51,20 @@ struct Done {
 }
 
 impl<'a> Work<'a> {
-    pub(super) fn new(args: &'a Consume, command: &str, commands: Commands, fates: Fates) -> Self {
+    pub(super) fn new(
+        global: &Global,
+        args: &'a Consume,
+        command: &str,
+        commands: Commands,
+        fates: Fates,
+    ) -> Self {
         let limit = match args.job_timeout.is_zero() {
             true => Duration::MAX,
             false => args.job_timeout,
         };
         let worker = Worker {
             command: command.to_owned(),
+            global: global.clone(),
             queue: args.queue.clone(),
             limit,
             retry_after: args.retry_after,
@@ -69,11 +78,17 @@ impl<'a> Work<'a> {
             worker: Arc::new(worker),
             running: JoinSet::new(),
             pace: Pace::default(),
+            seen: 0,
             lost: 0,
         }
     }
 
-    pub(super) async fn run(mut self, mut consumer: Consumer, stop: &CancellationToken) -> Result {
+    /// How many messages it worked on.
+    pub(super) async fn run(
+        mut self,
+        mut consumer: Consumer,
+        stop: &CancellationToken,
+    ) -> Result<u64> {
         let taken = self.take(&mut consumer, stop).await;
         // What was not begun goes back at once, however long the others take.
         consumer.stop();
@@ -89,12 +104,12 @@ impl<'a> Work<'a> {
         taken?;
         ended?;
         closed?;
-        all_in_time(self.lost)
+        all_in_time(self.lost)?;
+        Ok(self.seen)
     }
 
     async fn take(&mut self, consumer: &mut Consumer, stop: &CancellationToken) -> Result {
-        let mut seen = 0;
-        while self.args.count.is_none_or(|count| seen < count) {
+        while self.args.count.is_none_or(|count| self.seen < count) {
             let now = Instant::now();
             let is_free = self.running.len() < usize::from(self.args.jobs);
             let wait = self.pace.next(now).filter(|_| is_free);
@@ -104,7 +119,7 @@ impl<'a> Work<'a> {
             tokio::select! {
                 delivery = consumer.next(), if takes => match delivery {
                     Some(delivery) => {
-                        seen += 1;
+                        self.seen += 1;
                         self.begin(delivery?).await?;
                     }
                     None => return Ok(()),
@@ -169,6 +184,7 @@ impl<'a> Work<'a> {
 /// What is the same for each message.
 struct Worker {
     command: String,
+    global: Global,
     queue: String,
     /// How long the command may take.
     limit: Duration,
@@ -259,25 +275,8 @@ impl Worker {
 
     fn command_for(&self, delivery: &Leased) -> Command {
         let mut command = Command::new("sh");
-        command
-            .args(["-c", self.command.as_str()])
-            .env("TICKETRAIL_QUEUE", &self.queue)
-            .env("TICKETRAIL_MESSAGE_ID", delivery.message_id().to_string())
-            .env(
-                "TICKETRAIL_DELIVERY_COUNT",
-                delivery.delivery_count().to_string(),
-            );
-        let route = [
-            ("TICKETRAIL_EXCHANGE", delivery.exchange()),
-            ("TICKETRAIL_ROUTING_KEY", delivery.routing_key()),
-        ];
-        let route = route.map(|(name, text)| (name.to_owned(), text.to_owned()));
-        let headers = delivery.message().headers();
-        let headers =
-            headers.map(|(key, value)| (environment_name(key), message::header_text(&value)));
-        // The environment cannot hold a zero byte; it stays in the message.
-        let variables = route.into_iter().chain(headers);
-        command.envs(variables.filter(|(_, text)| !text.contains('\0')));
+        command.args(["-c", self.command.as_str()]);
+        variables::set(&mut command, &self.global, &self.queue, delivery);
         command
     }
 }
@@ -306,29 +305,5 @@ async fn unread(delivery: Leased) -> Failure {
     match delivery.release().await {
         Ok(_) => Failure::BrokenPipe,
         Err(error) => error.into(),
-    }
-}
-
-fn environment_name(key: &str) -> String {
-    let upper = key.chars().map(|c| {
-        if c.is_ascii_alphanumeric() {
-            c.to_ascii_uppercase()
-        } else {
-            '_'
-        }
-    });
-    format!("TICKETRAIL_HEADER_{}", upper.collect::<String>())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn header_names_fit_the_environment() {
-        assert_eq!(
-            environment_name("trace-id.v2"),
-            "TICKETRAIL_HEADER_TRACE_ID_V2"
-        );
     }
 }

@@ -2,11 +2,13 @@
 
 mod acknowledge;
 mod command;
+mod exclusive;
 mod exec;
 mod pace;
+pub(super) mod variables;
 mod view;
 
-use ticketrail_client::{Leased, Settling};
+use ticketrail_client::{CancellationToken, Consumer, Leased, Settling};
 
 use super::Context;
 use super::fate::Fates;
@@ -19,15 +21,38 @@ use crate::units::{plural, show_count};
 use command::Commands;
 use exec::Work;
 
-pub(super) async fn run(context: &Context, args: Consume) -> Result {
+pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
+    // A look would keep messages for others, and there are none.
+    args.ack |= args.exclusive && args.exec.is_none();
     let commands = Commands::default();
     let running = commands.clone();
     let stop = signals::watch(move || running.kill());
-    let prefetch = prefetch(&args);
+    let Some(started) = stop.run_until_cancelled(start(context, &args)).await else {
+        return all_counted(&args, 0);
+    };
+    let consumer = started?;
+    let mut lost = None;
+    if args.exclusive {
+        args.queue = consumer.queue().name();
+        lost = Some(exclusive::watch(context, consumer.queue(), &stop));
+    }
+    let done = consume(context, &args, consumer, commands, &stop).await;
+    if lost.is_some_and(|lost| lost.is_cancelled()) {
+        return Err(exclusive::lost(&args.queue));
+    }
+    let done = done?;
+    if args.idle.is_some() && !args.exclusive && !stop.is_cancelled() {
+        tell_delayed(context, &args.queue).await;
+    }
+    all_counted(&args, done)
+}
+
+async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
     let mut consumer = context
         .client
         .consumer(&args.queue)
-        .prefetch(prefetch)
+        .exclusive(args.exclusive)
+        .prefetch(prefetch(args))
         .auto_extend(true)
         .name(format!("ticketrail consume ({})", std::process::id()))
         .give_up_after(context.global.timeout);
@@ -37,11 +62,18 @@ pub(super) async fn run(context: &Context, args: Consume) -> Result {
     if let Some(priority) = args.consumer_priority {
         consumer = consumer.priority(priority);
     }
-    let starting = consumer.start();
-    let Some(started) = stop.run_until_cancelled(starting).await else {
-        return Ok(());
-    };
-    let consumer = started?;
+    let started = consumer.start().await;
+    started.map_err(|error| exclusive::refused(&args.queue, error))
+}
+
+/// How many messages it was done with.
+async fn consume(
+    context: &Context,
+    args: &Consume,
+    consumer: Consumer,
+    commands: Commands,
+    stop: &CancellationToken,
+) -> Result<u64> {
     // Without an answer it is taken for one with the usual settings: they only say what is told of it.
     let queue = context.client.get_queue(&args.queue).await;
     let queue = queue.unwrap_or_default();
@@ -52,16 +84,28 @@ pub(super) async fn run(context: &Context, args: Consume) -> Result {
         (Some(command), _) => {
             let settings = queue.settings.unwrap_or_default();
             let fates = Fates::new(&context.client, &args.queue, settings);
-            let work = Work::new(&args, command, commands, fates);
-            work.run(consumer, &stop).await?;
+            let work = Work::new(&context.global, args, command, commands, fates);
+            work.run(consumer, stop).await
         }
-        (None, true) => acknowledge::run(context, &args, prefetch, consumer, &stop).await?,
-        (None, false) => view::run(context, &args, prefetch, consumer, &stop).await?,
+        (None, true) => acknowledge::run(context, args, prefetch(args), consumer, stop).await,
+        (None, false) => view::run(context, args, prefetch(args), consumer, stop).await,
     }
-    if args.idle.is_some() && !stop.is_cancelled() {
-        tell_delayed(context, &args.queue).await;
+}
+
+/// A signal is the usual end of a consumer, but not of one that was to do so many messages and has done fewer.
+fn all_counted(args: &Consume, done: u64) -> Result {
+    match (args.count, signals::first()) {
+        (Some(count), Some(by)) if done < count => Err(Failure::Stopped {
+            by,
+            text: format!(
+                "stopped after {} of {} message{}",
+                show_count(done),
+                show_count(count),
+                plural(count)
+            ),
+        }),
+        _ => Ok(()),
     }
-    Ok(())
 }
 
 /// An end because nothing came reads as if all was done: says what is still to come.

@@ -49,14 +49,14 @@ fn screenful() -> Option<u32> {
     io::stdout().is_terminal().then(rows)
 }
 
-/// Shows what comes until `held_max` are held.
+/// Shows what comes until `held_max` are held; how many it showed.
 pub(super) async fn run(
     context: &Context,
     args: &Consume,
     held_max: u32,
     mut consumer: Consumer,
     stop: &CancellationToken,
-) -> Result {
+) -> Result<u64> {
     let mut look = Look {
         context,
         args,
@@ -65,6 +65,7 @@ pub(super) async fn run(
         is_told: false,
     };
     let seen = look.take(&mut consumer, stop).await;
+    let shown = look.shown.len() as u64;
     // First: what goes back would otherwise come again.
     consumer.stop();
     let given_back = give_back(look.shown.drain(..)).await;
@@ -79,7 +80,7 @@ pub(super) async fn run(
             args.queue
         ));
     }
-    Ok(())
+    Ok(shown)
 }
 
 struct Look<'a> {

@@ -1,0 +1,78 @@
+//! What the environment tells a command: where its parent works, and all of its message but the body.
+
+use ticketrail_client::Delivery;
+use tokio::process::Command;
+
+use crate::args::Global;
+use crate::show::message::header_text;
+
+const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
+const HEADER: &str = "TICKETRAIL_HEADER_";
+/// Each is set for each message, empty where it has no such thing: none is left over from a `consume` around this one.
+const OF_A_MESSAGE: [&str; 8] = [
+    MESSAGE_ID,
+    "TICKETRAIL_QUEUE",
+    "TICKETRAIL_DELIVERY_COUNT",
+    "TICKETRAIL_EXCHANGE",
+    "TICKETRAIL_ROUTING_KEY",
+    "TICKETRAIL_REPLY_TO",
+    "TICKETRAIL_CORRELATION_ID",
+    "TICKETRAIL_CONTENT_TYPE",
+];
+
+/// Whether this process is the command of a `consume`, or was started by one.
+pub(crate) fn is_in_a_command() -> bool {
+    std::env::var_os(MESSAGE_ID).is_some()
+}
+
+/// Whether a variable is one by which a command is told of its message.
+pub(crate) fn is_of_a_message(name: &str) -> bool {
+    name.starts_with(HEADER) || OF_A_MESSAGE.contains(&name)
+}
+
+/// Gives a command its variables.
+pub(super) fn set(command: &mut Command, global: &Global, queue: &str, delivery: &Delivery) {
+    for (name, _) in std::env::vars_os() {
+        if name.to_str().is_some_and(is_of_a_message) {
+            command.env_remove(name);
+        }
+    }
+    command
+        .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
+        .env("TICKETRAIL_NAMESPACE", &global.namespace);
+    let message = delivery.message();
+    let properties = message.properties().cloned().unwrap_or_default();
+    let values: [String; OF_A_MESSAGE.len()] = [
+        delivery.message_id().to_string(),
+        queue.to_owned(),
+        delivery.delivery_count().to_string(),
+        delivery.exchange().to_owned(),
+        delivery.routing_key().to_owned(),
+        properties.reply_to,
+        properties.correlation_id,
+        properties.content_type,
+    ];
+    let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
+    let headers = message.headers();
+    let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
+    // The environment cannot hold a zero byte; it stays in the message.
+    command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
+}
+
+fn header_name(key: &str) -> String {
+    let upper = key.chars().map(|c| match c.is_ascii_alphanumeric() {
+        true => c.to_ascii_uppercase(),
+        false => '_',
+    });
+    format!("{HEADER}{}", upper.collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn header_names_fit_the_environment() {
+        assert_eq!(header_name("trace-id.v2"), "TICKETRAIL_HEADER_TRACE_ID_V2");
+    }
+}
