@@ -1,11 +1,14 @@
 //! How a verb fails: the sentence, what to do next, and the exit code.
 
+mod json;
+
 use std::io;
 use std::process::ExitCode;
 
 use ticketrail_client::Error;
 use tokio::signal::unix::SignalKind;
 
+use crate::args::Format;
 use crate::show::option::{in_options, option};
 use crate::signals;
 
@@ -18,7 +21,9 @@ Exit codes:
   3  no node could do it now; nothing was done; try again
   4  the outcome is unknown: it may or may not have been done
   5  a file, a pipe or a process of this machine failed, or Ctrl-C or SIGTERM came a second time
-  129, 130, 143  ended by SIGHUP, Ctrl-C or SIGTERM before all was done";
+  129, 130, 143  ended by SIGHUP, Ctrl-C or SIGTERM before all was done
+
+With --output json an error is one object, the last line of the standard error.";
 
 /// Calls and fields of the API, which no verb has: advice that names them is for programs.
 const FOR_PROGRAMS: [&str; 21] = [
@@ -185,11 +190,15 @@ impl Failure {
         }
     }
 
-    /// Writes the lines and gives the exit code.
-    pub(crate) fn report(&self) -> ExitCode {
+    /// Writes the lines, or an object for programs, and gives the exit code. Standard output has only results, in either format.
+    pub(crate) fn report(&self, format: Format) -> ExitCode {
         use io::Write;
         let mut stderr = io::stderr().lock();
-        for line in self.lines() {
+        let lines = match format {
+            Format::Table => self.lines(),
+            Format::Json => Vec::from_iter(json::object(self).map(|object| object.to_string())),
+        };
+        for line in lines {
             // Nobody is left to tell if even this fails.
             let _ = writeln!(stderr, "{line}");
         }

@@ -27,21 +27,25 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = args::parse();
+    let arguments = match args::parse() {
+        Ok(arguments) => arguments,
+        Err(failure) => return failure.report(args::Format::Json),
+    };
+    let format = arguments.global.output;
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .worker_threads(workers())
         .enable_all()
         .build()
     {
         Ok(runtime) => runtime,
-        Err(error) => return failure::Failure::from(error).report(),
+        Err(error) => return failure::Failure::from(error).report(format),
     };
     let result = runtime.block_on(verbs::run(arguments));
     // A blocking read of the terminal must not hold up the end.
     runtime.shutdown_background();
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(),
+        Err(failure) => failure.report(format),
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) struct BindingOptions {
     pub(crate) to: String,
     /// For a direct exchange the routing key; for a topic exchange a pattern, words with dots between them, where * is any
     /// one word and # any number of them
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, visible_alias = "routing-key", value_name = "KEY")]
     pub(crate) key: Option<String>,
     /// For a headers exchange: a header that a message must have, and its value; KEY alone is any value
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_wanted)]

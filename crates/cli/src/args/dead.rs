@@ -111,6 +111,7 @@ pub(crate) struct Redrive {
     /// The routing key there [default: that of each message]
     #[arg(
         long,
+        visible_alias = "routing-key",
         value_name = "KEY",
         requires = "to_exchange",
         conflicts_with = "to"

@@ -5,6 +5,8 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
 
+use crate::failure::Failure;
+
 /// Options that people of other systems look for: what they are called here, or that no release has them yet.
 const ELSEWHERE: [(&str, &str); 11] = [
     ("--dlq", "write --dead-letter QUEUE"),
@@ -59,6 +61,24 @@ pub(super) fn explained(error: Error, command: Command, words: &[OsString]) -> E
     let again = typed.try_get_matches_from(words).err();
     let again = again.filter(|again| again.kind() == error.kind());
     elsewhere(again.unwrap_or(error))
+}
+
+/// The mistake as a failure, where the words ask for JSON. They could not be read, so that is told by their look.
+pub(super) fn for_programs(error: &Error, words: &[OsString]) -> Option<Failure> {
+    let words = words.iter().take_while(|word| *word != "--");
+    let words: Vec<&str> = words.filter_map(|word| word.to_str()).collect();
+    let is_one = |word: &&str| ["--output=json", "-ojson", "-o=json"].contains(word);
+    let are_two = |pair: &[&str]| matches!(pair, ["--output" | "-o", "json"]);
+    let wants_json = words.iter().any(is_one) || words.windows(2).any(are_two);
+    if !wants_json || is_help(error) {
+        return None;
+    }
+    let text = error.to_string();
+    let text = text.strip_prefix("error: ").unwrap_or(&text);
+    let parts = text.split("\n\n").map(str::trim);
+    let parts = parts.filter(|part| !part.starts_with("Usage:") && !part.starts_with("For more"));
+    let parts: Vec<String> = parts.map(|part| part.replace("\n ", "")).collect();
+    Some(Failure::Usage(parts.join("\n")))
 }
 
 fn is_help(error: &Error) -> bool {

@@ -30,7 +30,7 @@ use std::time::Duration;
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
-use crate::failure::EXIT_CODES;
+use crate::failure::{EXIT_CODES, Failure};
 use crate::units::parse_duration;
 
 pub(crate) use backup::{Backup, BackupVerb, Restore};
@@ -187,10 +187,11 @@ pub(crate) enum Namespace {
     },
 }
 
-/// Reads the command line, or ends the process with what is wrong with it.
-pub(crate) fn parse() -> Arguments {
+/// Reads the command line, or ends the process with what is wrong with it. Only where it asks for JSON is that returned, to be told so.
+pub(crate) fn parse() -> Result<Arguments, Failure> {
     let words: Vec<OsString> = std::env::args_os().collect();
-    read(&words).unwrap_or_else(|error| error.exit())
+    read(&words)
+        .map_err(|error| mistake::for_programs(&error, &words).unwrap_or_else(|| error.exit()))
 }
 
 fn read(words: &[OsString]) -> Result<Arguments, clap::Error> {
@@ -342,7 +343,8 @@ mod tests {
         for line in [
             "ticketrail publish orders body --file F",
             "ticketrail publish orders --lines --stanzas",
-            "ticketrail publish orders --lines --skip 100 --idempotent import",
+            "ticketrail publish orders --lines --correct 100",
+            "ticketrail consume --ack",
             "ticketrail publish orders x --name-must-be new",
             "ticketrail publish orders x --idempotent till --name-must-be old",
             "ticketrail publish orders x -H novalue",

@@ -200,7 +200,7 @@ mod tests {
             (&object["source_queue"], &object["reason"]),
             (&"jobs".into(), &"expired".into())
         );
-        assert_eq!(object["given_up_at"], "1970-01-01T01:00:00Z");
+        assert_eq!(object["given_up_at"], "1970-01-01T01:00:00.000Z");
         assert_eq!(object["headers"]["customer"], 12);
     }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::PeekedMessage;
 use ticketrail_client::{DeathRecord, Delivery, Message, Receipt};
 
-use super::{Show, about, name, time};
+use super::{Show, about, name, time_json};
 use crate::times::until;
 use crate::units;
 pub(crate) use ticketrail_console::json::message::{
@@ -40,7 +40,7 @@ pub(crate) fn delivery_json(delivery: &Delivery) -> Value {
         "message_id": delivery.message_id(),
         "offset": delivery.offset(),
         "delivery_count": delivery.delivery_count(),
-        "published_at": time(delivery.published_at()),
+        "published_at": time_json(delivery.published_at()),
         "exchange": delivery.exchange(),
         "routing_key": delivery.routing_key(),
         "receipt": receipt(delivery.receipt()),
@@ -77,6 +77,14 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
     )];
     let origin = origin(delivery.exchange(), delivery.routing_key());
     lines.extend(origin.map(|origin| format!("  {origin}")));
+    if let Some(properties) = delivery.message().properties() {
+        let to_answer = [
+            ("reply to", &properties.reply_to),
+            ("correlation id", &properties.correlation_id),
+        ];
+        let set = to_answer.into_iter().filter(|(_, text)| !text.is_empty());
+        lines.extend(set.map(|(what, text)| format!("  {what}: {}", name(text))));
+    }
     lines.extend(
         delivery
             .message()

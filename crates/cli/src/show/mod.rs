@@ -25,7 +25,7 @@ use serde_json::Value;
 use crate::args::Format;
 use crate::units;
 pub(crate) use name::name;
-pub(crate) use ticketrail_console::json::{duration, hex, time};
+pub(crate) use ticketrail_console::json::{duration, hex, time as time_json};
 
 /// Where the output of a verb goes. Every write can fail with a broken pipe, which ends the verb quietly.
 #[derive(Debug, Clone, Copy)]
@@ -139,6 +139,11 @@ pub(crate) fn pairs(pairs: &[(&str, String)]) -> String {
         .map(|line| line.trim_end().to_owned())
         .collect::<Vec<_>>()
         .join("\n")
+}
+
+/// A point in time for people: with milliseconds only where it has some. JSON takes [`time_json`].
+pub(crate) fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
+    time.map(ToString::to_string)
 }
 
 pub(crate) fn about(value: Option<&prost_types::Duration>) -> String {

@@ -26,7 +26,7 @@ pub(crate) fn json(producer: &NamedProducer) -> Value {
         "producer_id": hex(&producer.producer_id),
         "epoch": producer.epoch,
         "last_sequence": producer.last_sequence,
-        "last_used_at": time(producer.last_used_at.as_ref()),
+        "last_used_at": super::time_json(producer.last_used_at.as_ref()),
     })
 }
 

@@ -91,6 +91,8 @@ pub fn header_json(value: &HeaderValue) -> Value {
         HeaderValue::Integer(number) => (*number).into(),
         HeaderValue::Real(number) => (*number).into(),
         HeaderValue::Boolean(boolean) => (*boolean).into(),
+        // A finer time keeps its digits: they are the producer's.
+        HeaderValue::Time(at) if at.nanos == 0 => time(Some(at)).into(),
         other => header_text(other).into(),
     }
 }

@@ -21,9 +21,16 @@ pub fn seconds(value: Option<&prost_types::Duration>) -> Value {
     })
 }
 
-/// A point in time, as RFC 3339 has it.
+/// A point in time, as RFC 3339 has it: in UTC and always with milliseconds, so that one format reads all, and they sort as text.
 pub fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
-    time.map(ToString::to_string)
+    let mut time = *time?;
+    time.normalize();
+    let milliseconds = std::mem::take(&mut time.nanos) / 1_000_000;
+    let seconds = time.to_string();
+    Some(format!(
+        "{}.{milliseconds:03}Z",
+        seconds.trim_end_matches('Z')
+    ))
 }
 
 /// Bytes as hexadecimal digits.
@@ -39,6 +46,15 @@ pub fn duration(duration: Option<&prost_types::Duration>) -> Option<std::time::D
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn times_in_json_have_one_form() {
+        for (nanos, text) in [(0, "000"), (120_000_000, "120"), (7_654_321, "007")] {
+            let at = prost_types::Timestamp { seconds: 60, nanos };
+            let expected = format!("1970-01-01T00:01:00.{text}Z");
+            assert_eq!(time(Some(&at)), Some(expected));
+        }
+    }
 
     #[test]
     fn durations_in_json_are_seconds() {

@@ -92,7 +92,9 @@ impl<'de> Deserialize<'de> for WrittenTarget {
             }
         };
         let exchange = table.remove("exchange").map(text).transpose()?;
-        let key = table.remove("routing_key").map(text).transpose()?;
+        // Bindings take both names, too.
+        let key = table.remove("routing_key").or_else(|| table.remove("key"));
+        let key = key.map(text).transpose()?;
         if exchange.as_ref().is_none_or(String::is_empty) || !table.is_empty() {
             return Err(D::Error::custom(TARGET_MUST));
         }
@@ -121,7 +123,7 @@ struct WrittenBinding {
     queue: Option<String>,
     #[serde(default)]
     to_exchange: Option<String>,
-    #[serde(default)]
+    #[serde(default, alias = "routing_key")]
     key: String,
     #[serde(default)]
     headers: BTreeMap<String, Wanted>,
