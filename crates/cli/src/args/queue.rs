@@ -7,6 +7,9 @@ use super::{QueueChanges, QueueOptions};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
     /// Create a queue; one that exists with the same settings is left as it is
+    ///
+    /// A message that a consumer rejects goes to the dead-letter queue. It is dropped where the queue has no dead-letter queue, unless
+    /// --on-reject park keeps it.
     #[command(
         alias = "declare",
         after_help = "Example:\n  ticketrail queue create jobs --message-ttl 1h --max-messages 10000 --dead-letter late"

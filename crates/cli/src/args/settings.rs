@@ -39,7 +39,7 @@ pub(crate) struct QueueOptions {
 /// Where messages go that a queue gives up on.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct TargetOptions {
-    /// Where messages go that the queue gives up on; without it they stay, parked
+    /// Where messages go that the queue gives up on; without it failed ones stay, parked, and rejected ones are dropped
     #[arg(long, value_name = "QUEUE")]
     pub(crate) dead_letter: Option<String>,
     /// Send them to this exchange instead, whose bindings say which queues get them
@@ -48,6 +48,7 @@ pub(crate) struct TargetOptions {
     /// The routing key that the exchange sees [default: that of each message]
     #[arg(
         long,
+        visible_alias = "dead-letter-routing-key",
         value_name = "KEY",
         requires = "dead_letter_exchange",
         conflicts_with = "dead_letter"

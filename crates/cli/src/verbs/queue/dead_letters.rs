@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ticketrail_client::Reason;
-use ticketrail_client::proto::{DeclaredQueue, Topology};
+use ticketrail_client::proto::{DeclaredQueue, Queue, Topology};
+use ticketrail_client::{Reason, RejectPolicy};
 
 use crate::show;
 use crate::units::show_count;
@@ -34,6 +34,18 @@ pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) 
     }
     let names = there.iter().map(|queue| queue.name.as_str());
     remark(context, &in_words(queue, target, names));
+}
+
+/// Says so where a queue keeps nothing that a consumer rejects.
+pub(super) fn tell_dropped(context: &Context, queue: &Queue) {
+    let drops = queue.settings.as_ref().is_some_and(|settings| {
+        settings.dead_letter.is_none() && settings.on_reject() != RejectPolicy::Park
+    });
+    if drops && !context.show.is_json() {
+        show::remark(
+            "no dead-letter queue: rejected messages are dropped (--dead-letter or --on-reject park keeps them)",
+        );
+    }
 }
 
 /// What goes to an exchange that is not there, or leads nowhere, stays where it is.

@@ -24,7 +24,7 @@ pub(super) use peek::each_message;
 use settings::Update;
 pub(super) use settings::{declared, retry_options};
 
-/// How many queues are asked for their counts at a time.
+/// How many queues are asked for their counts at a time, where the list has none.
 const STATS_AT_ONCE: usize = 16;
 
 pub(super) async fn run(context: &Context, verb: Queue) -> Result {
@@ -67,14 +67,32 @@ async fn create(context: &Context, name: String, options: QueueOptions) -> Resul
     if let Some(target) = queue.settings.as_ref().and_then(Target::of) {
         dead_letters::look_at(context, &name, target).await;
     }
+    if !response.already_existed && options.on_reject.is_none() {
+        dead_letters::tell_dropped(context, &queue);
+    }
     Ok(())
 }
 
 /// All queues with their counts.
 pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueStats)>> {
-    let queues = context.client.list_queues().await?;
+    let (mut queues, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let page = context
+            .client
+            .list_queues_page_with_stats(page_token)
+            .await?;
+        queues.extend(page.queues);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            break;
+        }
+    }
     let counted: Vec<(QueueInfo, Option<QueueStats>)> = stream::iter(queues)
-        .map(|queue| async {
+        .map(|mut queue: QueueInfo| async move {
+            // A node of release 0.1.0 leaves them out.
+            if let Some(stats) = queue.stats.take() {
+                return Ok((queue, Some(stats)));
+            }
             match context.client.queue_stats(&queue.name).await {
                 Ok(stats) => Ok((queue, Some(stats))),
                 // Deleted since it was listed.
@@ -163,6 +181,7 @@ async fn update(context: &Context, name: String, changes: QueueChanges) -> Resul
         dead_letters::look_at(context, &name, target).await;
     }
     if changes.no_dead_letter && !context.show.is_json() {
+        dead_letters::tell_dropped(context, &queue);
         let parked = parked::count(context, &name).await;
         parked::tell(context, &queue, parked.unwrap_or_default()).await;
     }
