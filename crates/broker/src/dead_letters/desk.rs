@@ -14,6 +14,7 @@ use super::filter::MessageFilter;
 use super::forwarding::Forwarding;
 use super::job::Job;
 use super::news::Told;
+use super::pace::Pace;
 use crate::broker::Inner;
 
 /// Queues that have their turn together: each waits for the disks of the nodes.
@@ -71,6 +72,8 @@ async fn at(due: Option<Instant>) {
 struct Desk {
     /// Those that run; none for one that cannot be worked on here.
     jobs: BTreeMap<JobId, Option<Job>>,
+    /// The pace of those that ran here and are paused: they go on with it, or each resume would send letters at once.
+    paused: BTreeMap<JobId, Pace>,
     /// Those whose letters go to exchanges.
     queues: BTreeMap<QueueId, Forwarding>,
     /// All such queues that there were are among them.
@@ -105,18 +108,25 @@ impl Desk {
 
     /// Takes up what is new, and drops what is done.
     fn look_for_jobs(&mut self, inner: &Inner) {
-        let running = inner.replica.with_state(|state| {
-            let jobs = state.jobs();
-            let running = jobs.filter(|(_, job)| job.state == JobState::Running);
-            running.map(|(id, _)| id).collect::<BTreeSet<JobId>>()
+        let open = inner.replica.with_state(|state| {
+            let open = state.jobs().filter(|(_, job)| !job.has_ended());
+            let open = open.map(|(id, job)| (id, job.state));
+            open.collect::<BTreeMap<JobId, JobState>>()
         });
-        for id in self.jobs.keys().filter(|id| !running.contains(id)) {
+        let runs = |id: &JobId| open.get(id) == Some(&JobState::Running);
+        for (id, job) in &self.jobs {
+            if let Some(job) = job.as_ref().filter(|_| !runs(id)) {
+                self.paused.insert(*id, job.pace());
+            }
+        }
+        for id in self.jobs.keys().filter(|id| !runs(id)) {
             tell_deleted(inner, *id);
         }
-        self.jobs.retain(|id, _| running.contains(id));
+        self.jobs.retain(|id, _| runs(id));
+        self.paused.retain(|id, _| open.contains_key(id));
         let now = Instant::now();
-        for id in running {
-            let new = || take_up(inner, id, now);
+        for id in open.keys().copied().filter(runs) {
+            let new = || take_up(inner, id, self.paused.remove(&id), now);
             self.jobs.entry(id).or_insert_with(new);
         }
     }
@@ -149,12 +159,12 @@ impl Desk {
 }
 
 /// A job as it is worked on here. None if it is gone, or its filter is of a release that knows more of them.
-fn take_up(inner: &Inner, id: JobId, now: Instant) -> Option<Job> {
+fn take_up(inner: &Inner, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job> {
     let look = |state: &State| {
         let job = state.job(id)?;
-        Some((job.filter.clone(), job.rate))
+        Some((job.filter.clone(), job.rate, job.moved))
     };
-    let (filter, rate) = inner.replica.with_state(look)?;
+    let (filter, rate, moved) = inner.replica.with_state(look)?;
     let filter = MessageFilter::decode(&filter);
     if filter.is_none() {
         tracing::error!(
@@ -163,5 +173,9 @@ fn take_up(inner: &Inner, id: JobId, now: Instant) -> Option<Job> {
              cancel the job"
         );
     }
-    Some(Job::new(id, filter?, rate, now))
+    let pace = pace.unwrap_or_else(|| match moved {
+        0 => Pace::new(rate, now),
+        _ => Pace::taken_over(rate, now),
+    });
+    Some(Job::new(id, filter?, pace, now))
 }

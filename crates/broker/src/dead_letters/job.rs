@@ -8,7 +8,7 @@ use ticketrail_core::command::{AdvanceJob, Letter, MessageAt};
 use ticketrail_core::limits::MOVED_PER_COMMAND_MAX;
 use ticketrail_core::{
     Command, JobId, JobPlace, JobState, JobTask, MessageId, Offset, Outcome, Peeked, Position,
-    QueueId, Rate, State,
+    QueueId, State,
 };
 use ticketrail_proto::error::Problem;
 use tokio::task::yield_now;
@@ -91,16 +91,21 @@ impl Plan {
 }
 
 impl Job {
-    pub(super) fn new(id: JobId, filter: MessageFilter, rate: Option<Rate>, now: Instant) -> Self {
+    pub(super) fn new(id: JobId, filter: MessageFilter, pace: Pace, now: Instant) -> Self {
         Self {
             id,
             filter,
-            pace: Pace::new(rate, now),
+            pace,
             most: usize::MAX,
             wait: Duration::ZERO,
             due: now,
             is_told: false,
         }
+    }
+
+    /// How fast it may go from now on.
+    pub(super) fn pace(&self) -> Pace {
+        self.pace
     }
 
     /// When it goes on.
@@ -297,7 +302,12 @@ mod tests {
     #[test]
     fn a_job_that_waits_for_room_tries_with_one_letter_and_then_with_more() {
         let start = Instant::now();
-        let mut job = Job::new(JobId(1), MessageFilter::default(), None, start);
+        let mut job = Job::new(
+            JobId(1),
+            MessageFilter::default(),
+            Pace::new(None, start),
+            start,
+        );
         let went = |moved, is_whole, is_blocked| Went {
             moved,
             is_whole,

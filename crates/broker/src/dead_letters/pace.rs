@@ -9,7 +9,7 @@ use tokio::time::Instant;
 const TOGETHER: Duration = Duration::from_millis(100);
 
 /// See the top of the file.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Pace {
     rate: Option<Rate>,
     /// When the next letters may go.
@@ -20,6 +20,13 @@ impl Pace {
     /// The first ones may go now.
     pub(super) fn new(rate: Option<Rate>, now: Instant) -> Self {
         Self { rate, due: now }
+    }
+
+    /// Another leader began the job, and may have sent its last letter just now.
+    pub(super) fn taken_over(rate: Option<Rate>, now: Instant) -> Self {
+        let mut pace = Self::new(rate, now);
+        pace.note(1, now);
+        pace
     }
 
     /// When the next letters may go.
@@ -86,6 +93,14 @@ mod tests {
         let later = start + Duration::from_secs(60);
         pace.note(1, later);
         assert_eq!(pace.due(), later + Duration::from_secs(1));
+    }
+
+    #[test]
+    fn a_new_leader_sends_no_letter_at_once() {
+        let start = Instant::now();
+        let pace = Pace::taken_over(Some(Rate(100)), start);
+        assert_eq!(pace.due(), start + Duration::from_secs(10));
+        assert_eq!(Pace::taken_over(None, start).due(), start);
     }
 
     #[test]
