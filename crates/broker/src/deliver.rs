@@ -216,7 +216,11 @@ fn first(
     resent: bool,
 ) -> Result<Option<Delivery>, Problem> {
     let found = bodies.pick(entry, grant.queue, grant.first_offset, grant.body)?;
-    Ok(found.map(|stored| Delivery {
+    let Some(stored) = found else {
+        return Ok(None);
+    };
+    let (exchange, routing_key) = stored.published_to();
+    Ok(Some(Delivery {
         queue: grant.queue,
         offset: grant.first_offset,
         fence: grant.first_fence,
@@ -227,8 +231,8 @@ fn first(
         position: grant.body.position,
         deaths: grant.deaths.clone(),
         resent,
-        exchange: stored.exchange.to_owned(),
-        routing_key: stored.routing_key.to_owned(),
+        exchange,
+        routing_key,
         message: stored.message.clone(),
     }))
 }

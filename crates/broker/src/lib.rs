@@ -74,7 +74,7 @@ pub use batch::{BatchPart, MessageLimits};
 pub use broker::{Broker, BrokerConfig, Enclose, Entropy, StartError, WallClockSource};
 pub use consume::{ConsumeRequest, Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle};
 pub use counts::BrokerFigures;
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, MessageFilter};
+pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, MessageFilter, Replacing};
 pub use deliver::{Deliveries, Delivery};
 pub use explain_route::ExplainedRoute;
 pub use health::{Health, Unwell, has_quorum};

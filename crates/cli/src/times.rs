@@ -1,21 +1,34 @@
-//! Points in time as people write and read them.
+//! Points in time as people write and read them. The zone is that of this machine; what time it is only the cluster says.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use prost_types::Timestamp;
 
+const DAY: i64 = 86_400;
+
+/// A time as somebody wrote it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Written {
+    /// With its zone.
+    Exact(Timestamp),
+    /// A date and time that a clock here shows, as if that were UTC.
+    Local(Timestamp),
+    /// A time that a clock here shows each day, in seconds from midnight.
+    Daily(i64),
+}
+
 /// Reads `2026-01-31T18:30:00Z`, or with `+01:00` for the zone; `2026-01-31 18:30`, when a clock here shows so; and `18:30`, the next time
 /// that it does.
-pub(crate) fn parse_time(text: &str) -> Result<Timestamp, String> {
-    let now = since_1970().as_secs();
-    let next = clock(text).and_then(|clock| next_local(i64::try_from(now).ok()?, clock));
-    if let Some(seconds) = next {
-        return Ok(Timestamp { seconds, nanos: 0 });
+pub(crate) fn parse_time(text: &str) -> Result<Written, String> {
+    if let Some((hour, minute)) = clock(text) {
+        return Ok(Written::Daily(i64::from(hour * 3_600 + minute * 60)));
     }
     let clock = text.get(10..).unwrap_or_default();
-    let time = match clock.contains(['Z', 'z', '+', '-']) {
-        true => text.parse().ok(),
-        false => on_local_clock(text, clock),
+    let time = match clock.matches(':').count() {
+        _ if clock.contains(['Z', 'z', '+', '-']) => text.parse().ok().map(Written::Exact),
+        0 => None,
+        1 => format!("{text}:00Z").parse().ok().map(Written::Local),
+        _ => format!("{text}Z").parse().ok().map(Written::Local),
     };
     time.ok_or_else(|| {
         format!(
@@ -24,28 +37,51 @@ pub(crate) fn parse_time(text: &str) -> Result<Timestamp, String> {
     })
 }
 
-/// A date and time without a zone; `clock` is what follows the date.
-fn on_local_clock(text: &str, clock: &str) -> Option<Timestamp> {
-    let seconds = match clock.matches(':').count() {
-        0 => return None,
-        1 => ":00",
-        _ => "",
-    };
-    let utc: Timestamp = format!("{text}{seconds}Z").parse().ok()?;
-    // SAFETY: a `tm` of zeros is a valid one. The first call writes only into it, the second reads and corrects it.
-    let local = unsafe {
-        let mut shown: libc::tm = std::mem::zeroed();
-        if libc::gmtime_r(&raw const utc.seconds, &raw mut shown).is_null() {
-            return None;
+impl Written {
+    /// The time that is meant `now`. Of the two times that clocks show alike when they go back, it is the first that is still to come. A
+    /// time that they skip is as long after the jump as it would have been: 02:30 is 03:30.
+    pub(crate) fn meant(self, now: SystemTime) -> Timestamp {
+        let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = i64::try_from(now.as_secs()).unwrap_or_default();
+        self.in_zone(now, |time| local(time).map_or(0, |shown| shown.tm_gmtoff))
+    }
+
+    /// `ahead` says by how many seconds the clocks of the zone are ahead of UTC at a time.
+    fn in_zone(self, now: i64, ahead: impl Fn(i64) -> i64) -> Timestamp {
+        match self {
+            Self::Exact(time) => time,
+            Self::Local(shown) => {
+                let [first, last] = times_showing(shown.seconds, &ahead);
+                let seconds = if first > now { first } else { last };
+                Timestamp { seconds, ..shown }
+            }
+            Self::Daily(time) => {
+                let shown_now = now + ahead(now);
+                let today = shown_now - shown_now.rem_euclid(DAY) + time;
+                // A time that the clocks have jumped over is past.
+                let is_to_come = |shown: i64, then: i64| {
+                    then > now && (then + ahead(then) == shown || shown > shown_now)
+                };
+                let next = (-1..=2).map(|days| today + days * DAY).find_map(|shown| {
+                    let times = times_showing(shown, &ahead);
+                    times.into_iter().find(|then| is_to_come(shown, *then))
+                });
+                let seconds = next.unwrap_or(now);
+                Timestamp { seconds, nanos: 0 }
+            }
         }
-        // Whether it is summer time then, it finds out.
-        shown.tm_isdst = -1;
-        libc::mktime(&raw mut shown)
-    };
-    (local != -1).then_some(Timestamp {
-        seconds: local,
-        ..utc
-    })
+    }
+}
+
+/// The first and the last time at which the clocks of a zone show this. Mostly they are the same.
+fn times_showing(shown: i64, ahead: impl Fn(i64) -> i64) -> [i64; 2] {
+    let [before, after] = [-DAY, DAY].map(|apart| shown - ahead(shown + apart));
+    let shows = |time: i64| time + ahead(time) == shown;
+    match (shows(before), shows(after)) {
+        (true, true) => [before, after],
+        (false, true) => [after, after],
+        (_, false) => [before, before],
+    }
 }
 
 /// What a clock here shows then, with its zone, as it is read again: `2026-01-31T18:30:00+01:00`.
@@ -66,33 +102,6 @@ pub(crate) fn show_local(time: &Timestamp) -> Option<String> {
     ))
 }
 
-/// How long ago something happened, by the clock here.
-pub(crate) fn ago(time: &Timestamp) -> Duration {
-    since_1970().saturating_sub(from_1970(time))
-}
-
-/// How long it is until then, by the clock here; nothing where it is past.
-pub(crate) fn until(time: &Timestamp) -> Duration {
-    from_1970(time).saturating_sub(since_1970())
-}
-
-/// The time that was so long ago, by the clock here.
-pub(crate) fn before_now(age: Duration) -> Timestamp {
-    let then = since_1970().saturating_sub(age);
-    Timestamp::from(UNIX_EPOCH + then)
-}
-
-fn since_1970() -> Duration {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    // A clock that is set to before that knows no times.
-    now.unwrap_or_default()
-}
-
-fn from_1970(time: &Timestamp) -> Duration {
-    let seconds = u64::try_from(time.seconds).unwrap_or_default();
-    Duration::new(seconds, u32::try_from(time.nanos).unwrap_or_default())
-}
-
 /// Hour and minute of `18:30`.
 fn clock(text: &str) -> Option<(i32, i32)> {
     let (hour, minute) = text.split_once(':')?;
@@ -103,21 +112,6 @@ fn clock(text: &str) -> Option<(i32, i32)> {
         (number < below).then_some(number)
     };
     Some((number(hour, 24)?, number(minute, 60)?))
-}
-
-/// The first time after `now`, in seconds from 1970, at which a clock in the zone of this process shows so.
-fn next_local(now: i64, (hour, minute): (i32, i32)) -> Option<i64> {
-    let today = local(now)?;
-    (0..=2).find_map(|days| {
-        let mut then = today;
-        then.tm_mday += days;
-        (then.tm_hour, then.tm_min, then.tm_sec) = (hour, minute, 0);
-        // Whether it is summer time then, it finds out.
-        then.tm_isdst = -1;
-        // SAFETY: it reads and corrects this one value.
-        let then = unsafe { libc::mktime(&raw mut then) };
-        (then > now).then_some(then)
-    })
 }
 
 /// The date and time that a clock here shows.
@@ -138,7 +132,7 @@ mod tests {
     fn a_time_has_its_zone() {
         let noon = Timestamp::date_time(2026, 1, 31, 12, 0, 0).unwrap();
         for text in ["2026-01-31T12:00:00Z", "2026-01-31T13:00:00+01:00"] {
-            assert_eq!(parse_time(text), Ok(noon), "{text}");
+            assert_eq!(parse_time(text), Ok(Written::Exact(noon)), "{text}");
         }
         for text in [
             "",
@@ -161,31 +155,52 @@ mod tests {
         for text in ["2026-01-31 12:00", "2026-01-31 12:00:00"] {
             assert_eq!(parse_time(text), Ok(noon), "{text}");
         }
+        let noon = noon.meant(UNIX_EPOCH);
         let shown = show_local(&noon).unwrap();
         assert!(shown.starts_with("2026-01-31T12:00:00"), "{shown}");
-        assert_eq!(parse_time(&shown), Ok(noon));
+        assert_eq!(parse_time(&shown), Ok(Written::Exact(noon)));
     }
 
     #[test]
-    fn a_clock_shows_each_time_within_a_day() {
-        let now = 1_770_000_000;
-        for clock in [(0, 0), (9, 5), (18, 30), (23, 59)] {
-            let next = next_local(now, clock).unwrap();
-            // A day has up to 25 hours.
-            assert!(next > now && next <= now + 25 * 3_600, "{clock:?}: {next}");
-            let shown = local(next).unwrap();
+    fn hours_that_are_repeated_or_skipped_are_no_surprise() {
+        let at = |text: &str| text.parse::<Timestamp>().unwrap().seconds;
+        // Clocks jump from 02:00 to 03:00 in March, and from 24:00 back to 23:00 in October.
+        let summer = at("2026-03-29T02:00:00+01:00")..at("2026-10-25T00:00:00+02:00");
+        let ahead = |time| if summer.contains(&time) { 7_200 } else { 3_600 };
+        for (now, written, meant) in [
+            ("07-01T12:00:00+02:00", "18:30", "07-01T18:30:00+02:00"),
+            ("07-01T18:30:00+02:00", "18:30", "07-02T18:30:00+02:00"),
+            ("07-01T00:10:00+02:00", "0:05", "07-02T00:05:00+02:00"),
+            ("10-24T23:53:00+02:00", "23:58", "10-24T23:58:00+02:00"),
+            ("10-24T23:53:00+02:00", "23:10", "10-24T23:10:00+01:00"),
+            ("10-24T23:53:00+01:00", "23:58", "10-24T23:58:00+01:00"),
+            ("10-24T23:53:00+01:00", "23:10", "10-25T23:10:00+01:00"),
+            (
+                "10-24T23:53:00+02:00",
+                "2026-10-24 23:58",
+                "10-24T23:58:00+02:00",
+            ),
+            (
+                "10-24T23:53:00+01:00",
+                "2026-10-24 23:58",
+                "10-24T23:58:00+01:00",
+            ),
+            ("03-29T01:53:00+01:00", "02:30", "03-29T03:30:00+02:00"),
+            ("03-29T03:10:00+02:00", "02:30", "03-30T02:30:00+02:00"),
+            ("03-28T18:00:00+01:00", "09:00", "03-29T09:00:00+02:00"),
+            (
+                "01-01T00:00:00+01:00",
+                "2026-03-29 02:30",
+                "03-29T03:30:00+02:00",
+            ),
+        ] {
+            let found = parse_time(written).unwrap();
+            let found = found.in_zone(at(&format!("2026-{now}")), ahead);
             assert_eq!(
-                (shown.tm_hour, shown.tm_min, shown.tm_sec),
-                (clock.0, clock.1, 0)
+                found.seconds,
+                at(&format!("2026-{meant}")),
+                "{written} at {now}"
             );
         }
-    }
-
-    #[test]
-    fn ages_are_those_of_the_clock_here() {
-        let hour = Duration::from_secs(3_600);
-        let then = before_now(hour);
-        assert!(ago(&then) >= hour && ago(&then) < 2 * hour);
-        assert_eq!(until(&then), Duration::ZERO);
     }
 }

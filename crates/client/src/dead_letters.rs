@@ -55,10 +55,11 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<DeadLetterSummary> {
+        let queue = queue.into();
         let mut request = v1::SummarizeDeadLettersRequest {
             namespace: self.namespace.clone(),
-            queue: queue.into(),
-            filter,
+            filter: self.understood(&queue, filter).await?,
+            queue,
             page_token: String::new(),
         };
         let mut summary = DeadLetterSummary::default();
@@ -116,6 +117,7 @@ impl Client {
     /// whether it began. So for the two calls that follow.
     pub async fn redrive(&self, mut request: v1::RedriveDeadLettersRequest) -> Result<v1::Job> {
         request.namespace = self.namespace.clone();
+        request.filter = self.understood(&request.queue, request.filter).await?;
         let response = self
             .call(Repeat::IfNothingDone, request, async |channel, request| {
                 Self::dead_letters(channel)
@@ -136,10 +138,11 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<v1::Job> {
+        let queue = queue.into();
         let request = v1::DeleteDeadLettersRequest {
             namespace: self.namespace.clone(),
-            queue: queue.into(),
-            filter,
+            filter: self.understood(&queue, filter).await?,
+            queue,
         };
         let response = self
             .call(Repeat::IfNothingDone, request, async |channel, request| {
@@ -176,21 +179,64 @@ impl Client {
     /// # Errors
     ///
     /// `DEAD_LETTER_NOT_FOUND`: it is not there any more, or a consumer holds it; where the [outcome is
-    /// unknown](crate::Error::is_outcome_unknown), too, an earlier attempt may have taken its place. Those of [`Client::publish`].
+    /// unknown](crate::Error::is_outcome_unknown), too, an earlier attempt may have taken its place. `INVALID_FIELD`: several letters have this
+    /// id, and [`correct_dead_letter`](Client::correct_dead_letter) names one. Those of [`Client::publish`].
     pub async fn replace_dead_letter(
         &self,
         queue: impl Into<String>,
         message_id: u64,
         publication: Publication,
     ) -> Result<Published> {
+        let letter = v1::ReplaceDeadLetterRequest {
+            queue: queue.into(),
+            message_id,
+            ..v1::ReplaceDeadLetterRequest::default()
+        };
+        self.replace(letter, publication).await
+    }
+
+    /// Replaces exactly the letter that [`peek`](Client::peek) showed, also where other letters have its id. The new message has the
+    /// letter's time to live and delay, which do not begin again.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`replace_dead_letter`](Client::replace_dead_letter); `NOT_YET` where other letters have its id and the cluster is not
+    /// upgraded.
+    pub async fn correct_dead_letter(
+        &self,
+        queue: impl Into<String>,
+        letter: &v1::PeekedMessage,
+        publication: Publication,
+    ) -> Result<Published> {
+        let queue = queue.into();
+        let only = v1::MessageFilter {
+            message_ids: vec![letter.message_id],
+            offsets: vec![letter.offset],
+            ..v1::MessageFilter::default()
+        };
+        self.understood(&queue, Some(only)).await?;
+        let letter = v1::ReplaceDeadLetterRequest {
+            queue,
+            message_id: letter.message_id,
+            offset: Some(letter.offset),
+            keep_times: true,
+            ..v1::ReplaceDeadLetterRequest::default()
+        };
+        self.replace(letter, publication).await
+    }
+
+    async fn replace(
+        &self,
+        letter: v1::ReplaceDeadLetterRequest,
+        publication: Publication,
+    ) -> Result<Published> {
         let item = v1::PublishItem::from(publication);
         let request = v1::ReplaceDeadLetterRequest {
             namespace: self.namespace.clone(),
-            queue: queue.into(),
-            message_id,
             exchange: item.exchange,
             routing_key: item.routing_key,
             message: item.message,
+            ..letter
         };
         // The second one of two attempts finds no dead letter: nothing is published twice.
         let response = self

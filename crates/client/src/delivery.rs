@@ -112,6 +112,11 @@ impl Delivery {
         &self.rest.deaths
     }
 
+    /// The dead letter that it replaced; `None` for other messages.
+    pub fn corrected_from(&self) -> Option<&v1::CorrectedFrom> {
+        self.rest.corrected_from.as_ref()
+    }
+
     /// Why it is a dead letter now; `None` for a message that was never dead-lettered.
     pub fn last_death(&self) -> Option<&v1::DeathRecord> {
         last_death(&self.rest.deaths)

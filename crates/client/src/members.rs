@@ -17,7 +17,10 @@ impl Client {
         self.call(
             Repeat::Always,
             v1::GetClusterRequest {},
-            async |channel, request| Self::cluster_service(channel).get_cluster(request).await,
+            async |channel, request| {
+                let answer = Self::cluster_service(channel).get_cluster(request).await;
+                answer.map(crate::clock::with_time)
+            },
         )
         .await
     }

@@ -246,10 +246,17 @@ impl Client {
     /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn peek(&self, mut request: v1::PeekRequest) -> Result<v1::PeekResponse> {
         request.namespace = self.namespace.clone();
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::consumer_service(channel).peek(request).await
-        })
-        .await
+        let filter = request.filter.as_ref();
+        let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
+        let mut page = self
+            .call(Repeat::Always, request, async |channel, request| {
+                Self::consumer_service(channel).peek(request).await
+            })
+            .await?;
+        // A node of release 0.2.0 overlooks them.
+        page.messages
+            .retain(|message| offsets.is_empty() || offsets.contains(&message.offset));
+        Ok(page)
     }
 }
 

@@ -2,6 +2,7 @@
 
 import { fill, h, svg } from "./dom.js";
 import { about, clock, count, rate } from "./format.js";
+import { live } from "./live.js";
 
 const [WIDTH, HEIGHT] = [600, 120];
 const HOUR_MS = 3_600_000;
@@ -32,7 +33,7 @@ export function chart(title, unit, lines) {
   return {
     element,
     show(all, events = []) {
-      const end = all.at(-1)?.at ?? Date.now();
+      const end = all.at(-1)?.at ?? live.at;
       const begin = Math.max(end - HOUR_MS, Math.min(all[0]?.at ?? end, end - 60_000));
       const most = Math.max(1, ...all.flatMap((sample) => lines.map((line) => line.of(sample))));
       const x = (/** @type {number} */ at) => ((Math.max(at, begin) - begin) / (end - begin)) * WIDTH;

@@ -13,7 +13,7 @@ const COUNT_EVERY_MS = 3_000;
 /** So many jobs are shown, the newest ones. */
 const JOBS_SHOWN = 8;
 
-/** @typedef {{reason?: string, source?: string, headers?: Record<string, string>, text?: string, ids?: number[]}} Which */
+/** @typedef {{reason?: string, source?: string, headers?: Record<string, string>, text?: string, ids?: number[], offsets?: number[], before?: string}} Which */
 
 /** All queues that have some. */
 export function deadLettersPage() {
@@ -37,7 +37,11 @@ export function lettersPage(namespace, name) {
   /** @type {Which} */
   let which = {};
   let [running, countedAt] = [false, 0];
-  let [closed, token, chosen] = [false, "", new Set()];
+  let [closed, token] = [false, ""];
+  /** The letters that are ticked, by their offsets: the copies of one message have one id. @type {Map<number, any>} */
+  let chosen = new Map();
+  /** When the letters that were counted were given up last. @type {string[]} */
+  let countedTimes = [];
   /** The queues that gave them up. @type {string[]} */
   let sources = [];
   const [groups, common, filter, list, more] = [h("div"), h("div"), h("p", { class: "bar" }), h("ul", { class: "messages" }), h("span")];
@@ -46,13 +50,15 @@ export function lettersPage(namespace, name) {
   const text = h("input", { type: "search", placeholder: "text in the body" });
 
   async function look() {
-    [token, chosen] = ["", new Set()];
+    [token, chosen] = ["", new Map()];
     showFilter();
+    fill(work);
     try {
       const asked = { ...of, which: JSON.stringify(which) };
       const [summary, headers] = await Promise.all([get("letters/summary", asked), get("letters/headers", asked)]);
       fill(total, summary.count === 0 ? "No dead letter fits." : `${many(summary.count, "dead letter")}${summary.in_flight > 0 ? `, of which consumers hold ${count(summary.in_flight)}` : ""}.`);
       sources = summary.groups.map((/** @type {any} */ group) => group.source);
+      countedTimes = summary.groups.map((/** @type {any} */ group) => group.last_time);
       fill(groups, groupTable(summary.groups));
       fill(common, headerTable(headers));
       showWork(summary.count);
@@ -101,14 +107,13 @@ export function lettersPage(namespace, name) {
     const found = await get("letters", { ...of, which: JSON.stringify(which), page_token: token });
     token = found.next_page_token;
     const items = found.letters.map((/** @type {any} */ letter) => {
-      const box = h("input", { type: "checkbox", "aria-label": `choose message ${letter.message_id}`, onchange: () => {
-        if (box.checked) chosen.add(letter.message_id);
-        else chosen.delete(letter.message_id);
+      const box = h("input", { type: "checkbox", "aria-label": `choose message ${letter.message_id} at offset ${letter.offset}`, onchange: () => {
+        if (box.checked) chosen.set(letter.offset, letter);
+        else chosen.delete(letter.offset);
         showWork(Number(work.dataset.count));
       } });
       const item = messageItem(of, letter);
       item.prepend(box);
-      item.querySelector("small")?.append(` ${death(letter.reason)} in ${letter.source_queue}`);
       return item;
     });
     if (again) fill(list, items);
@@ -119,20 +124,21 @@ export function lettersPage(namespace, name) {
   function showWork(/** @type {number} */ all) {
     work.dataset.count = String(all);
     const number = chosen.size || all;
-    const wanted = () => ({ ...of, which: chosen.size > 0 ? { ids: [...chosen] } : clean(which) });
+    // The buttons mean the letters that they count, and none that comes while the page is open.
+    const wanted = { ...of, which: chosen.size > 0 ? exactly([...chosen.values()]) : { ...clean(which), before: justAfter(countedTimes) } };
     const what = chosen.size > 0 ? `${many(number, "chosen letter")}` : number === 1 ? "the letter" : `all ${count(number)}`;
     const alone = [...new Set(sources)].filter((source) => queueOf(namespace, source)?.consumers === 0);
     const warning = alone.length > 0 ? `Nobody works on ${alone.join(", ")} now: there they will wait. ` : "";
     if (running) return fill(work, h("p", { class: "note" }, "A job works on them."));
     fill(work, number === 0 ? null : h("p", {}, warning, "What failed for what is in it fails again, unless it is corrected first: open it for that."), number === 0 ? null : h("p", { class: "bar" },
       action(`Send back ${what}`, async () => {
-        const job = await post("letters/redrive", { ...wanted(), messages_per_second: speed.value ? Number(speed.value) : null });
+        const job = await post("letters/redrive", { ...wanted, messages_per_second: speed.value ? Number(speed.value) : null });
         showJobs();
         return `Job ${job.job} sends them back to where they came from.`;
       }, { class: "primary" }), field("Messages a second", speed),
       action(`Delete ${what}`, async () => {
         if (!await confirmed(`Delete ${many(number, "dead letter")} for good?`, "Delete them")) return "";
-        await post("letters/delete", wanted());
+        await post("letters/delete", wanted);
         showJobs();
         return "";
       })));
@@ -190,6 +196,16 @@ function jobItem(namespace, job, undone, again) {
 function without(headers, key) {
   const { [key]: _, ...rest } = headers ?? {};
   return rest;
+}
+
+/** These letters and no others, also in a queue that was created again meanwhile. @param {any[]} all @returns {Which} */
+function exactly(all) {
+  return { ids: all.map((one) => one.message_id), offsets: all.map((one) => one.offset), before: justAfter(all.map((one) => one.given_up_at)) };
+}
+
+/** The millisecond after the last of these times. @param {string[]} times */
+function justAfter(times) {
+  return new Date(times.reduce((last, time) => Math.max(last, Date.parse(time)), 0) + 1).toISOString();
 }
 
 /** Without what is not set. @param {Which} which */

@@ -1,5 +1,7 @@
 // Numbers and times as people read them.
 
+import { live } from "./live.js";
+
 const counts = new Intl.NumberFormat("en");
 const rates = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 
@@ -50,11 +52,11 @@ export function bytes(value) {
   return step === 0 ? `${value} B` : `${size.toFixed(1)} ${names[step]}`;
 }
 
-/** What a clock here shows. @param {string | number | null | undefined} time */
+/** A time of the cluster in the zone of this browser, with its date unless that is today by the cluster's clock. @param {string | number | null | undefined} time */
 export function clock(time) {
   if (!time) return "–";
   const date = new Date(time);
-  const today = date.toDateString() === new Date().toDateString();
+  const today = date.toDateString() === new Date(live.at).toDateString();
   const shown = date.toLocaleTimeString("en-GB");
   return today ? shown : `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${shown}`;
 }

@@ -29,7 +29,7 @@ export const live = {
   cluster: { id: "", leader: null, term: 0, nodes: [], error: null, more_queues: false, publishes_refused: null },
   /** Since this page was loaded. @type {NodeEvent[]} */
   events: [],
-  /** When the last look was made. */
+  /** When the last look was made, by the cluster's clock. The browser's own may be days off. */
   at: 0,
   connected: false,
 };

@@ -2,7 +2,10 @@
 
 import { action, field, fill, h, path } from "./dom.js";
 import { about, bytes, clock, count, death, many } from "./format.js";
+import { messageItem } from "./queue.js";
 import { get, post } from "./server.js";
+
+/** @typedef {{key: string, text: string, type: string}} Header */
 
 /** @param {string} namespace @param {string} queue @param {string} id @param {URLSearchParams} query */
 export function messagePage(namespace, queue, id, query) {
@@ -11,15 +14,17 @@ export function messagePage(namespace, queue, id, query) {
   const element = h("section", {}, h("h1", {}, `Message ${id}`),
     h("p", {}, "in ", h("a", { href: path("queues", namespace, queue) }, queue)), content);
   get("message", { ...of, id, offset: query.get("offset") }).then(
-    ({ message, route }) => fill(content, whole(of, message, route, content)),
-    (error) => fill(content, h("p", { class: "bad" }, error.message)),
+    ({ message, headers, route }) => fill(content, whole(of, { ...message, headers }, route, content)),
+    (error) => fill(content, h("p", { class: "bad" }, error.message),
+      error.copies?.length > 0 && [h("h2", {}, "Messages with this id"),
+        h("ul", { class: "messages" }, error.copies.map((/** @type {any} */ copy) => messageItem(of, copy)))]),
   );
   return { title: `Message ${id}`, element, close: () => {} };
 }
 
 /** @param {{namespace: string, queue: string}} of @param {any} message @param {any} route @param {Element} all where it is shown */
 function whole(of, message, route, all) {
-  const headers = Object.entries(message.headers);
+  const headers = message.headers.map((/** @type {Header} */ { key, text }) => [key, text]);
   const told = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to]]
     .filter(([, value]) => value !== undefined);
   return [
@@ -35,14 +40,15 @@ function whole(of, message, route, all) {
 
 /** @param {any} message */
 function events(message) {
-  const all = [[message.published_at, "published"]];
+  const from = message.corrected_from;
+  const all = [[message.published_at, from ? `corrected from dead letter ${from.message_id}, at offset ${from.offset} of ${from.queue}` : "published"]];
   for (const one of message.deaths) {
     const what = `given up by ${one.queue}: ${death(one.reason)}`;
     all.push([one.first_time, what]);
     if (one.count > 1) all.push([one.last_time, `${what}, ${count(one.count)} times in all`]);
   }
   all.sort(([one], [other]) => Date.parse(one) - Date.parse(other));
-  const now = [`${message.state} now`];
+  const now = [`${message.state} now, at offset ${message.offset}`];
   if (message.delivery_count > 0) now.push(`delivered ${many(message.delivery_count, "time")}`);
   if (message.time_remaining_seconds) now.push(`for ${about(message.time_remaining_seconds)} more`);
   if (message.expires_at) now.push(`expires at ${clock(message.expires_at)}`);
@@ -109,20 +115,28 @@ function hex(data) {
 /** @param {{namespace: string, queue: string}} of @param {any} message @param {Element} all what is shown of it */
 function edit(of, message, all) {
   const isText = message.body_encoding === "utf8";
-  const text = h("textarea", { rows: 8, spellcheck: "false", value: isText ? message.body : "" });
-  const headers = Object.entries(message.headers).map(([key, value]) => [key, h("input", { value: String(value) }), value]);
+  const text = control(h("textarea", { rows: 8, spellcheck: "false", value: isText ? message.body : "" }));
+  const headers = message.headers.map((/** @type {Header} */ header) =>
+    ({ ...header, ...control(h(/[\r\n]/.test(header.text) ? "textarea" : "input", { value: header.text })) }));
   const to = h("input", { placeholder: message.source_queue ?? "" });
   const send = async () => {
-    const changed = headers.filter(([, input, value]) => input.value !== String(value)).map(([key, input]) => [key, input.value]);
+    const changed = headers.filter((one) => one.isChanged()).map((one) => [one.key, one.element.value]);
     const sent = await post("letters/replace", {
       ...of, id: message.message_id, offset: message.offset, headers: Object.fromEntries(changed),
-      body: isText && text.value !== message.body ? { text: text.value } : null, to: to.value || null,
+      body: text.isChanged() ? { text: text.element.value } : null, keep_line_ends: true, to: to.value || null,
     });
     const queue = to.value || message.source_queue;
     fill(all, h("p", { role: "status" }, "It was corrected and sent as ",
       h("a", { href: path("queues", of.namespace, queue, "messages", sent.message_id) }, `message ${sent.message_id}`), ` to ${queue}. This one is gone.`));
   };
   return h("div", { class: "form" },
-    isText ? field("Body", text) : h("p", {}, "The body is no text: ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."),
-    headers.map(([key, input]) => field(key, input)), field("To the queue", to, "empty: back to the one that gave it up"), action("Send it again", send));
+    isText ? field("Body", text.element) : h("p", {}, "The body is no text: ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."),
+    headers.map((one) => field(one.key, one.element, one.type === "text" ? undefined : `${one.type}; anything else is sent as text`)),
+    field("To the queue", to, "empty: back to the one that gave it up"), action("Send it again", send));
+}
+
+/** A control that knows whether somebody changed it. A browser rewrites line ends, so its first value is not the message's. @param {any} element */
+function control(element) {
+  const first = element.value;
+  return { element, isChanged: () => element.value !== first };
 }

@@ -2,7 +2,7 @@
 
 import { charts, samples } from "./chart.js";
 import { action, confirmed, field, fill, h, path, refill, scroll } from "./dom.js";
-import { about, bytes, clock, count, many, pairs, waits } from "./format.js";
+import { about, bytes, clock, count, death, many, pairs, waits } from "./format.js";
 import { deadLetterQueues, letters, live, queueOf, sourcesOf, waiting, watch } from "./live.js";
 import { get, post } from "./server.js";
 import { settingsForm } from "./settings.js";
@@ -181,7 +181,8 @@ export function messageItem(of, message) {
   const link = `${path("queues", of.namespace, of.queue, "messages", message.message_id)}?offset=${message.offset}`;
   const headers = Object.entries(message.headers).map(([key, value]) => `${key}=${value}`).join(" ");
   const tries = message.delivery_count > 0 ? `, delivered ${many(message.delivery_count, "time")}` : "";
+  const dead = message.reason ? `, ${death(message.reason)} in ${message.source_queue}` : "";
   return h("li", {}, h("a", { href: link }, `message ${message.message_id}`),
-    h("small", {}, ` ${message.state}, ${clock(message.published_at)}${tries} ${headers}`),
+    h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}${dead} ${headers}`),
     h("code", {}, message.body_encoding === "utf8" ? message.body : `${bytes(message.body_bytes)} that are no text`));
 }

@@ -2,12 +2,14 @@
 
 /** An answer that refuses, with the field that is wrong, if one is. */
 export class Refused extends Error {
-  /** @param {{message?: string, reason?: string, field?: string, violations?: [string, string][]}} told */
+  /** @param {{message?: string, reason?: string, field?: string, violations?: [string, string][], copies?: any[]}} told */
   constructor(told) {
     const violations = (told.violations ?? []).map(([, text]) => text).filter((text) => text && !told.message?.includes(text));
     super([told.message ?? "no answer", ...violations].join("; "));
     this.reason = told.reason ?? "";
     this.field = told.field ?? "";
+    /** The messages to choose from, where an id names several. */
+    this.copies = told.copies ?? [];
   }
 }
 

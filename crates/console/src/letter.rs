@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use ticketrail_client::{Bytes, HeaderValue, Message, proto};
 
-/// The message with all changes: another body where there is one, these headers new or with another value, those of these names gone. Its
-/// times do not begin again: it is sent now, and its first queue had it for as long as it should.
+/// The message with all changes: another body where there is one, these headers new or with another value, those of these names gone. A
+/// text for a header of another type gets that type where it fits. The times are left out: the cluster adds those of the letter, and a
+/// node of release 0.2.0 would begin them again.
 ///
 /// # Errors
 /// The name of a header that should go and is not there.
@@ -27,9 +30,15 @@ pub fn changed(
             return Err(key.clone());
         }
     }
+    let before = Message::from(message.clone());
     let new = headers.into_iter();
     let new = new.fold(Message::default(), |new, (key, value)| {
-        new.header(key, value)
+        let old = before.headers().find(|(known, _)| *known == key);
+        let kept = match (&old, &value) {
+            (Some((_, old)), HeaderValue::Text(text)) => of_type(old, text),
+            _ => None,
+        };
+        new.header(key, kept.unwrap_or(value))
     });
     for header in proto::Message::from(new).headers {
         let mut known = message.headers.iter_mut();
@@ -39,4 +48,60 @@ pub fn changed(
         }
     }
     Ok(message)
+}
+
+/// A text as a value of the type that `old` has; none where it says no such value.
+pub fn of_type(old: &HeaderValue, text: &str) -> Option<HeaderValue> {
+    match old {
+        HeaderValue::Text(_) => Some(HeaderValue::Text(text.to_owned())),
+        // `007` would lose its zeros.
+        HeaderValue::Integer(_) => {
+            let number = text.parse().ok();
+            let number = number.filter(|number: &i64| number.to_string() == text);
+            number.map(HeaderValue::Integer)
+        }
+        HeaderValue::Real(_) => text.parse().ok().map(HeaderValue::Real),
+        HeaderValue::Boolean(_) => {
+            let word = text.to_ascii_lowercase();
+            word.parse().ok().map(HeaderValue::Boolean)
+        }
+        HeaderValue::Bytes(_) => {
+            let bytes = STANDARD.decode(text).ok();
+            bytes.map(|bytes| HeaderValue::Bytes(bytes.into()))
+        }
+        HeaderValue::Time(_) => text.parse().ok().map(HeaderValue::Time),
+    }
+}
+
+/// The type of a header's value, for people.
+pub fn type_name(value: &HeaderValue) -> &'static str {
+    match value {
+        HeaderValue::Text(_) => "text",
+        HeaderValue::Integer(_) => "a whole number",
+        HeaderValue::Real(_) => "a number",
+        HeaderValue::Boolean(_) => "true or false",
+        HeaderValue::Bytes(_) => "bytes in base64",
+        HeaderValue::Time(_) => "a time",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::message::header_text;
+
+    #[test]
+    fn a_value_keeps_its_type_where_it_fits() {
+        for (value, unfit) in [
+            (HeaderValue::Integer(i64::MAX), "007"),
+            (HeaderValue::Real(10.0), "ten"),
+            (HeaderValue::Boolean(false), "no"),
+            (HeaderValue::Bytes(vec![0, 255].into()), "no base64"),
+            (HeaderValue::Time(prost_types::Timestamp::default()), "noon"),
+        ] {
+            assert_eq!(of_type(&value, unfit), None);
+            assert_eq!(of_type(&value, &header_text(&value)), Some(value));
+        }
+        assert_eq!(of_type(&"12".into(), "13"), Some("13".into()));
+    }
 }

@@ -13,6 +13,7 @@ mod api;
 mod guard;
 pub mod json;
 pub mod letter;
+pub mod line_ends;
 mod listener;
 mod live;
 mod pages;

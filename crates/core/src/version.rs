@@ -59,6 +59,9 @@ pub const PENDING_IS_USE: u32 = RELEASE_0_3_0;
 /// expires in one queue does not keep others waiting.
 pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;
 
+/// The filter of a job may name offsets. The state machine does not read filters, but a leader of an older release would overlook these.
+pub const LETTERS_BY_OFFSET: u32 = RELEASE_0_3_0;
+
 impl State {
     /// Whether the cluster decides by this version already.
     pub(crate) fn has(&self, version: u32) -> bool {

@@ -31,6 +31,6 @@ pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
 pub use kept::{Items, keep_bodies};
-pub use message::{decode_message, encode_message};
+pub use message::{correction_of, decode_message, encode_corrected, encode_message};
 pub use row::{decode_row, encode_row};
 pub use row_key::{decode_row_key, encode_row_key};

@@ -172,7 +172,11 @@ fn a_stored_message_has_no_part_that_the_newest_release_lacks() {
             .any(|part| part.ends_with(".text")),
         "void"
     );
-    let new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    let mut new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    // A node that overlooks it delivers a corrected letter as release 0.2.0 did, and no replica decides by it.
+    new.retain(|part| {
+        *part != "StoredMessage.correction" && !part.starts_with("StoredCorrection.")
+    });
     assert!(
         new.is_empty(),
         "hold back messages with {new:?} in `Broker::understood` and `Broker::publish`, then except it here"

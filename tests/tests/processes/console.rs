@@ -43,6 +43,7 @@ async fn people_see_and_do_in_a_browser_what_the_cluster_does() {
     let browser = Browser::open(&kit, &dev.console()).await;
 
     what_failed_is_found_and_sent_again(&browser, &client).await;
+    one_copy_is_deleted_and_the_other_corrected(&browser, &client).await;
     what_users_typed_stays_text(&browser, &client).await;
     settings_say_what_they_change(&browser, &client).await;
     everybody_can_read_each_page(&browser).await;
@@ -128,6 +129,69 @@ async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client)
     assert_eq!(corrected[0].body().as_ref(), br#"{"to":"Zug"}"#);
     let done = client.ack("payments", [corrected[0].receipt()]);
     done.await.unwrap();
+}
+
+/// The letters of one event have one id. A browser rewrites line ends, and rounds large numbers.
+async fn one_copy_is_deleted_and_the_other_corrected(browser: &Browser, client: &Client) {
+    const SERVICES: [&str; 3] = ["billing", "shipping", "stock"];
+    client.create_queue("copies", queue(None)).await.unwrap();
+    let fanout = ExchangeSettings {
+        r#type: ExchangeType::Fanout.into(),
+        ..ExchangeSettings::default()
+    };
+    client.create_exchange("sales", fanout).await.unwrap();
+    for service in SERVICES {
+        let created = client.create_queue(service, queue(Some("copies")));
+        created.await.unwrap();
+        let binding = Binding::to_queue("sales", service);
+        client.create_binding(binding).await.unwrap();
+    }
+    let sale = |body: &str, tries: i64| {
+        let sale = Message::from(body).header("tries", tries);
+        sale.header("note", "a\r\nb").header("serial", i64::MAX)
+    };
+    let event = Publication::to_exchange("sales", "paid", sale("a\r\nb\rc\n", 1));
+    let id = client.publish([event]).await.unwrap()[0].message_id;
+    for service in SERVICES {
+        let got = client.receive(service, Wanted::up_to(1)).await.unwrap();
+        fail(client, service, &got[0]).await;
+    }
+    ready(client, "copies", 3).await;
+
+    browser.go("/dead-letters/default/copies").await;
+    browser.says("offset 2").await;
+    browser
+        .ask("document.querySelector('.messages input').click()")
+        .await;
+    browser.click("Delete 1 chosen letter").await;
+    browser.click("Delete them").await;
+    browser.says("1 letter deleted; done").await;
+
+    for (service, label, text, expected) in [
+        ("shipping", "tries", "2", sale("a\r\nb\rc\n", 2)),
+        ("stock", "Body", "a\nB\nc\n", sale("a\r\nB\rc\n", 1)),
+    ] {
+        browser
+            .go(&format!("/queues/default/copies/messages/{id}"))
+            .await;
+        if service == "shipping" {
+            browser.says("choose one").await;
+            browser.click(&format!("message {id}")).await;
+        }
+        browser.says(&format!("given up by {service}")).await;
+        browser.write(label, text).await;
+        browser.click("Send it again").await;
+        browser.says("It was corrected and sent as").await;
+        let got = client.receive(service, Wanted::up_to(1)).await.unwrap();
+        assert_eq!(
+            (got[0].message(), got[0].routing_key()),
+            (&expected, "paid")
+        );
+    }
+    client.delete_exchange("sales", true).await.unwrap();
+    for queue in SERVICES.into_iter().chain(["copies"]) {
+        client.delete_queue(queue).await.unwrap();
+    }
 }
 
 async fn what_users_typed_stays_text(browser: &Browser, client: &Client) {

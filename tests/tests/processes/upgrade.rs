@@ -1,6 +1,7 @@
 //! A cluster of a release is upgraded node by node while it works; nobody who uses it notices.
 
 pub(crate) mod features;
+mod letters;
 pub(crate) mod old_program;
 
 use std::time::Duration;
@@ -99,6 +100,10 @@ async fn upgrade_from(release: Release) {
     publish(&[cluster.on(1)], &batch(items.collect())).await;
     let held = receive(&cluster.on(1), SLOW_QUEUE, 20).await.unwrap();
     assert_eq!(held.len(), 20);
+
+    if release.state_version == 2 {
+        letters::no_old_node_takes_two_for_one(&cluster).await;
+    }
 
     let load = Load::start(&cluster, rate).await;
     load.flows(&cluster, "before").await;

@@ -150,10 +150,13 @@ impl Bodies {
         let mut browser = self.browser(until);
         let stored = browser.message(queue, offset, body).await;
         let stored = stored.map_err(NotRead::told)?;
-        let copy = |stored: StoredBody<'_>| Copied {
-            exchange: stored.exchange.to_owned(),
-            routing_key: stored.routing_key.to_owned(),
-            message: Bytes::copy_from_slice(stored.message),
+        let copy = |stored: StoredBody<'_>| {
+            let (exchange, routing_key) = stored.published_to();
+            Copied {
+                exchange,
+                routing_key,
+                message: Bytes::copy_from_slice(stored.message),
+            }
         };
         Ok(stored.map(copy))
     }

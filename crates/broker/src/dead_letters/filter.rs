@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use prost::Message as _;
 use ticketrail_core::limits::JOB_FILTER_BYTES_MAX;
-use ticketrail_core::{Death, DeathReason, MessageId, Peeked, WallTime};
+use ticketrail_core::{Death, DeathReason, MessageId, Offset, Peeked, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
@@ -13,16 +13,16 @@ use crate::check::{at_most, name, wall_time};
 use crate::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
 use crate::message::check_headers;
 
-/// Ids that one filter names.
+/// Ids that one filter names, and offsets.
 const IDS_MAX: usize = 1_000;
 /// Headers that it asks for.
 const HEADERS_MAX: usize = 16;
 /// Text that it looks for.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-// It is stored with its job. An id has up to 10 bytes, and what goes around a header or a name fits into a key's length.
+// It is stored with its job. An id or an offset has up to 10 bytes, and what goes around a header or a name fits into a key's length.
 const _: () = {
-    let ids = 10 * IDS_MAX;
+    let ids = 2 * 10 * IDS_MAX;
     let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
     assert!(ids + headers + TEXT_BYTES_MAX + 1_024 <= JOB_FILTER_BYTES_MAX);
 };
@@ -30,7 +30,7 @@ const _: () = {
 /// A client's filter, held to its bounds. The default one fits all messages.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MessageFilter {
-    /// As it was given, with its ids in order.
+    /// As it was given, with its ids and offsets in order.
     given: v1::MessageFilter,
     reasons: Vec<DeathReason>,
     died_after: Option<WallTime>,
@@ -52,6 +52,11 @@ impl MessageFilter {
         if ids > IDS_MAX {
             let must = format!("up to {IDS_MAX} ids, it has {ids}");
             return Err(Problem::invalid_field("message_ids", must));
+        }
+        let offsets = given.offsets.len();
+        if offsets > IDS_MAX {
+            let must = format!("up to {IDS_MAX} offsets, it has {offsets}");
+            return Err(Problem::invalid_field("offsets", must));
         }
         let reasons = reasons(&given.reasons)?;
         if !given.source_queue.is_empty() {
@@ -77,6 +82,8 @@ impl MessageFilter {
         at_most(given.body_text.len(), TEXT_BYTES_MAX, "body_text")?;
         given.message_ids.sort_unstable();
         given.message_ids.dedup();
+        given.offsets.sort_unstable();
+        given.offsets.dedup();
         given.reasons.sort_unstable();
         given.reasons.dedup();
         Ok(Self {
@@ -87,10 +94,11 @@ impl MessageFilter {
         })
     }
 
-    /// The one message of this id.
-    pub(crate) fn of(message: MessageId) -> Self {
+    /// The messages with this id and at this offset, as far as these are given.
+    pub(crate) fn of(message: Option<MessageId>, offset: Option<Offset>) -> Self {
         let given = v1::MessageFilter {
-            message_ids: vec![message.0],
+            message_ids: message.iter().map(|message| message.0).collect(),
+            offsets: offset.iter().map(|offset| offset.0).collect(),
             ..v1::MessageFilter::default()
         };
         Self {
@@ -125,9 +133,20 @@ impl MessageFilter {
 
     /// Whether a message fits as far as the state knows it.
     pub(crate) fn fits(&self, message: &Peeked) -> bool {
-        let ids = &self.given.message_ids;
-        let is_named = ids.is_empty() || ids.binary_search(&message.message_id.0).is_ok();
-        is_named && self.fits_death(message.deaths.last())
+        let is_among = |all: &[u64], one| all.is_empty() || all.binary_search(&one).is_ok();
+        is_among(&self.given.message_ids, message.message_id.0)
+            && is_among(&self.given.offsets, message.offset.0)
+            && self.fits_death(message.deaths.last())
+    }
+
+    /// The first offset from this one on at which a message may fit.
+    pub(crate) fn first_from(&self, from: Offset) -> Option<Offset> {
+        let offsets = &self.given.offsets;
+        if offsets.is_empty() {
+            return Some(from);
+        }
+        let next = offsets.partition_point(|offset| *offset < from.0);
+        offsets.get(next).copied().map(Offset)
     }
 
     fn fits_death(&self, last: Option<&Death>) -> bool {

@@ -20,4 +20,5 @@ pub(crate) use self::desk::work;
 pub use self::filter::MessageFilter;
 pub(crate) use self::news::News;
 pub(crate) use self::reader::{CALL_LOOKS, Found, Reader};
+pub use self::replace::Replacing;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary};

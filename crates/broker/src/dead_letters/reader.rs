@@ -191,7 +191,7 @@ impl<'a> Reader<'a> {
             }
         };
         if asked.routing_key {
-            letter.routing_key = stored.routing_key.to_owned();
+            letter.routing_key = stored.published_to().1;
         }
         if asked.headers {
             letter.headers = browser.headers(found.body);
@@ -206,6 +206,9 @@ impl<'a> Reader<'a> {
 
     /// Looks at some more messages. False if there are none, or enough were looked at.
     fn look(&mut self) -> bool {
+        self.next = self
+            .next
+            .and_then(|next| self.filter.messages.first_from(next));
         let Some(from) = self.next.filter(|_| self.looks_left > 0) else {
             return false;
         };

@@ -5,7 +5,7 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    ENDING_QUEUES, EXCHANGES, LASTING_NAMES, PRIORITIES, TIMES_AND_LIMITS,
+    ENDING_QUEUES, EXCHANGES, LASTING_NAMES, LETTERS_BY_OFFSET, PRIORITIES, TIMES_AND_LIMITS,
 };
 use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch};
 use ticketrail_proto::stored::header_value_of;
@@ -208,8 +208,10 @@ fn of_filter(stored: &[u8]) -> Needs {
         died_before: _,
         headers,
         body_text: _,
+        offsets,
     } = filter;
-    reasons.and(each(
+    let offsets = since(LETTERS_BY_OFFSET, "`filter.offsets`").when(!offsets.is_empty());
+    reasons.and(offsets).and(each(
         headers.into_iter().filter_map(|header| header.value),
         of_value,
     ))

@@ -280,7 +280,7 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
     let replace = |key: &str| {
         let mended = halved("", key, 7);
         let broker = &node.broker;
-        broker.replace_dead_letter("", "dead", letter, mended, soon())
+        broker.replace_dead_letter("", "dead", letter.into(), mended, soon())
     };
     let nowhere = replace("nowhere").await.unwrap_err();
     assert_eq!(nowhere.reason().as_str(), "UNROUTABLE");
@@ -290,6 +290,25 @@ async fn a_letter_that_is_mended_takes_its_own_place_once() {
     assert_eq!(node.see("dead", |queue| queue.ready), 1);
     let again = replace("").await.unwrap_err();
     assert_eq!(again.reason().as_str(), "DEAD_LETTER_NOT_FOUND");
+    node.broker.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_job_that_is_paused_and_resumed_keeps_its_rate() {
+    let node = Node::with_letters(9).await;
+    let (all, slowest) = (MessageFilter::default(), Some(Rate(1)));
+    let job = node
+        .broker
+        .start_job("", "dead", ALL, &all, slowest, soon());
+    let job = job.await.unwrap().value;
+    node.until_ready("q", 1).await;
+    for change in [JobChange::Pause, JobChange::Resume].repeat(3) {
+        let changed = node.broker.change_job("", job, change, soon());
+        changed.await.unwrap();
+        // Older jobs have their turn first: when this one is done, the slow one has had its own.
+        node.done(node.start_job(ALL, &header("7")).await).await;
+    }
+    assert_eq!(node.broker.job("", job, soon()).await.unwrap().moved, 1);
     node.broker.shutdown().await;
 }
 

@@ -180,7 +180,7 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     let (letter, mended) = (MessageId(last), halved("", "", 7));
     let replaced = node
         .broker
-        .replace_dead_letter("", "dead", letter, mended, soon());
+        .replace_dead_letter("", "dead", letter.into(), mended, soon());
     let (new, _) = replaced.await.unwrap().value;
 
     let one = v1::MessageFilter {

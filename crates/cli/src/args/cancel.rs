@@ -5,6 +5,9 @@ use std::fmt;
 use clap::Args;
 
 /// Take back messages that were published with a delay and wait for their time
+///
+/// A message that went through an exchange may wait in several queues. Without --queue it is cancelled in all of them: the command names
+/// them before, and asks at a terminal.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Example:\n  ticketrail cancel 17 20-29 --queue jobs")]
 pub(crate) struct Cancel {
@@ -14,9 +17,12 @@ pub(crate) struct Cancel {
     /// Only in this queue [default: wherever they wait]
     #[arg(long, value_name = "QUEUE")]
     pub(crate) queue: Option<String>,
+    /// Do not ask
+    #[arg(long)]
+    pub(crate) yes: bool,
 }
 
-/// Neighbouring ids of messages.
+/// Neighbouring ids of messages, or offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ids {
     pub(crate) first: u64,
@@ -26,7 +32,9 @@ pub(crate) struct Ids {
 impl Ids {
     /// All ids of these, each once; none where they are more than `most`.
     pub(crate) fn each(of: &[Self], most: u64) -> Option<Vec<u64>> {
-        let counts = of.iter().map(|ids| ids.last - ids.first + 1);
+        let counts = of
+            .iter()
+            .map(|ids| (ids.last - ids.first).saturating_add(1));
         if counts.fold(0, u64::saturating_add) > most {
             return None;
         }
@@ -47,11 +55,18 @@ impl fmt::Display for Ids {
 }
 
 pub(super) fn parse_ids(text: &str) -> Result<Ids, String> {
+    let ids = range(text).filter(|ids| ids.first > 0);
+    ids.ok_or_else(|| format!("`{text}` is no id: write 17, or 20-29 for 20 to 29"))
+}
+
+pub(super) fn parse_offsets(text: &str) -> Result<Ids, String> {
+    range(text).ok_or_else(|| format!("`{text}` is no offset: write 17, or 0-9 for 0 to 9"))
+}
+
+fn range(text: &str) -> Option<Ids> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    let ids = first.parse().ok().zip(last.parse().ok());
-    let ids = ids.map(|(first, last)| Ids { first, last });
-    ids.filter(|ids| (1..=ids.last).contains(&ids.first))
-        .ok_or_else(|| format!("`{text}` is no id: write 17, or 20-29 for 20 to 29"))
+    let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+    (first <= last).then_some(Ids { first, last })
 }
 
 #[cfg(test)]

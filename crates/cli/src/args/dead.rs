@@ -7,7 +7,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::binding::parse_wanted;
-use super::cancel::{Ids, parse_ids};
+use super::cancel::{Ids, parse_ids, parse_offsets};
 use super::limits::parse_speed;
 use super::publish::parse_header;
 use crate::units::parse_duration;
@@ -33,8 +33,8 @@ pub(crate) enum Dead {
     Show {
         /// The queue that it is in
         queue: String,
-        /// Its id, as `dead list` shows it
-        id: u64,
+        #[command(flatten)]
+        letter: OneLetter,
     },
     Redrive(Redrive),
     /// Delete dead letters for good
@@ -132,8 +132,8 @@ pub(crate) struct Redrive {
 
 /// Send a changed message in the place of a dead letter
 ///
-/// It goes to the queue that gave the dead letter up. What is not changed stays, but for delay and time to live, which do not begin again.
-/// Without any change the body is opened in $EDITOR.
+/// It goes to the queue that gave the dead letter up. What is not changed stays, also its exchange and routing key. Its delay and time to
+/// live do not begin again. Without any change the body is opened in $EDITOR.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Example:\n  ticketrail dead edit late 17 --body 'resize 18' --header customer=13"
@@ -141,15 +141,15 @@ pub(crate) struct Redrive {
 pub(crate) struct Edit {
     /// The queue that it is in
     pub(crate) queue: String,
-    /// Its id, as `dead list` shows it
-    pub(crate) id: u64,
+    #[command(flatten)]
+    pub(crate) letter: OneLetter,
     /// The new body
     #[arg(long, value_name = "TEXT")]
     pub(crate) body: Option<String>,
     /// Read the new body from this file; `-` is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "body")]
     pub(crate) body_file: Option<PathBuf>,
-    /// Add a header, or change its value
+    /// Add a header, or change its value; that keeps its type where it fits
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_header)]
     pub(crate) headers: Vec<(String, String)>,
     /// Leave a header out
@@ -160,6 +160,20 @@ pub(crate) struct Edit {
     pub(crate) to: Option<String>,
 }
 
+/// One dead letter. The copies of a message have one id, so that an id may not be enough.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct OneLetter {
+    /// Its id, as `dead list` shows it
+    #[arg(required_unless_present = "offset")]
+    pub(crate) id: Option<u64>,
+    /// Its offset, as `dead list` shows it; needed where several dead letters have its id
+    #[arg(long, value_name = "OFFSET")]
+    pub(crate) offset: Option<u64>,
+    /// The one that this queue gave up
+    #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) from: Option<String>,
+}
+
 /// Which dead letters; what is given must all fit.
 // It stands last where it is used: what follows would come under its heading.
 #[derive(Debug, Clone, Default, Args)]
@@ -168,13 +182,16 @@ pub(crate) struct LetterFilter {
     /// Those with this id; more than once, or with commas in between, for any of them; 20-29 is 20 to 29
     #[arg(long = "id", value_name = "ID", value_delimiter = ',', value_parser = parse_ids)]
     pub(crate) ids: Vec<Ids>,
+    /// Those at this offset, written like ids; an offset names one dead letter, an id all copies of a message
+    #[arg(long = "offset", value_name = "OFFSET", value_delimiter = ',', value_parser = parse_offsets)]
+    pub(crate) offsets: Vec<Ids>,
     /// Those that were given up for this reason; more than once for any of them
     #[arg(long = "reason", value_enum, value_name = "REASON")]
     pub(crate) reasons: Vec<Reason>,
     /// Those that this queue gave up
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) from: Option<String>,
-    /// Those that were given up longer ago
+    /// Those that were given up longer ago, by the cluster's clock
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) older_than: Option<Duration>,
     /// Those that were given up since then

@@ -27,7 +27,7 @@ pub(crate) enum Lease {
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Whose {
-    /// Those of this holder, as `lease list` shows it; the beginning is enough
+    /// Those of this holder, as `lease list` shows it; of a random id the beginning is enough
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) holder: Option<String>,
     /// Those of everybody

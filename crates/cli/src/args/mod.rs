@@ -39,7 +39,7 @@ pub(crate) use binding::{Binding, BindingOptions, HeadersMatch};
 pub(crate) use cancel::{Cancel, Ids};
 pub(crate) use cluster::Cluster;
 pub(crate) use console::Console;
-pub(crate) use dead::{Dead, Edit, LetterFilter, Reason, Redrive};
+pub(crate) use dead::{Dead, Edit, LetterFilter, OneLetter, Reason, Redrive};
 pub(crate) use exchange::{Exchange, ExchangeType};
 pub(crate) use health::Health;
 pub(crate) use init::Init;

@@ -6,8 +6,9 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use prost_types::Timestamp;
+use ticketrail_client::Clock;
 
-use crate::times::parse_time;
+use crate::times::{Written, parse_time};
 use crate::units::parse_duration;
 
 /// Publish messages: one, or one for each line or stanza of a file.
@@ -81,7 +82,10 @@ pub(crate) struct Publish {
     /// Deliver the messages at this time: 2026-01-31T18:30:00Z, 2026-01-31T18:30 for the clock here, or 18:30 for the next time that it
     /// shows so
     #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = parse_time)]
-    pub(crate) at: Option<Timestamp>,
+    pub(crate) at: Option<Written>,
+    /// What `at` means by the cluster's clock, and that clock, once the verb has asked for it.
+    #[arg(skip)]
+    pub(crate) due: Option<(Timestamp, Clock)>,
     /// What the bodies are, such as application/json
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,

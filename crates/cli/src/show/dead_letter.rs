@@ -2,39 +2,46 @@
 
 use prost_types::Timestamp;
 use ticketrail_client::proto::{PeekedMessage, Properties};
-use ticketrail_client::{DeadLetterSummary, DeathReason, DeathRecord, Message, last_death};
+use ticketrail_client::{Clock, DeadLetterSummary, DeathReason, DeathRecord, Message, last_death};
 
 use super::message::{self, header_text};
 use super::{about, duration, name, time};
-use crate::times::ago;
 use crate::units::{plural, show_about, show_bytes, show_count, show_duration};
 pub(crate) use ticketrail_console::json::dead_letter::json;
 
-const TITLES: [&str; 8] = [
-    "#ID", "FROM", "REASON", "#AGE", "#TIMES", "#SIZE", "HEADERS", "BODY",
+const TITLES: [&str; 9] = [
+    "#ID", "#OFFSET", "FROM", "REASON", "#AGE", "#TIMES", "#SIZE", "HEADERS", "BODY",
 ];
 
 /// So many sources and reasons stand in a sentence.
 const GROUPS_TOLD_MAX: usize = 5;
 
 /// A table of dead letters. Where none has a header, there is no such column.
-pub(crate) fn table(rows: &[[String; 8]]) -> String {
+pub(crate) fn table(rows: &[[String; 9]]) -> String {
     super::table_of(&TITLES, rows, "HEADERS")
 }
 
-pub(crate) fn row(letter: &PeekedMessage) -> [String; 8] {
+pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 9] {
     let death = last_death(&letter.deaths);
-    let told = |tell: fn(&DeathRecord) -> String| death.map_or_else(|| "-".to_owned(), tell);
+    let told = |tell: &dyn Fn(&DeathRecord) -> String| death.map_or_else(|| "-".to_owned(), tell);
     [
         letter.message_id.to_string(),
-        told(|death| name(&death.queue)),
-        told(|death| message::reason(death.reason()).to_owned()),
-        told(|death| age(death.last_time.as_ref())),
-        told(|death| show_count(death.count)),
+        letter.offset.to_string(),
+        told(&|death| name(&death.queue)),
+        told(&|death| message::reason(death.reason()).to_owned()),
+        told(&|death| age(death.last_time.as_ref(), clock)),
+        told(&|death| show_count(death.count)),
         show_bytes(letter.body_bytes),
         message::headers(letter),
         message::beginning(letter),
     ]
+}
+
+/// What tells a letter from the others of its id: `offset 1, rejected in `shipping``.
+pub(crate) fn place(letter: &PeekedMessage) -> String {
+    let death = last_death(&letter.deaths)
+        .map(|death| format!(", {} in `{}`", in_words(death.reason()), name(&death.queue)));
+    format!("offset {}{}", letter.offset, death.unwrap_or_default())
 }
 
 /// How many there are, from where and why: `3 dead letters in `late`: 2 expired in `jobs`, 1 rejected in `orders``.
@@ -115,7 +122,11 @@ fn history(letter: &PeekedMessage) -> Vec<String> {
             name(&letter.routing_key)
         ),
     };
-    let mut events = vec![(letter.published_at, format!("published to {to}"))];
+    let mut first = format!("published to {to}");
+    if let Some(from) = &letter.corrected_from {
+        first = format!("{}, which was {first}", message::corrected_from(from));
+    }
+    let mut events = vec![(letter.published_at, first)];
     for death in &letter.deaths {
         let what = format!("{} in `{}`", in_words(death.reason()), name(&death.queue));
         if death.count > 1 {
@@ -140,8 +151,8 @@ fn history(letter: &PeekedMessage) -> Vec<String> {
     events.into_iter().map(line).collect()
 }
 
-fn age(time: Option<&Timestamp>) -> String {
-    time.map_or_else(|| "-".to_owned(), |time| show_about(ago(time)))
+fn age(time: Option<&Timestamp>, clock: Clock) -> String {
+    time.map_or_else(|| "-".to_owned(), |time| show_about(clock.since(time)))
 }
 
 /// What happened to messages that were given up for a reason.
@@ -189,11 +200,22 @@ mod tests {
 
     #[test]
     fn a_row_says_who_gave_it_up_and_why() {
-        let mut row = row(&letter());
-        // How long ago that was.
-        row[3].clear();
+        let now = at(3_600 + 8 * 86_400).unwrap().try_into().unwrap();
+        let mut row = row(&letter(), Clock::showing(now));
+        let age = std::mem::take(&mut row[4]);
+        assert!(age.starts_with("8d"), "{age}");
         let headers = "customer=12";
-        let expected = ["7", "jobs", "expired", "", "1", "9 B", headers, "resize 17"];
+        let expected = [
+            "7",
+            "0",
+            "jobs",
+            "expired",
+            "",
+            "1",
+            "9 B",
+            headers,
+            "resize 17",
+        ];
         assert_eq!(row, expected);
         let object = json(&letter());
         assert_eq!(

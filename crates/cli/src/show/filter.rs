@@ -17,10 +17,16 @@ pub(super) fn in_short(filter: &MessageFilter) -> String {
         [id] => Some(format!("id {id}")),
         _ => Some(format!("{} ids", filter.message_ids.len())),
     };
+    let offsets = match filter.offsets[..] {
+        [] => None,
+        [offset] => Some(format!("offset {offset}")),
+        _ => Some(format!("{} offsets", filter.offsets.len())),
+    };
     let reasons = reasons(filter).join(" or ");
     let source = name(&filter.source_queue);
     let others = [
         ids,
+        offsets,
         Some(reasons).filter(|reasons| !reasons.is_empty()),
         (!source.is_empty()).then(|| format!("from {source}")),
         second(filter.died_after).map(|time| format!("since {time}")),

@@ -1,11 +1,10 @@
 //! Jobs: what they do with dead letters, and how far they are.
 
-use ticketrail_client::JobState;
 use ticketrail_client::proto::{Job, JobKind};
+use ticketrail_client::{Clock, JobState};
 
 use super::dead_letter::letters;
 use super::{filter, name};
-use crate::times::ago;
 use crate::units::{show_about, show_count};
 pub(crate) use ticketrail_console::json::job::{json, state_word};
 
@@ -14,12 +13,12 @@ const TITLES: [&str; 9] = [
 ];
 
 /// A table of jobs. Where each works on all letters, there is no column for which.
-pub(crate) fn table(jobs: &[Job]) -> String {
-    let rows: Vec<_> = jobs.iter().map(row).collect();
+pub(crate) fn table(jobs: &[Job], clock: Clock) -> String {
+    let rows: Vec<_> = jobs.iter().map(|job| row(job, clock)).collect();
     super::table_of(&TITLES, &rows, "WHICH")
 }
 
-fn row(job: &Job) -> [String; 9] {
+fn row(job: &Job, clock: Clock) -> [String; 9] {
     let began = job.created_at.as_ref();
     let rate = job.messages_per_second;
     let rate = rate.map_or_else(String::new, |rate| format!(", {rate}/s"));
@@ -36,7 +35,7 @@ fn row(job: &Job) -> [String; 9] {
         show_count(job.left),
         format!("{:.0} %", job.progress * 100.0),
         began.map_or_else(String::new, |began| {
-            format!("{} ago", show_about(ago(began)))
+            format!("{} ago", show_about(clock.since(began)))
         }),
     ]
 }
@@ -105,6 +104,7 @@ mod tests {
 
     #[test]
     fn a_job_says_what_it_does_and_how_far_it_is() {
+        let row = |job: &Job| row(job, Clock::showing(std::time::UNIX_EPOCH));
         let mut job = redrive(None);
         let expected = [
             "7", "redrive", "late", "", "running", "1,200", "0", "50 %", "",

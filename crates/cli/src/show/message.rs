@@ -3,14 +3,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
-use ticketrail_client::proto::PeekedMessage;
-use ticketrail_client::{DeathRecord, Delivery, Message, Receipt};
+use ticketrail_client::proto::{CorrectedFrom, PeekedMessage};
+use ticketrail_client::{Clock, DeathRecord, Delivery, Message, Receipt};
 
 use super::{Show, about, name, time_json};
-use crate::times::until;
 use crate::units;
 pub(crate) use ticketrail_console::json::message::{
-    deaths_json, extend, header_text, message_json, peeked_json, reason, state,
+    corrected_from_json, deaths_json, extend, header_text, message_json, peeked_json, reason, state,
 };
 
 /// How many characters of a body fit a line of a table.
@@ -46,6 +45,7 @@ pub(crate) fn delivery_json(delivery: &Delivery) -> Value {
         "receipt": receipt(delivery.receipt()),
         "lease_remaining_seconds": delivery.lease_remaining().as_millis() as f64 / 1000.0,
         "deaths": deaths_json(delivery.deaths()),
+        "corrected_from": delivery.corrected_from().map(corrected_from_json),
     });
     extend(&mut object, fields);
     Value::Object(object)
@@ -97,6 +97,8 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
             .iter()
             .map(|death| format!("  died: {}", death_text(death))),
     );
+    let corrected = delivery.corrected_from().map(corrected_from);
+    lines.extend(corrected.map(|corrected| format!("  {corrected}")));
     lines.push(format!("  receipt: {}", receipt(delivery.receipt())));
     lines.push(body_text(delivery.body()));
     lines.join("\n")
@@ -138,12 +140,15 @@ fn origin(exchange: &str, routing_key: &str) -> Option<String> {
 }
 
 /// The row of a message in the table of `peek`.
-pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool) -> [String; 7] {
+pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) -> [String; 7] {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let mut remarks = Vec::from_iter(origin(&peeked.exchange, &peeked.routing_key));
     remarks.extend(priority(&message));
     let expires_at = peeked.expires_at.as_ref();
-    remarks.extend(expires_at.map(|time| format!("expires in {}", units::show_about(until(time)))));
+    remarks.extend(
+        expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),
+    );
+    remarks.extend(peeked.corrected_from.as_ref().map(corrected_from));
     remarks.extend(
         message
             .headers()
@@ -172,6 +177,12 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool) -> [String; 7]
             String::new()
         },
     ]
+}
+
+/// The dead letter that a message replaced.
+pub(super) fn corrected_from(letter: &CorrectedFrom) -> String {
+    let (id, offset, queue) = (letter.message_id, letter.offset, name(&letter.queue));
+    format!("corrected from dead letter {id} at offset {offset} of `{queue}`")
 }
 
 fn death_text(death: &DeathRecord) -> String {
@@ -226,6 +237,10 @@ pub(super) fn shorten(text: &str, most: usize) -> String {
 mod tests {
     use super::*;
     use ticketrail_client::MessageState;
+
+    fn peeked_row(peeked: &PeekedMessage, with_body: bool) -> [String; 7] {
+        super::peeked_row(peeked, with_body, Clock::showing(std::time::UNIX_EPOCH))
+    }
 
     fn peeked(message: Message) -> PeekedMessage {
         PeekedMessage {

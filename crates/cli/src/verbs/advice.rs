@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// The files and folders that speak for some verbs only.
-const SPEAK_FOR: [(&str, &[&str]); 19] = [
+const SPEAK_FOR: [(&str, &[&str]); 20] = [
     ("dev/", &["dev", "serve"]),
     (
         "show/option",
@@ -18,6 +18,7 @@ const SPEAK_FOR: [(&str, &[&str]); 19] = [
     ("verbs/backup", &["backup", "restore"]),
     ("verbs/bench", &["bench"]),
     ("verbs/binding", &["binding"]),
+    ("verbs/cancel", &["cancel"]),
     ("verbs/cluster", &["cluster"]),
     ("verbs/consent", &["dead", "topology"]),
     ("verbs/consume", &["consume"]),

@@ -1,16 +1,24 @@
 //! `ticketrail cancel`: messages that wait for their time are taken back.
 
-use serde_json::json;
+use std::collections::BTreeMap;
 
-use super::Context;
+use serde_json::json;
+use ticketrail_client::proto::PeekRequest;
+use ticketrail_client::{MessageFilter, MessageState, Reason};
+
+use super::queue::each_message;
+use super::{Context, consent};
 use crate::args::{Cancel, Ids};
-use crate::failure::{Failure, Result};
+use crate::failure::{Effect, Failure, Result};
+use crate::show::{self, name};
 use crate::units::{plural, show_count};
 
 /// So many messages are cancelled by one command; more are a slip of the finger.
 const CANCELLED_MAX: u64 = 1_000_000;
 /// So many ids are told one by one.
 const TOLD_MAX: usize = 20;
+/// The copies of so many messages are looked for: one filter has no more ids.
+const SOUGHT_MAX: usize = 1_000;
 
 pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     let wanted = Ids::each(&args.ids, CANCELLED_MAX).ok_or_else(|| {
@@ -21,6 +29,18 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     })?;
     let count = wanted.len();
     let queue = args.queue.as_deref();
+    if queue.is_none() {
+        let copies = copies(context, &wanted[..count.min(SOUGHT_MAX)]).await;
+        let copies = copies.map_err(|failure| failure.with_effect(Effect::Nothing))?;
+        if !copies.is_empty() {
+            show::remark(&in_several(&copies, count));
+            let question = "cancel them in all of these queues?".to_owned();
+            // A script is not asked: it has always meant all of them.
+            if !args.yes && consent::can_ask() && !consent::ask(question).await? {
+                return Err(Failure::Refused("nothing was cancelled".to_owned()));
+            }
+        }
+    }
     let missing = context.client.cancel_delayed(queue, wanted).await?;
     let cancelled = count.saturating_sub(missing.len()) as u64;
     let sentence = format!(
@@ -36,19 +56,98 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     }
 }
 
-fn too_late(missing: &[u64]) -> String {
-    let told = missing.iter().take(TOLD_MAX).map(ToString::to_string);
+/// Those of these messages that wait in more than one queue, with their queues.
+async fn copies(context: &Context, ids: &[u64]) -> Result<BTreeMap<u64, Vec<String>>> {
+    let mut copies: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+    let queues = queues_with_delays(context).await?;
+    if queues.len() < 2 {
+        return Ok(copies);
+    }
+    for queue in queues {
+        let request = PeekRequest {
+            queue: queue.clone(),
+            states: vec![MessageState::Delayed.into()],
+            without_bodies: true,
+            filter: Some(MessageFilter {
+                message_ids: ids.to_vec(),
+                ..MessageFilter::default()
+            }),
+            ..PeekRequest::default()
+        };
+        let most = u32::try_from(ids.len()).unwrap_or(u32::MAX);
+        let looked = each_message(context, request, most, |message| {
+            // One that was delivered waits for its retry, and is not cancelled.
+            if message.delivery_count == 0 {
+                copies
+                    .entry(message.message_id)
+                    .or_default()
+                    .push(queue.clone());
+            }
+            Ok(())
+        });
+        match looked.await {
+            // Deleted since it was listed.
+            Err(Failure::Cluster { error, .. }) if error.is(Reason::QueueNotFound) => {}
+            looked => drop(looked?),
+        }
+    }
+    copies.retain(|_, queues| queues.len() > 1);
+    Ok(copies)
+}
+
+async fn queues_with_delays(context: &Context) -> Result<Vec<String>> {
+    let (mut names, mut token) = (Vec::new(), String::new());
+    loop {
+        let page = context.client.list_queues_page_with_stats(token).await?;
+        let queues = page.queues.into_iter();
+        let queues = queues.filter(|queue| queue.stats.is_none_or(|stats| stats.delayed > 0));
+        names.extend(queues.map(|queue| queue.name));
+        token = page.next_page_token;
+        if token.is_empty() {
+            return Ok(names);
+        }
+    }
+}
+
+/// Names each queue in which messages wait that have copies; `named` messages are to be cancelled.
+fn in_several(copies: &BTreeMap<u64, Vec<String>>, named: usize) -> String {
+    let mut by_queue: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for (id, queues) in copies {
+        for queue in queues {
+            by_queue.entry(queue).or_default().push(*id);
+        }
+    }
+    let lines = by_queue.iter().map(|(queue, ids)| {
+        let messages = plural(ids.len() as u64);
+        format!("\n  `{}`: message{messages} {}", name(queue), listed(ids))
+    });
+    let mut text =
+        "copies wait in several queues, and all are meant; --queue chooses one".to_owned();
+    text.extend(lines);
+    if named > SOUGHT_MAX {
+        let sought = show_count(SOUGHT_MAX as u64);
+        text += &format!("\n  only the first {sought} messages were looked for");
+    }
+    text
+}
+
+fn listed(ids: &[u64]) -> String {
+    let told = ids.iter().take(TOLD_MAX).map(ToString::to_string);
     let mut told: Vec<String> = told.collect();
-    if missing.len() > TOLD_MAX {
+    if ids.len() > TOLD_MAX {
         told.push("...".to_owned());
     }
+    told.join(", ")
+}
+
+fn too_late(missing: &[u64]) -> String {
     let count = missing.len() as u64;
     let were = if count == 1 { "it was" } else { "they were" };
     format!(
         "it is too late for {} message{}, or {were} cancelled before, or never delayed: {}",
         show_count(count),
         plural(count),
-        told.join(", ")
+        listed(missing)
     )
 }
 

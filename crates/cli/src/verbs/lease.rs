@@ -136,25 +136,31 @@ async fn end(context: &Context, queue: &str, whose: &Whose) -> Result {
     Ok(context.show.done(&sentence, &object)?)
 }
 
-/// The one holder whose id begins so.
+/// The one holder with this id, or whose random id begins so. A name that a program chose must be whole: `worker-1` may have settled its
+/// messages meanwhile, and does not mean `worker-10` then.
 fn holder(holders: &[LeaseHolder], wanted: &str, queue: &str) -> Result<(String, LeasesOf)> {
     let named = holders
         .iter()
         .filter_map(|holder| Some((lease::id(holder)?, holder)));
-    let fitting: Vec<_> = named.filter(|(id, _)| id.starts_with(wanted)).collect();
-    let exact = fitting.iter().find(|(id, _)| id == wanted);
-    let (id, holder) = match (exact, &fitting[..]) {
-        (Some(found), _) => found,
-        (None, [found]) => found,
-        (None, []) => {
+    let mut fitting: Vec<_> = named.filter(|(id, _)| id.starts_with(wanted)).collect();
+    if fitting.iter().any(|(id, _)| id == wanted) {
+        fitting.retain(|(id, _)| id == wanted);
+    }
+    let (id, holder) = match &fitting[..] {
+        [found] if found.0 == wanted || has_random_id(found.1) => found,
+        [] => {
             return Err(Failure::Refused(format!(
                 "nobody of that id holds messages of `{queue}`\n  see who does: ticketrail lease list {}",
                 quoted(queue)
             )));
         }
-        (None, many) => {
-            let count = many.len();
-            let text = format!("{count} ids of holders begin with `{wanted}`: give more of it");
+        others => {
+            let listed = others.iter().map(|(id, holder)| {
+                let (who, messages) = (lease::who(holder), show_count(holder.messages));
+                format!("\n  {}: {who}, holds {messages}", show::name(id))
+            });
+            let listed: String = listed.collect();
+            let text = format!("`{wanted}` is only the beginning of an id: give all of it{listed}");
             return Err(Failure::Usage(text));
         }
     };
@@ -163,6 +169,13 @@ fn holder(holders: &[LeaseHolder], wanted: &str, queue: &str) -> Result<(String,
         false => LeasesOf::SessionId(holder.session_id.clone()),
     };
     Ok((id.clone(), of))
+}
+
+/// Whether it is a session, or an attempt that is named like a UUID.
+fn has_random_id(holder: &LeaseHolder) -> bool {
+    let id = lease::id(holder).unwrap_or_default();
+    let is_like_uuid = id.len() >= 32 && id.chars().all(|c| c.is_ascii_hexdigit() || c == '-');
+    is_like_uuid || !holder.session_id.is_empty()
 }
 
 #[cfg(test)]
@@ -189,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_beginning_of_an_id_is_enough() {
+    fn the_beginning_of_a_random_id_is_enough() {
         let found = |wanted| holder(&holders(), wanted, "late");
         let (id, of) = found("5f0").unwrap();
         assert_eq!(id, "5f0c");
@@ -197,6 +210,7 @@ mod tests {
         let (_, of) = found("import").unwrap();
         assert_eq!(of, LeasesOf::ReceiveAttemptId("import".into()));
         assert_eq!(found("5f").unwrap_err().exit_code(), 2);
+        assert_eq!(found("imp").unwrap_err().exit_code(), 2);
         assert_eq!(found("6").unwrap_err().exit_code(), 1);
     }
 

@@ -30,7 +30,7 @@ mod target;
 mod top;
 mod topology;
 
-use ticketrail_client::{Client, ClientOptions};
+use ticketrail_client::{Client, ClientOptions, Clock};
 
 use crate::args::{
     Arguments, Binding, Dead, Exchange, Global, Lease, Namespace, Producer, Queue, Verb,
@@ -60,6 +60,12 @@ impl Context {
             show: Show::new(global.output),
             global,
         })
+    }
+
+    /// The cluster's clock. No age is counted by that of this machine, which may be days off.
+    async fn clock(&self) -> Result<Clock> {
+        let clock = self.client.clock().await;
+        clock.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))
     }
 }
 

@@ -37,6 +37,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_proto::v1::PublishesRefused;
 
+use crate::clock::Clock;
 use crate::error::Error;
 
 pub use answers::{Answer, Answers};
@@ -55,6 +56,8 @@ pub struct Overview {
     pub cluster_id: Bytes,
     /// The leader; none where no node knows of one.
     pub leader_node_id: Option<u64>,
+    /// The cluster's clock; none until a node has answered.
+    pub clock: Option<Clock>,
     /// The Raft term.
     pub term: u64,
     /// Why publishes are refused, and on which node; none while they are taken.

@@ -13,6 +13,7 @@ use super::ask::{NodeClients, for_a_look};
 use super::node::{NodeRow, NodeState};
 use super::queue::{Counted, QueueRow};
 use crate::client::Client;
+use crate::clock::Clock;
 use crate::error::Result;
 
 /// How long one node may take: a node that hangs should be shown as such, soon.
@@ -115,6 +116,7 @@ impl Watcher {
         seen.cluster_id = newest.cluster_id.clone();
         seen.leader_node_id = (newest.leader_node_id != 0).then_some(newest.leader_node_id);
         seen.term = newest.term;
+        seen.clock = Clock::of(newest).or(seen.clock);
         seen.publishes_refused = answers.publishes_refused().cloned();
         let nodes = answers.nodes();
         let rows = nodes

@@ -10,13 +10,14 @@ use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use ticketrail_client::proto::{PeekRequest, RedriveDeadLettersRequest};
-use ticketrail_client::{DeathReason, Message, MessageFilter, Publication, Target};
+use ticketrail_client::{DeathReason, HeaderValue, Message, MessageFilter, Publication, Target};
 
 use super::messages::{Body, beginning, filter_headers, find, header};
 use super::{Answer, NamespaceName, QueueName, Refused};
 use crate::Shared;
 use crate::json::{job, message, time};
 use crate::letter::changed;
+use crate::line_ends;
 
 /// So many letters are looked at for their headers: enough to see what they have in common.
 const LOOKED_AT_MAX: usize = 5_000;
@@ -42,6 +43,9 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 #[serde(default, deny_unknown_fields)]
 struct Which {
     ids: Vec<u64>,
+    offsets: Vec<u64>,
+    /// Only those that were given up before this time of the cluster: what came since the page counted is not meant.
+    before: Option<String>,
     reason: Option<String>,
     source: Option<String>,
     headers: Map<String, Value>,
@@ -52,8 +56,12 @@ impl Which {
     /// None for all.
     fn filter(self) -> Result<Option<MessageFilter>, Refused> {
         let reason = self.reason.filter(|reason| !reason.is_empty());
+        let before = self.before.map(|time| time.parse()).transpose();
+        let before = before.map_err(|_| Refused::field("before", "`before` is no time"))?;
         let filter = MessageFilter {
             message_ids: self.ids,
+            offsets: self.offsets,
+            died_before: before,
             reasons: match reason {
                 Some(reason) => vec![reason_of(&reason)?.into()],
                 None => Vec::new(),
@@ -219,6 +227,9 @@ struct Replacement {
     offset: Option<u64>,
     /// Absent: as it is.
     body: Option<Body>,
+    /// The texts come from a form, which has rewritten their line ends: they get those of the letter again.
+    #[serde(default)]
+    keep_line_ends: bool,
     /// Those that are new or differ.
     #[serde(default)]
     headers: Map<String, Value>,
@@ -228,15 +239,33 @@ struct Replacement {
     to: Option<String>,
 }
 
-async fn replace(State(shared): State<Arc<Shared>>, Json(new): Json<Replacement>) -> Answer {
+impl Replacement {
+    fn restore_line_ends(&mut self, old: &Message) {
+        if let (Some(Body::Text(new)), Ok(old)) = (&mut self.body, str::from_utf8(old.body())) {
+            *new = line_ends::restored(old, new);
+        }
+        for (key, old) in old.headers() {
+            if let (Some(Value::String(new)), HeaderValue::Text(old)) =
+                (self.headers.get_mut(key), old)
+            {
+                *new = line_ends::restored(&old, new);
+            }
+        }
+    }
+}
+
+async fn replace(State(shared): State<Arc<Shared>>, Json(mut new): Json<Replacement>) -> Answer {
     let client = shared.of(&new.of.namespace);
-    let old = find(&client, &new.of.queue, new.id, new.offset).await?;
+    let letter = find(&client, &new.of.queue, new.id, new.offset).await?;
+    let old = letter.message.clone().unwrap_or_default();
+    if new.keep_line_ends {
+        new.restore_line_ends(&Message::from(old.clone()));
+    }
     let body = new.body.map(Body::bytes).transpose()?;
     let headers = new
         .headers
         .into_iter()
         .map(|(key, value)| (key, header(value)));
-    let old = old.message.unwrap_or_default();
     let message = changed(old, body.map(Into::into), headers, &new.remove_headers);
     let message = message.map_err(|missing| {
         let text = format!("it has no header `{missing}`");
@@ -246,7 +275,7 @@ async fn replace(State(shared): State<Arc<Shared>>, Json(new): Json<Replacement>
     let to = new.to.unwrap_or_default();
     let publication = Publication::to_queue(to, Message::from(message));
     let published = client
-        .replace_dead_letter(&new.of.queue, new.id, publication)
+        .correct_dead_letter(&new.of.queue, &letter, publication)
         .await?;
     Ok(Json(
         json!({ "message_id": published.message_id, "queues": published.queues }),

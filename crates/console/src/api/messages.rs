@@ -16,10 +16,13 @@ use ticketrail_client::{Client, HeaderValue, Message, MessageFilter, MessageStat
 use super::{Answer, QueueName, Refused};
 use crate::Shared;
 use crate::json::{dead_letter, message, route};
+use crate::letter::type_name;
 
 /// So many messages are on a page, and so much of each.
 const PAGE_SIZE: u32 = 50;
 const BEGINNING_CHARS: usize = 200;
+/// So many messages of one id are offered to choose from.
+const COPIES_MAX: usize = 20;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -88,69 +91,84 @@ struct One {
     #[serde(flatten)]
     of: QueueName,
     id: u64,
-    /// Where it lay, so that it is found at once.
+    /// Where it lies. Needed where several messages of the queue have this id.
     offset: Option<u64>,
 }
 
 async fn show(State(shared): State<Arc<Shared>>, Query(one): Query<One>) -> Answer {
     let client = shared.of(&one.of.namespace);
     let found = find(&client, &one.of.queue, one.id, one.offset).await?;
-    let content = found.message.clone().unwrap_or_default();
-    let way = Publication::to_exchange(&found.exchange, &found.routing_key, Message::from(content));
+    let content = Message::from(found.message.clone().unwrap_or_default());
+    // As text, since a browser rounds large numbers.
+    let headers = content.headers().map(|(key, value)| {
+        json!({ "key": key, "text": message::header_text(&value), "type": type_name(&value) })
+    });
+    let headers: Vec<Value> = headers.collect();
+    let way = Publication::to_exchange(&found.exchange, &found.routing_key, content);
     // The exchange may be gone since.
     let way = client.explain_route(&way).await.ok();
     let way = way.map(|way| route::json(&found.exchange, &found.routing_key, &way));
     Ok(Json(
-        json!({ "message": dead_letter::json(&found), "route": way }),
+        json!({ "message": dead_letter::json(&found), "headers": headers, "route": way }),
     ))
 }
 
-/// A message by its id: at its place, where that is known, else by a look through the queue.
+/// The one message with this id, and at this offset where that is given. Another copy of the message never stands in for it: the
+/// refusal offers those that are there.
 pub(super) async fn find(
     client: &Client,
     queue: &str,
     id: u64,
     offset: Option<u64>,
 ) -> Result<PeekedMessage, Refused> {
-    if let Some(from_offset) = offset {
-        let request = PeekRequest {
-            queue: queue.to_owned(),
-            from_offset,
-            page_size: Some(1),
-            ..PeekRequest::default()
-        };
-        let there = client.peek(request).await?.messages.into_iter().next();
-        if let Some(there) = there.filter(|there| there.message_id == id) {
-            return Ok(there);
-        }
-    }
-    let mut page_token = String::new();
-    loop {
-        let request = PeekRequest {
-            queue: queue.to_owned(),
-            page_token,
-            filter: Some(MessageFilter {
-                message_ids: vec![id],
-                ..MessageFilter::default()
-            }),
-            ..PeekRequest::default()
-        };
-        let page = client.peek(request).await?;
-        if let Some(found) = page.messages.into_iter().next() {
-            return Ok(found);
-        }
-        page_token = page.next_page_token;
-        if page_token.is_empty() {
-            let message = format!(
-                "message {id} is not in `{queue}` any more: it was acknowledged, moved or removed"
+    let mut found = copies(client, queue, id, offset).await?;
+    let mut refused = match found.len() {
+        1 => return Ok(found.remove(0)),
+        0 => {
+            let place = offset.map_or_else(String::new, |offset| format!(" at offset {offset}"));
+            let text = format!(
+                "message {id} is not in `{queue}`{place} any more: it was acknowledged, moved or removed"
             );
-            return Err(Refused::new(
-                StatusCode::NOT_FOUND,
-                "MESSAGE_NOT_FOUND",
-                &message,
-            ));
+            if offset.is_some() {
+                found = copies(client, queue, id, None).await?;
+            }
+            Refused::new(StatusCode::NOT_FOUND, "MESSAGE_NOT_FOUND", &text)
         }
+        _ => {
+            let text = format!("several messages in `{queue}` have the id {id}: choose one");
+            Refused::field("offset", &text)
+        }
+    };
+    refused.told["copies"] = found.iter().map(beginning).collect();
+    Err(refused)
+}
+
+async fn copies(
+    client: &Client,
+    queue: &str,
+    id: u64,
+    offset: Option<u64>,
+) -> Result<Vec<PeekedMessage>, Refused> {
+    let mut request = PeekRequest {
+        queue: queue.to_owned(),
+        filter: Some(MessageFilter {
+            message_ids: vec![id],
+            offsets: Vec::from_iter(offset),
+            ..MessageFilter::default()
+        }),
+        ..PeekRequest::default()
+    };
+    let most = if offset.is_some() { 1 } else { COPIES_MAX };
+    let mut found = Vec::new();
+    while found.len() < most {
+        let page = client.peek(request.clone()).await?;
+        found.extend(page.messages);
+        if page.next_page_token.is_empty() {
+            break;
+        }
+        request.page_token = page.next_page_token;
     }
+    Ok(found)
 }
 
 /// What somebody wrote into a form.

@@ -16,6 +16,7 @@ pub fn json(filter: &MessageFilter) -> Value {
     let text = |text: &String| (!text.is_empty()).then(|| text.clone());
     json!({
         "message_ids": filter.message_ids,
+        "offsets": filter.offsets,
         "reasons": reasons(filter),
         "source_queue": text(&filter.source_queue),
         "given_up_after": time(filter.died_after.as_ref()),

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
-use ticketrail_client::proto::{PeekedMessage, Properties};
+use ticketrail_client::proto::{CorrectedFrom, PeekedMessage, Properties};
 use ticketrail_client::{DeathReason, DeathRecord, HeaderValue, Message};
 
 use super::{seconds, time};
@@ -29,9 +29,15 @@ pub fn peeked_json(peeked: &PeekedMessage, with_body: bool) -> Value {
         "expires_at": time(peeked.expires_at.as_ref()),
         "redriven_by": (peeked.redriven_by != 0).then_some(peeked.redriven_by),
         "deaths": deaths_json(&peeked.deaths),
+        "corrected_from": peeked.corrected_from.as_ref().map(corrected_from_json),
     });
     extend(&mut object, fields);
     Value::Object(object)
+}
+
+/// The dead letter that a message replaced.
+pub fn corrected_from_json(letter: &CorrectedFrom) -> Value {
+    json!({ "queue": letter.queue, "offset": letter.offset, "message_id": letter.message_id })
 }
 
 /// What a producer gave: text where the body is UTF-8, else base64; `body_encoding` tells which.

@@ -18,7 +18,7 @@ const SAME_AGE_MS: u64 = 1_500;
 pub(crate) struct Look {
     /// They follow each other without a gap.
     pub(crate) version: u64,
-    /// When that was, in milliseconds since 1970.
+    /// When that was, by the cluster's clock, in milliseconds since 1970.
     pub(super) at: u64,
     pub(super) cluster: Cluster,
     pub(super) queues: Vec<Queue>,
@@ -133,7 +133,7 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn note(&mut self, seen: Overview) -> Look {
-        let at = now_ms();
+        let at = now_ms(&seen);
         self.version += 1;
         let cluster = cluster(&seen);
         let events = self.cluster.differences(&cluster, at);
@@ -297,8 +297,10 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn now_ms() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+/// The cluster's time. This machine's counts only until a node has answered, while there is nothing to show.
+fn now_ms(seen: &Overview) -> u64 {
+    let now = seen.clock.map_or_else(SystemTime::now, |clock| clock.now());
+    let now = now.duration_since(UNIX_EPOCH);
     now.map(millis).unwrap_or_default()
 }
 
@@ -346,6 +348,18 @@ mod tests {
         assert_eq!(names, ["q1", "q3"]);
         assert_eq!(changes["gone"], json!([2]));
         assert_eq!(told(&second, Some(0))["whole"], true);
+    }
+
+    #[test]
+    fn times_are_those_of_the_cluster() {
+        let day = Duration::from_secs(86_400);
+        let mut waiting = row(1, 5);
+        waiting.oldest_ready_age = Some(day);
+        let mut seen = seen(1, vec![waiting]);
+        seen.clock = Some(ticketrail_client::Clock::showing(UNIX_EPOCH + 3 * day));
+        let look = Table::default().note(seen);
+        assert_eq!(look.at / millis(day), 3);
+        assert_eq!(look.queues[0].oldest_at, Some(look.at - millis(day)));
     }
 
     #[test]

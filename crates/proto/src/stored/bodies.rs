@@ -4,6 +4,7 @@ use prost::Message as _;
 use super::entry::check_version;
 use super::error::DecodeError;
 use super::kept::{KEPT, decode_kept};
+use super::message::correction_of;
 use crate::store;
 use crate::store::command::Kind;
 
@@ -42,6 +43,17 @@ pub struct StoredBody<'a> {
     pub routing_key: &'a str,
     /// Its encoded `StoredMessage`.
     pub message: &'a Bytes,
+}
+
+impl StoredBody<'_> {
+    /// The exchange and the routing key that consumers see. A corrected message has those of the dead letter that it replaced.
+    #[must_use]
+    pub fn published_to(&self) -> (String, String) {
+        match correction_of(self.message) {
+            Some(correction) => (correction.exchange, correction.routing_key),
+            None => (self.exchange.to_owned(), self.routing_key.to_owned()),
+        }
+    }
 }
 
 impl Bodies {

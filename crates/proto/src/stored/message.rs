@@ -2,7 +2,10 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::DecodeError;
-use crate::v1;
+use crate::{store, v1};
+
+/// The first byte of `StoredMessage.correction`: field 15, with a length. No client's message begins with it.
+const CORRECTION_KEY: u8 = (15 << 3) | 2;
 
 /// A client's message as it goes into the log: a `store.v1.StoredMessage`, whose bytes are those of
 /// `v1.Message` (held by a test). Encode it once; its digest and its size are taken from these bytes.
@@ -17,4 +20,24 @@ pub fn encode_message(message: &v1::Message) -> Bytes {
 /// When the bytes are not a message.
 pub fn decode_message(stored: Bytes) -> Result<v1::Message, DecodeError> {
     v1::Message::decode(stored).map_err(DecodeError::malformed("StoredMessage"))
+}
+
+/// The same as [`encode_message`] for a message that replaces a dead letter. The correction comes first, so that one byte tells all other
+/// messages from these.
+#[must_use]
+pub fn encode_corrected(message: &v1::Message, correction: store::StoredCorrection) -> Bytes {
+    let first = store::StoredMessage {
+        correction: Some(correction),
+        ..store::StoredMessage::default()
+    };
+    [first.encode_to_vec(), message.encode_to_vec()]
+        .concat()
+        .into()
+}
+
+/// Where a stored message comes from, if it replaced a dead letter.
+#[must_use]
+pub fn correction_of(stored: &[u8]) -> Option<store::StoredCorrection> {
+    let rest = stored.strip_prefix(&[CORRECTION_KEY])?;
+    store::StoredCorrection::decode_length_delimited(rest).ok()
 }

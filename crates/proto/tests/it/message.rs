@@ -1,6 +1,6 @@
 use prost::Message as _;
-use ticketrail_proto::store::StoredMessage;
-use ticketrail_proto::stored::{decode_message, encode_message};
+use ticketrail_proto::store::{StoredCorrection, StoredMessage};
+use ticketrail_proto::stored::{correction_of, decode_message, encode_corrected, encode_message};
 
 use crate::samples;
 
@@ -29,4 +29,22 @@ fn a_body_is_a_slice_of_the_stored_bytes() {
     let range = stored.as_ptr_range();
     let body = decode_message(stored.clone()).unwrap().body;
     assert!(range.contains(&body.as_ptr()));
+}
+
+#[test]
+fn a_corrected_message_is_the_same_message_to_who_overlooks_its_correction() {
+    let correction = StoredCorrection {
+        queue: "failed".to_owned(),
+        offset: 1,
+        message_id: 7,
+        exchange: "events".to_owned(),
+        routing_key: "paid".to_owned(),
+    };
+    let stored = encode_corrected(&samples::message(), correction.clone());
+    assert!(
+        stored.starts_with(b"\x7a\x1a\x0a\x06failed\x10\x01\x18\x07\x22\x06events\x2a\x04paid")
+    );
+    assert_eq!(correction_of(&stored), Some(correction));
+    assert_eq!(decode_message(stored).unwrap(), samples::message());
+    assert_eq!(correction_of(&encode_message(&samples::message())), None);
 }

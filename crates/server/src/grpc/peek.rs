@@ -166,6 +166,7 @@ impl Page {
             routing_key,
             message,
         } = found;
+        let corrected_from = convert::corrected_from(&message);
         let mut message = read_message(message)?;
         let body_bytes = message.body.len();
         if self.without_bodies {
@@ -196,6 +197,7 @@ impl Page {
             time_remaining: peeked.due.map(|due| duration_to_proto(remaining(due))),
             expires_at: peeked.expires_at.map(convert::timestamp),
             redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
+            corrected_from,
         };
         let bytes = message.encoded_len() + limits::FIELD_BYTES;
         if self.bytes + bytes > ANSWER_BYTES_MAX && !self.messages.is_empty() {

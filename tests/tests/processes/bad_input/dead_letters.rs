@@ -116,6 +116,7 @@ async fn filters(watched: &Watched<'_>, node: &mut Clients) {
     #[rustfmt::skip]
     let rows: Vec<(&str, MessageFilter, &str)> = vec![
         ("1,001 ids", MessageFilter { message_ids: vec![1; 1_001], ..none() }, "filter.message_ids"),
+        ("1,001 offsets", MessageFilter { offsets: vec![1; 1_001], ..none() }, "filter.offsets"),
         ("an unknown reason", MessageFilter { reasons: vec![2, 99], ..none() }, "filter.reasons[1]"),
         ("no reason", MessageFilter { reasons: vec![0], ..none() }, "filter.reasons[0]"),
         ("a long name", MessageFilter { source_queue: "x".repeat(256), ..none() }, "filter.source_queue"),

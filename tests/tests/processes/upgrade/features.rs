@@ -244,6 +244,11 @@ impl Asking {
             "dead letters",
             dead_letters.delete_dead_letters(delete).await,
         );
+        let delete = with!(DeleteDeadLettersRequest {
+            queue: &self.name,
+            filter: with!(MessageFilter { offsets: [0] })
+        });
+        self.expect(3, "offsets", dead_letters.delete_dead_letters(delete).await);
     }
 
     /// Each one in a new queue, and as a change of one that is there.

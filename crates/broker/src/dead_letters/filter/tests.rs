@@ -91,7 +91,17 @@ fn a_letter_fits_by_its_id_and_its_last_death() {
         // What never died fits only where nobody asks for that.
         assert_eq!(filter.fits(&alive), place < 2, "{place}");
     }
-    assert!(MessageFilter::of(MessageId(7)).fits(&letter()));
+    let there = letter().offset;
+    let fits = |id, offset| MessageFilter::of(Some(MessageId(id)), offset).fits(&letter());
+    assert!(fits(7, None) && fits(7, Some(there)));
+    assert!(!fits(7, Some(there.plus(1))) && !fits(8, Some(there)));
+}
+
+#[test]
+fn a_reader_skips_to_the_next_offset_that_is_named() {
+    let named = filter(|filter| filter.offsets = vec![900, 5]).unwrap();
+    let next = [0, 5, 6, 901].map(|from| named.first_from(Offset(from)).map(|next| next.0));
+    assert_eq!(next, [Some(5), Some(5), Some(900), None]);
 }
 
 #[test]

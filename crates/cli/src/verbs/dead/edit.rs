@@ -8,17 +8,18 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use serde_json::json;
 use ticketrail_client::{Message, Publication, last_death, proto};
-use ticketrail_console::letter::changed;
+use ticketrail_console::letter::{changed, of_type, type_name};
+use ticketrail_console::line_ends;
 use tokio::process::Command;
 
-use super::{Context, consent, list};
+use super::{Context, choice, consent, remark};
 use crate::args::Edit;
 use crate::failure::{Failure, Result};
 use crate::records::{Records, Split};
 
 pub(super) async fn run(context: &Context, args: &Edit) -> Result {
-    let letter = list::find(context, &args.queue, args.id).await?;
-    let old = letter.message.unwrap_or_default();
+    let letter = choice::one(context, "edit", &args.queue, &args.letter).await?;
+    let old = letter.message.clone().unwrap_or_default();
     let mut draft = None;
     let body = match (&args.body, &args.body_file) {
         (Some(text), _) => Some(Bytes::copy_from_slice(text.as_bytes())),
@@ -27,19 +28,22 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
             let (file, body) = edited(&old.body).await?;
             draft = Some(file);
             if body.is_none() {
-                return Err(Failure::Refused("nothing was changed, or sent".to_owned()));
+                let text =
+                    "nothing was changed, or sent; to change line ends alone, give --body-file";
+                return Err(Failure::Refused(text.to_owned()));
             }
             body
         }
         (None, None) => None,
     };
-    let message = corrected(old, body, args)?;
+    let message = corrected(old.clone(), body, args)?;
+    tell_new_types(context, &Message::from(old), args);
     // An empty name is the queue that gave it up.
     let queue = args.to.as_deref().unwrap_or_default();
     let publication = Publication::to_queue(queue, Message::from(message));
     let replaced = context
         .client
-        .replace_dead_letter(&args.queue, args.id, publication);
+        .correct_dead_letter(&args.queue, &letter, publication);
     let published = replaced.await.map_err(|error| match draft {
         // Nobody likes to write it again.
         Some(draft) => {
@@ -50,9 +54,9 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     })?;
     let from = last_death(&letter.deaths).map(|death| death.queue.as_str());
     let to = args.to.as_deref().or(from).unwrap_or(&args.queue);
-    let (id, old_id) = (published.message_id, args.id);
+    let (id, old_id) = (published.message_id, letter.message_id);
     let sentence = format!("message {id} stored in `{to}` in the place of dead letter {old_id}");
-    let object = json!({ "message_id": id, "queue": to, "replaced": old_id });
+    let object = json!({ "message_id": id, "queue": to, "replaced": old_id, "replaced_offset": letter.offset });
     Ok(context.show.done(&sentence, &object)?)
 }
 
@@ -67,6 +71,20 @@ fn corrected(old: proto::Message, body: Option<Bytes>, args: &Edit) -> Result<pr
     let removed = args.remove_header.iter().cloned().collect();
     let message = changed(old, body, headers, &removed);
     message.map_err(|missing| Failure::Refused(format!("it has no header `{missing}`")))
+}
+
+/// Names the headers whose new value does not fit their type.
+fn tell_new_types(context: &Context, old: &Message, args: &Edit) {
+    for (key, value) in old.headers() {
+        let new = args.headers.iter().rfind(|(changed, _)| changed == key);
+        if new.is_some_and(|(_, text)| of_type(&value, text).is_none()) {
+            let was = type_name(&value);
+            remark(
+                context,
+                &format!("header `{key}` was {was}, and is sent as text"),
+            );
+        }
+    }
 }
 
 /// All of a file, or of standard input.
@@ -90,10 +108,10 @@ async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
             "what is to be changed? give --body, --body-file, --header, --remove-header or --to";
         return Err(Failure::Usage(text.to_owned()));
     }
-    if std::str::from_utf8(body).is_err() {
+    let Ok(before) = str::from_utf8(body) else {
         let text = "the body is no text for an editor: give the new one with --body-file";
         return Err(Failure::Usage(text.to_owned()));
-    }
+    };
     let file = Draft::new(body).map_err(|error| Failure::local("a file for the editor", error))?;
     let set = ["VISUAL", "EDITOR"].map(|name| std::env::var(name).unwrap_or_default());
     let editor = set.into_iter().find(|editor| !editor.is_empty());
@@ -113,14 +131,24 @@ async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
         Err(error) => return Err(Failure::local(editor, error)),
     }
     let left = fs::read(&file.0).map_err(|error| Failure::local(file.0.display(), error))?;
-    let left = as_left(body, left);
+    let left = as_left(before, left);
     Ok((file, left))
 }
 
-/// Many editors end a text with a line feed, whether it had one or not.
-fn as_left(before: &[u8], mut left: Vec<u8>) -> Option<Bytes> {
-    if !before.ends_with(b"\n") && left.ends_with(b"\n") {
+/// The body without what editors do unasked: many end a text with a line end whether it had one or not, and some rewrite all line ends.
+fn as_left(before: &str, left: Vec<u8>) -> Option<Bytes> {
+    let mut left = match String::from_utf8(left) {
+        Ok(left) => left,
+        Err(error) => return Some(error.into_bytes().into()),
+    };
+    if !before.ends_with('\n') && left.ends_with('\n') {
         left.pop();
+        if !before.ends_with('\r') && left.ends_with('\r') {
+            left.pop();
+        }
+    }
+    if !line_ends::are_alike(before, &left) {
+        left = line_ends::restored(before, &left);
     }
     (left != before).then(|| left.into())
 }
@@ -178,7 +206,7 @@ mod tests {
         let line = "late 7 --header customer=13 --header new=yes --remove-header try";
         let message = corrected(old.clone().into(), None, &read(line)).unwrap();
         let expected = Message::new("resize 17")
-            .header("customer", "13")
+            .header("customer", 13)
             .header("new", "yes")
             .priority(9);
         assert_eq!(Message::from(message), expected);
@@ -187,10 +215,21 @@ mod tests {
     }
 
     #[test]
-    fn a_line_feed_of_the_editor_is_no_change() {
-        assert_eq!(as_left(b"resize 17", b"resize 17\n".to_vec()), None);
-        assert_eq!(as_left(b"a\n", b"a\n".to_vec()), None);
-        let left = as_left(b"resize 17", b"resize 18\n".to_vec());
-        assert_eq!(left.unwrap(), "resize 18");
+    fn line_ends_of_the_editor_are_no_change() {
+        for (before, left, sent) in [
+            ("resize 17", "resize 17\n", None),
+            ("a\n", "a\n", None),
+            ("a\r\nb", "a\r\nb\r\n", None),
+            ("a\r\nb\nc\r\n", "a\nb\nc\n", None),
+            ("resize 17", "resize 18\n", Some("resize 18")),
+            ("a\r\nb", "a\r\nB\r\n", Some("a\r\nB")),
+            ("a\r\nb\nc\r\n", "a\r\nb\r\nC\r\n", Some("a\r\nb\nC\r\n")),
+        ] {
+            assert_eq!(
+                as_left(before, left.into()),
+                sent.map(Bytes::from),
+                "{left:?}"
+            );
+        }
     }
 }

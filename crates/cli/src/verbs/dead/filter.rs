@@ -1,20 +1,36 @@
 //! Which dead letters: from the options to what the cluster is asked for, and back to options that can be pasted.
 
 use ticketrail_client::proto::{Header, header_value};
-use ticketrail_client::{DeathReason, MessageFilter};
+use ticketrail_client::{Clock, DeathReason, MessageFilter};
 
+use super::Context;
 use crate::args::{Ids, LetterFilter, Reason};
 use crate::failure::{Failure, Result};
 use crate::show::message;
-use crate::times::before_now;
 use crate::units::{show_count, show_duration};
 use crate::verbs::suggest::quoted;
 
-/// So many ids one filter has at most.
+/// So many ids one filter has at most, and offsets.
 const IDS_MAX: u64 = 1_000;
 
-/// None where all are meant. Ages count from now, so that whoever counts first and acts then means the same letters.
-pub(super) fn wanted(filter: &LetterFilter) -> Result<Option<MessageFilter>> {
+/// None where all are meant. Ages count from now by the cluster's clock, so that whoever counts first and acts then means the same letters.
+pub(super) async fn wanted(
+    context: &Context,
+    filter: &LetterFilter,
+) -> Result<Option<MessageFilter>> {
+    let mut wanted = without_ages(filter)?;
+    if filter.older_than.or(filter.newer_than).is_some() {
+        add_ages(&mut wanted, filter, context.clock().await?);
+    }
+    Ok((wanted != MessageFilter::default()).then_some(wanted))
+}
+
+fn add_ages(wanted: &mut MessageFilter, filter: &LetterFilter, clock: Clock) {
+    wanted.died_after = filter.newer_than.map(|age| clock.ago(age));
+    wanted.died_before = filter.older_than.map(|age| clock.ago(age));
+}
+
+fn without_ages(filter: &LetterFilter) -> Result<MessageFilter> {
     if let (Some(older), Some(newer)) = (filter.older_than, filter.newer_than)
         && older >= newer
     {
@@ -22,23 +38,25 @@ pub(super) fn wanted(filter: &LetterFilter) -> Result<Option<MessageFilter>> {
         let text = format!("nothing is older than {older} and newer than {newer}");
         return Err(Failure::Usage(text));
     }
-    let message_ids = Ids::each(&filter.ids, IDS_MAX).ok_or_else(|| {
-        let most = show_count(IDS_MAX);
-        Failure::Usage(format!(
-            "--id names more than {most} dead letters, the most at a time"
-        ))
-    })?;
+    let each = |ids: &[Ids], option: &str| {
+        Ids::each(ids, IDS_MAX).ok_or_else(|| {
+            let most = show_count(IDS_MAX);
+            Failure::Usage(format!(
+                "{option} names more than {most} dead letters, the most at a time"
+            ))
+        })
+    };
     let reasons = filter.reasons.iter();
-    let wanted = MessageFilter {
-        message_ids,
+    Ok(MessageFilter {
+        message_ids: each(&filter.ids, "--id")?,
+        offsets: each(&filter.offsets, "--offset")?,
         reasons: reasons.map(|reason| death(*reason).into()).collect(),
         source_queue: filter.from.clone().unwrap_or_default(),
-        died_after: filter.newer_than.map(before_now),
-        died_before: filter.older_than.map(before_now),
+        died_after: None,
+        died_before: None,
         headers: filter.headers.iter().map(header).collect(),
         body_text: filter.text.clone().unwrap_or_default(),
-    };
-    Ok((wanted != MessageFilter::default()).then_some(wanted))
+    })
 }
 
 fn header((key, value): &(String, Option<String>)) -> Header {
@@ -61,6 +79,7 @@ fn death(reason: Reason) -> DeathReason {
 /// The options, as the end of a command line.
 pub(super) fn typed(filter: &LetterFilter) -> String {
     let ids = filter.ids.iter().map(|id| format!("--id {id}"));
+    let offsets = filter.offsets.iter().map(|at| format!("--offset {at}"));
     let reasons = filter.reasons.iter();
     let reasons = reasons.map(|reason| format!("--reason {}", message::reason(death(*reason))));
     let headers = filter.headers.iter();
@@ -85,6 +104,7 @@ pub(super) fn typed(filter: &LetterFilter) -> String {
             .map(|text| format!("--text {}", quoted(text))),
     ];
     let all = ids
+        .chain(offsets)
         .chain(reasons)
         .chain(headers)
         .chain(others.into_iter().flatten());
@@ -102,11 +122,18 @@ mod tests {
         LetterFilter::from_arg_matches(&matches.unwrap()).unwrap()
     }
 
+    fn wanted(filter: &LetterFilter) -> Result<MessageFilter> {
+        let now = std::time::UNIX_EPOCH + std::time::Duration::from_secs(10 * 86_400);
+        let mut wanted = without_ages(filter)?;
+        add_ages(&mut wanted, filter, Clock::showing(now));
+        Ok(wanted)
+    }
+
     #[test]
     fn what_is_said_is_asked_for() {
-        assert_eq!(wanted(&read("")).unwrap(), None);
+        assert_eq!(wanted(&read("")).unwrap(), MessageFilter::default());
         let line = "--id 9,7-8 --reason expired --reason max-deliveries --from jobs --older-than 1d --text resize";
-        let found = wanted(&read(line)).unwrap().unwrap();
+        let found = wanted(&read(line)).unwrap();
         assert_eq!(found.message_ids, [7, 8, 9]);
         let reasons = [DeathReason::Expired, DeathReason::MaxDeliveries];
         assert_eq!(found.reasons, reasons.map(i32::from));
@@ -114,20 +141,22 @@ mod tests {
             (&*found.source_queue, &*found.body_text),
             ("jobs", "resize")
         );
-        assert!(found.died_before.is_some() && found.died_after.is_none());
+        assert_eq!(found.died_before.unwrap().seconds / 86_400, 9);
+        assert_eq!(found.died_after, None);
         let line = "--header customer=12 --header city";
-        let found = wanted(&read(line)).unwrap().unwrap();
+        let found = wanted(&read(line)).unwrap();
         assert_eq!(found.headers[0].key, "customer");
         assert!(found.headers[0].value.is_some() && found.headers[1].value.is_none());
         let nothing = wanted(&read("--older-than 2d --newer-than 1d"));
         assert_eq!(nothing.unwrap_err().exit_code(), 2);
         let too_many = wanted(&read("--id 1-1001"));
         assert_eq!(too_many.unwrap_err().exit_code(), 2);
+        assert!(wanted(&read("--offset 0-18446744073709551615")).is_err());
     }
 
     #[test]
     fn it_can_be_typed_again() {
-        let line = " --id 7-9 --reason max_deliveries --header customer=12 --header city --from jobs --newer-than 1h30m --text resize";
+        let line = " --id 7-9 --offset 0-2 --reason max_deliveries --header customer=12 --header city --from jobs --newer-than 1h30m --text resize";
         assert_eq!(
             typed(&read(line)),
             line.replace("customer=12", "'customer=12'")

@@ -20,7 +20,9 @@ pub(super) async fn list(context: &Context, count: usize) -> Result {
         remark(context, text);
         return Ok(());
     }
-    Ok(context.show.line(&job::table(shown))?)
+    Ok(context
+        .show
+        .line(&job::table(shown, context.clock().await?))?)
 }
 
 pub(super) async fn pause(context: &Context, id: u64) -> Result {

@@ -1,10 +1,10 @@
 //! `ticketrail dead list` and `dead show`.
 
-use ticketrail_client::proto::{PeekRequest, PeekedMessage};
+use ticketrail_client::proto::PeekRequest;
 use ticketrail_client::{DeadLetterSummary, MessageFilter, MessageState};
 
-use super::{Context, filter, remark, spinner};
-use crate::args::LetterFilter;
+use super::{Context, choice, filter, remark, spinner};
+use crate::args::{LetterFilter, OneLetter};
 use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter;
 use crate::units::show_count;
@@ -19,16 +19,17 @@ pub(super) async fn list(
     filter: &LetterFilter,
     count: u32,
 ) -> Result {
-    let wanted = filter::wanted(filter)?;
+    let wanted = filter::wanted(context, filter).await?;
+    let clock = context.clock().await?;
     let request = look(queue, wanted.clone());
     let (mut rows, mut first, mut are_parked) = (Vec::new(), None, false);
     let rest = each_message(context, request, count, |letter| {
-        first.get_or_insert(letter.message_id);
+        first.get_or_insert((letter.message_id, letter.offset));
         are_parked |= letter.state() == MessageState::Parked;
         if context.show.is_json() {
             context.show.json(&dead_letter::json(letter))?;
         } else {
-            rows.push(dead_letter::row(letter));
+            rows.push(dead_letter::row(letter, clock));
         }
         Ok(())
     })
@@ -55,7 +56,10 @@ pub(super) async fn list(
         remark(context, &why);
     }
     let (name, typed) = (quoted(queue), filter::typed(filter));
-    let id = first.map_or_else(|| "ID".to_owned(), |id| id.to_string());
+    let id = first.map_or_else(
+        || "ID".to_owned(),
+        |(id, offset)| format!("{id} --offset {offset}"),
+    );
     let steps = format!(
         "  see one whole:  ticketrail dead show {name} {id}\n  \
          send back:      ticketrail dead redrive {name}{typed}\n  \
@@ -65,41 +69,22 @@ pub(super) async fn list(
     Ok(())
 }
 
-pub(super) async fn show(context: &Context, queue: &str, id: u64) -> Result {
-    let letter = find(context, queue, id).await?;
+pub(super) async fn show(context: &Context, queue: &str, which: &OneLetter) -> Result {
+    let letter = choice::one(context, "show", queue, which).await?;
     let text = dead_letter::whole(&letter, queue);
     context.show.done(&text, &dead_letter::json(&letter))?;
     if !context.show.is_json() {
-        let name = quoted(queue);
+        let (name, id, offset) = (quoted(queue), letter.message_id, letter.offset);
         let steps = format!(
-            "send it back: ticketrail dead redrive {name} --id {id}; changed: ticketrail dead edit {name} {id}"
+            "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
+             changed: ticketrail dead edit {name} {id} --offset {offset}"
         );
         remark(context, &steps);
     }
     Ok(())
 }
 
-/// A dead letter, by its id.
-pub(super) async fn find(context: &Context, queue: &str, id: u64) -> Result<PeekedMessage> {
-    let filter = MessageFilter {
-        message_ids: vec![id],
-        ..MessageFilter::default()
-    };
-    let mut found = None;
-    each_message(context, look(queue, Some(filter)), 1, |letter| {
-        found = Some(letter.clone());
-        Ok(())
-    })
-    .await?;
-    found.ok_or_else(|| {
-        Failure::Refused(format!(
-            "`{queue}` has no dead letter {id}\n  see which it has: ticketrail dead list {}",
-            quoted(queue)
-        ))
-    })
-}
-
-fn look(queue: &str, filter: Option<MessageFilter>) -> PeekRequest {
+pub(super) fn look(queue: &str, filter: Option<MessageFilter>) -> PeekRequest {
     PeekRequest {
         queue: queue.to_owned(),
         filter,

@@ -1,5 +1,6 @@
 //! `ticketrail dead ...`: what queues gave up on, and what becomes of it.
 
+mod choice;
 mod edit;
 mod filter;
 mod follow;
@@ -27,7 +28,7 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
             filter,
             count,
         } => list::list(context, &queue, &filter, count).await,
-        Dead::Show { queue, id } => list::show(context, &queue, id).await,
+        Dead::Show { queue, letter } => list::show(context, &queue, &letter).await,
         Dead::Redrive(args) => work::redrive(context, &args).await,
         Dead::Delete {
             queue,

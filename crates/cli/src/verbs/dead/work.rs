@@ -2,10 +2,12 @@
 
 use serde_json::json;
 use ticketrail_client::proto::{Job, JobKind, RedriveDeadLettersRequest};
-use ticketrail_client::{DeadLetterTarget, Error, JobState, Reason, Target};
+use ticketrail_client::{
+    DeadLetterSummary, DeadLetterTarget, Error, JobState, MessageFilter, Reason, Target,
+};
 
 use super::list::{counted, tell, tell_none};
-use super::{Context, consent, filter, follow, remark};
+use super::{Context, choice, consent, filter, follow, remark};
 use crate::args::{LetterFilter, Redrive};
 use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter::letters;
@@ -14,8 +16,7 @@ use crate::verbs::route::leads_nowhere;
 use crate::verbs::suggest::quoted;
 
 pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
-    let filter = filter::wanted(&args.filter)?;
-    let summary = counted(context, &args.queue, filter.clone()).await?;
+    let (mut filter, summary) = chosen(context, &args.queue, &args.filter).await?;
     if summary.count() == 0 {
         return nothing(context, &args.queue, &args.filter).await;
     }
@@ -25,8 +26,11 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
         tell(context, &args.queue, &summary);
     }
     // A script is not asked: what is sent can be taken back.
-    if !args.yes && consent::can_ask() && !consent::ask(question(args)).await? {
-        return Err(Failure::Refused("nothing was sent".to_owned()));
+    if !args.yes && consent::can_ask() {
+        if !consent::ask(question(args)).await? {
+            return Err(Failure::Refused("nothing was sent".to_owned()));
+        }
+        filter = choice::as_counted(filter, &summary);
     }
     let request = RedriveDeadLettersRequest {
         queue: args.queue.clone(),
@@ -37,6 +41,22 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     };
     let job = context.client.redrive(request).await.map_err(not_begun)?;
     wait_for(context, &job, args.detach).await
+}
+
+/// The filter for a job, and the letters that fit it now.
+async fn chosen(
+    context: &Context,
+    queue: &str,
+    filter: &LetterFilter,
+) -> Result<(Option<MessageFilter>, DeadLetterSummary)> {
+    let mut wanted = filter::wanted(context, filter).await?;
+    if let Some(filter) = &mut wanted
+        && !choice::named(context, queue, filter).await?
+    {
+        return Ok((wanted, DeadLetterSummary::default()));
+    }
+    let summary = counted(context, queue, wanted.clone()).await?;
+    Ok((wanted, summary))
 }
 
 /// Where no letter fits there is no job.
@@ -106,8 +126,7 @@ pub(super) async fn delete(
     yes: bool,
     detach: bool,
 ) -> Result {
-    let wanted = filter::wanted(filter)?;
-    let summary = counted(context, queue, wanted.clone()).await?;
+    let (mut wanted, summary) = chosen(context, queue, filter).await?;
     let count = summary.count();
     if count == 0 {
         return nothing(context, queue, filter).await;
@@ -120,6 +139,7 @@ pub(super) async fn delete(
         if !consent::to_delete(what).await? {
             return Err(Failure::Refused("nothing was deleted".to_owned()));
         }
+        wanted = choice::as_counted(wanted, &summary);
     }
     let job = context.client.delete_dead_letters(queue, wanted).await;
     let job = job.map_err(not_begun)?;

@@ -5,8 +5,9 @@ use ticketrail_client::Published;
 
 use super::Context;
 use crate::args::{Ids, Publish};
+use crate::failure::Result;
 use crate::show;
-use crate::times::{show_local, until};
+use crate::times::show_local;
 use crate::units::{show_about, show_duration};
 use crate::verbs::suggest::in_namespace;
 
@@ -48,6 +49,15 @@ impl Waiting {
     }
 }
 
+/// Finds out which time `--at` means.
+pub(super) async fn with_due(context: &Context, mut args: Publish) -> Result<Publish> {
+    if let Some(at) = args.at {
+        let clock = context.clock().await?;
+        args.due = Some((at.meant(clock.now()), clock));
+    }
+    Ok(args)
+}
+
 /// Whether the messages are to be delivered later.
 pub(super) fn is_any(args: &Publish) -> bool {
     args.delay.is_some_and(|delay| !delay.is_zero()) || args.at.is_some()
@@ -55,12 +65,14 @@ pub(super) fn is_any(args: &Publish) -> bool {
 
 /// When they are ready, as the end of a sentence.
 pub(super) fn in_words(args: &Publish) -> String {
-    match (args.delay, &args.at) {
+    match (args.delay, &args.due) {
         (Some(delay), _) if !delay.is_zero() => format!(", ready in {}", show_duration(delay)),
-        (_, Some(time)) if until(time).is_zero() => ", ready at once: that time is past".to_owned(),
-        (_, Some(time)) => {
+        (_, Some((time, clock))) if clock.until(time).is_zero() => {
+            ", ready at once: that time is past".to_owned()
+        }
+        (_, Some((time, clock))) => {
             let at = show_local(time).map_or_else(String::new, |at| format!(", at {at}"));
-            format!(", ready in {}{at}", show_about(until(time)))
+            format!(", ready in {}{at}", show_about(clock.until(time)))
         }
         _ => String::new(),
     }
@@ -68,7 +80,9 @@ pub(super) fn in_words(args: &Publish) -> String {
 
 /// Says how to take them back.
 pub(super) fn tell(context: &Context, args: &Publish, ids: &Waiting) {
-    let is_past = args.at.is_some_and(|time| until(&time).is_zero());
+    let is_past = args
+        .due
+        .is_some_and(|(time, clock)| clock.until(&time).is_zero());
     if context.show.is_json() || !is_any(args) || is_past || ids.0.is_empty() {
         return;
     }

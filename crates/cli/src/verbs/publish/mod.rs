@@ -30,6 +30,7 @@ const SAFE_WITH_NAME: &str =
     "with --idempotent NAME from the beginning it would be safe to run the same command again";
 
 pub(super) async fn run(context: &Context, args: Publish) -> Result {
+    let args = delayed::with_due(context, args).await?;
     let split = split(&args);
     if split != Split::Whole {
         if args.body.as_ref().is_some_and(|body| body != "-") {
@@ -221,7 +222,7 @@ fn publication(args: &Publish, body: Bytes) -> Publication {
     if let Some(delay) = args.delay {
         message = message.delay(delay);
     }
-    if let Some(time) = args.at {
+    if let Some((time, _)) = args.due {
         message = message.deliver_at(time);
     }
     let Some(exchange) = &args.exchange else {
@@ -289,7 +290,10 @@ mod tests {
                 queues,
                 ..Default::default()
             };
-            stored(&args(line), &published)
+            let mut args = args(line);
+            let clock = ticketrail_client::Clock::showing(std::time::UNIX_EPOCH);
+            args.due = args.at.map(|at| (at.meant(clock.now()), clock));
+            stored(&args, &published)
         };
         assert_eq!(told("jobs x", 1), "message 7 stored in `jobs`");
         let logs = "--exchange logs kern.error x";

@@ -29,6 +29,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
         ..Default::default()
     };
     let with_body = !args.no_bodies;
+    let clock = context.clock().await?;
     let mut next_offset = args.from;
     let rest = each_message(context, request, args.count, |peeked| {
         next_offset = peeked.offset + 1;
@@ -37,7 +38,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
                 .show
                 .json(&message::peeked_json(peeked, with_body))?;
         } else {
-            table.add_row(message::peeked_row(peeked, with_body));
+            table.add_row(message::peeked_row(peeked, with_body, clock));
         }
         Ok(())
     })

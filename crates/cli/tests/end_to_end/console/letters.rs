@@ -3,7 +3,10 @@
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use ticketrail_client::{JobState, Message, OverflowPolicy, QueueSettings, RejectPolicy, Target};
+use ticketrail_client::{
+    Binding, ExchangeSettings, ExchangeType, JobState, Message, OverflowPolicy, Publication,
+    QueueSettings, RejectPolicy, Target,
+};
 
 use super::{Shop, each, has, until};
 
@@ -12,7 +15,8 @@ pub(super) async fn all(shop: &Shop) {
     a_choice_that_is_not_understood_is_not_all_letters(shop).await;
     only_what_is_chosen_is_sent_or_deleted(shop).await;
     of_two_jobs_the_one_is_steered_that_is_named(shop).await;
-    a_correction_changes_what_it_names_and_drops_the_times(shop).await;
+    a_correction_changes_what_it_names_and_begins_no_time_again(shop).await;
+    of_two_copies_the_one_is_worked_on_that_is_named(shop).await;
     headers_are_counted_over_pages_up_to_a_bound(shop).await;
     letters_too_large_for_one_look_are_all_found(shop).await;
 }
@@ -156,7 +160,7 @@ async fn of_two_jobs_the_one_is_steered_that_is_named(shop: &Shop) {
     }
 }
 
-async fn a_correction_changes_what_it_names_and_drops_the_times(shop: &Shop) {
+async fn a_correction_changes_what_it_names_and_begins_no_time_again(shop: &Shop) {
     shop.create("bills", parking()).await;
     shop.create("bill", QueueSettings::default()).await;
     let long = "x".repeat(300);
@@ -184,21 +188,29 @@ async fn a_correction_changes_what_it_names_and_drops_the_times(shop: &Shop) {
     let emptied = json!({ "queue": "bills", "id": ids[1], "body": { "text": "" } });
     let as_before = json!({ "Id": 1, "id": 1, "ids": 1, "no": 1, "note": 1 });
     // The page believes it to be where its neighbour is.
+    let misplaced = json!({ "queue": "bills", "id": ids[2], "offset": 0 });
+    shop.answered(404, "letters/replace", misplaced);
     let headed = json!({
-        "queue": "bills", "id": ids[2], "offset": 0, "to": "bill",
+        "queue": "bills", "id": ids[2], "offset": 2, "to": "bill",
         "headers": { "id": "2", "new": true }, "remove_headers": ["no"],
     });
-    let changed = json!({ "Id": 1, "id": "2", "ids": 1, "new": true, "note": 1 });
+    let changed = json!({ "Id": 1, "id": 2, "ids": 1, "new": true, "note": 1 });
     for (correction, queue, body, headers) in [
         (emptied, "bills", "", as_before),
         (headed, "bill", long.as_str(), changed),
     ] {
+        let old = shop.get(
+            "message",
+            json!({ "queue": "bills", "id": correction["id"] }),
+        );
+        let old = &old["message"];
         let id = &shop.post("letters/replace", correction.clone())["message_id"];
         let sent = shop.get("message", json!({ "queue": queue, "id": id }));
         let expected = json!({
             "state": "ready", "body": body, "headers": headers,
             "content_type": "text/plain", "priority": 7, "correlation_id": "17", "reply_to": "answers",
-            "ttl_seconds": null, "delay_seconds": null, "deliver_at": null,
+            "ttl_seconds": old["ttl_seconds"], "delay_seconds": old["delay_seconds"], "deliver_at": old["deliver_at"],
+            "expires_at": null, "routing_key": "bills",
         });
         has(&sent["message"], expected);
         // A second click.
@@ -220,6 +232,46 @@ async fn a_correction_changes_what_it_names_and_drops_the_times(shop: &Shop) {
         json!({ "queue": "dead", "id": twice["message_id"] }),
     );
     assert_eq!(shop.ready("mail").await, 1);
+}
+
+async fn of_two_copies_the_one_is_worked_on_that_is_named(shop: &Shop) {
+    shop.create("failed", QueueSettings::default()).await;
+    let fanout = ExchangeSettings {
+        r#type: ExchangeType::Fanout.into(),
+        ..ExchangeSettings::default()
+    };
+    shop.client.create_exchange("events", fanout).await.unwrap();
+    for service in ["billing", "shipping"] {
+        shop.create(service, spilling("failed", 100)).await;
+        let binding = Binding::to_queue("events", service);
+        shop.client.create_binding(binding).await.unwrap();
+    }
+    let event = Publication::to_exchange("events", "paid", "x");
+    let id = shop.client.publish([event]).await.unwrap()[0].message_id;
+    shop.reject("billing", 1).await;
+    shop.reject("shipping", 1).await;
+    let letters = || shop.pages("letters", json!({ "queue": "failed" }));
+
+    let unclear = shop.answered(
+        400,
+        "letters/replace",
+        json!({ "queue": "failed", "id": id }),
+    );
+    assert_eq!(
+        each(&unclear["copies"], "source_queue"),
+        ["billing", "shipping"]
+    );
+    // A page that counted before they came means neither.
+    let earlier = json!({ "queue": "failed", "which": { "before": letters()[0]["given_up_at"] } });
+    assert_eq!(moved(shop, &shop.post("letters/delete", earlier)).await, 0);
+    let first = json!({ "queue": "failed", "which": { "ids": [id], "offsets": [0] } });
+    assert_eq!(moved(shop, &shop.post("letters/delete", first)).await, 1);
+    shop.answered(
+        404,
+        "letters/replace",
+        json!({ "queue": "failed", "id": id, "offset": 0 }),
+    );
+    assert_eq!(each(&letters(), "source_queue"), ["shipping"]);
 }
 
 async fn headers_are_counted_over_pages_up_to_a_bound(shop: &Shop) {

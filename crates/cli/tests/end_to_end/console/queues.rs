@@ -12,7 +12,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 pub(super) async fn all(shop: &Shop) {
     messages_are_listed_by_pages_states_and_text(shop).await;
-    a_message_is_found_by_its_id_wherever_it_was_thought_to_be(shop);
+    a_message_that_is_not_at_its_offset_is_only_offered(shop);
     a_form_is_published_as_it_was_filled_in(shop).await;
     a_button_is_for_one_queue(shop).await;
     a_setting_changes_alone_and_not_in_a_preview(shop).await;
@@ -49,15 +49,15 @@ async fn messages_are_listed_by_pages_states_and_text(shop: &Shop) {
     assert_eq!(each(&shown["holders"], "messages"), [2]);
 }
 
-fn a_message_is_found_by_its_id_wherever_it_was_thought_to_be(shop: &Shop) {
+fn a_message_that_is_not_at_its_offset_is_only_offered(shop: &Shop) {
     let id = &shop.pages("messages", json!({ "queue": "orders" }))[70]["message_id"];
-    for offset in [70, 69, 71, 9_999] {
-        let shown = shop.get(
-            "message",
-            json!({ "queue": "orders", "id": id, "offset": offset }),
-        );
-        assert_eq!(shown["message"]["body"], "order 70", "at {offset}");
-        assert_eq!(shown["route"]["queues"], json!(["orders"]));
+    let at = |offset| json!({ "namespace": "shop", "queue": "orders", "id": id, "offset": offset });
+    let shown = shop.get("message", at(70));
+    assert_eq!(shown["message"]["body"], "order 70");
+    assert_eq!(shown["route"]["queues"], json!(["orders"]));
+    for offset in [69, 71, 9_999] {
+        let missing = shop.console.get("message", &at(offset)).json(404);
+        assert_eq!(each(&missing["copies"], "offset"), [70], "at {offset}");
     }
     let twin = json!({ "namespace": "default", "queue": "orders", "id": id, "offset": 0 });
     let missing = shop.console.get("message", &twin).json(404);

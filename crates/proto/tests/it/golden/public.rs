@@ -53,6 +53,7 @@ fn delivery() -> Delivery {
         message_id: 77,
         offset: 9,
         delivery_count: 2,
+        corrected_from: None,
         lease_remaining: seconds(30),
         published_at: Some(Timestamp {
             seconds: 1_800_000_000,

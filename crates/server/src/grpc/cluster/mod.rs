@@ -148,6 +148,7 @@ impl Cluster {
             }),
             lease_now_ms: view.lease_now_ms,
             wall_now: Some(convert::timestamp(WallTime(view.wall_now_ms))),
+            time_now: Some(convert::timestamp(WallTime(self.0.broker.wall_now_ms()))),
             nodes,
             server_version: env!("CARGO_PKG_VERSION").to_owned(),
             state_machine_version: view.version,

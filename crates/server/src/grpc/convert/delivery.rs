@@ -2,6 +2,7 @@ use bytes::Bytes;
 use ticketrail_broker::{Delivery, Receipts, read_message};
 use ticketrail_core::limits::DEATHS_MAX;
 use ticketrail_core::{Death, DeathReason, Position, WallTime};
+use ticketrail_proto::stored::correction_of;
 use ticketrail_proto::v1;
 
 use super::{Checked, duration_to_proto};
@@ -39,9 +40,19 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
         position: Some(commit_position(delivery.position)),
         exchange: delivery.exchange,
         routing_key: delivery.routing_key,
+        corrected_from: corrected_from(&delivery.message),
         message: Some(read_message(delivery.message)?),
         deaths,
         redelivered_to_session: delivery.resent,
+    })
+}
+
+/// The dead letter that a stored message replaced, if any.
+pub(crate) fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
+    correction_of(stored).map(|correction| v1::CorrectedFrom {
+        queue: correction.queue,
+        offset: correction.offset,
+        message_id: correction.message_id,
     })
 }
 

@@ -16,7 +16,9 @@ mod target;
 mod time;
 mod topology;
 
-pub(crate) use delivery::{commit_position, death_reason, deaths, deliveries, timestamp};
+pub(crate) use delivery::{
+    commit_position, corrected_from, death_reason, deaths, deliveries, timestamp,
+};
 pub(crate) use exchange::{
     binding, binding_to_proto, changed_alternate, exchange_settings, exchange_to_proto, headers,
     route_step,

@@ -1,6 +1,6 @@
 //! Dead letters counted, and one replaced by another message.
 
-use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, check};
+use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, Replacing, check};
 use ticketrail_core::{MessageId, Offset, QueueId};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
@@ -75,9 +75,11 @@ pub(super) async fn replace(
         exchange,
         routing_key,
         message,
+        offset,
+        keep_times,
     } = request;
     check::queue(&namespace, &queue, "queue")?;
-    if message_id == 0 {
+    if message_id == 0 && offset.is_none() {
         return Err(Problem::invalid_field(
             "message_id",
             "that of a dead letter",
@@ -95,9 +97,14 @@ pub(super) async fn replace(
         &trace,
         body_bytes_max,
     )?;
+    let replacing = Replacing {
+        message_id: (message_id != 0).then_some(MessageId(message_id)),
+        offset: offset.map(Offset),
+        keep_times,
+    };
     let written = node
         .broker
-        .replace_dead_letter(&namespace, &queue, MessageId(message_id), message, deadline)
+        .replace_dead_letter(&namespace, &queue, replacing, message, deadline)
         .await?;
     let (message, queues) = written.value;
     Ok(v1::ReplaceDeadLetterResponse {

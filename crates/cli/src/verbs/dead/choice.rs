@@ -1,0 +1,125 @@
+//! Whoever chooses a dead letter gets that one. The copies of a message have one id and may lie in one queue, so only the offset names a letter.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use ticketrail_client::proto::{PeekRequest, PeekedMessage};
+use ticketrail_client::{DeadLetterSummary, MessageFilter};
+
+use super::list::look;
+use super::{Context, remark};
+use crate::args::OneLetter;
+use crate::failure::{Effect, Failure, Result};
+use crate::show::dead_letter::place;
+use crate::units::show_count;
+use crate::verbs::queue::each_message;
+use crate::verbs::suggest::quoted;
+
+/// So many letters of one id are offered to choose from.
+const OFFERED_MAX: u32 = 50;
+/// So many letters that ids name are looked at.
+const NAMED_MAX: u32 = 10_000;
+
+/// The one letter that `dead VERB` is for. Where several fit, the refusal lists them.
+pub(super) async fn one(
+    context: &Context,
+    verb: &str,
+    queue: &str,
+    letter: &OneLetter,
+) -> Result<PeekedMessage> {
+    let filter = MessageFilter {
+        message_ids: Vec::from_iter(letter.id),
+        offsets: Vec::from_iter(letter.offset),
+        source_queue: letter.from.clone().unwrap_or_default(),
+        ..MessageFilter::default()
+    };
+    let most = letter.offset.map_or(OFFERED_MAX, |_| 1);
+    let mut found = all(context, look(queue, Some(filter)), most).await?;
+    let name = quoted(queue);
+    if let [first, _, ..] = &found[..] {
+        let id = first.message_id;
+        let offered = found.iter().map(|letter| {
+            let (place, offset) = (place(letter), letter.offset);
+            format!("\n  {place}: ticketrail dead {verb} {name} {id} --offset {offset}")
+        });
+        let offered: String = offered.collect();
+        return Err(Failure::Refused(format!(
+            "several dead letters in `{queue}` have the id {id}: choose one{offered}"
+        )));
+    }
+    found.pop().ok_or_else(|| {
+        let named = [
+            letter.id.map(|id| format!(" {id}")),
+            letter.offset.map(|offset| format!(" at offset {offset}")),
+            letter.from.as_ref().map(|from| format!(" from `{from}`")),
+        ];
+        let named: String = named.into_iter().flatten().collect();
+        Failure::Refused(format!(
+            "`{queue}` has no dead letter{named}\n  see which it has: ticketrail dead list {name}"
+        ))
+    })
+}
+
+/// Looks at the letters that a filter names by ids or offsets, and lists those that share an id. The filter gets the ids of the letters at its
+/// offsets, so that it fits no others in a queue that is created again. False where it names none.
+pub(super) async fn named(
+    context: &Context,
+    queue: &str,
+    filter: &mut MessageFilter,
+) -> Result<bool> {
+    if filter.message_ids.is_empty() && filter.offsets.is_empty() {
+        return Ok(true);
+    }
+    let request = PeekRequest {
+        without_bodies: true,
+        ..look(queue, Some(filter.clone()))
+    };
+    let found = all(context, request, NAMED_MAX).await;
+    let found = found.map_err(|failure| failure.with_effect(Effect::Nothing))?;
+    let mut by_id: BTreeMap<u64, Vec<&PeekedMessage>> = BTreeMap::new();
+    for letter in &found {
+        by_id.entry(letter.message_id).or_default().push(letter);
+    }
+    if !filter.offsets.is_empty() {
+        filter.message_ids = by_id.into_keys().collect();
+        return Ok(!found.is_empty());
+    }
+    for (id, letters) in by_id.iter().filter(|(_, letters)| letters.len() > 1) {
+        let count = show_count(letters.len() as u64);
+        let places = letters
+            .iter()
+            .map(|letter| format!("\n  {}", place(letter)));
+        let places: String = places.collect();
+        let text = format!(
+            "{count} dead letters have the id {id}, and all are meant; --offset chooses one{places}"
+        );
+        remark(context, &text);
+    }
+    Ok(!found.is_empty())
+}
+
+/// A filter for the letters that were counted, and none that was given up since: somebody may take long to say yes to their number.
+pub(super) fn as_counted(
+    filter: Option<MessageFilter>,
+    counted: &DeadLetterSummary,
+) -> Option<MessageFilter> {
+    let times = counted.groups.iter().filter_map(|group| group.last_time);
+    let last = times
+        .filter_map(|time| SystemTime::try_from(time).ok())
+        .max();
+    let mut filter = filter.unwrap_or_default();
+    if let Some(last) = last {
+        filter.died_before = Some((last + Duration::from_millis(1)).into());
+    }
+    Some(filter)
+}
+
+async fn all(context: &Context, request: PeekRequest, most: u32) -> Result<Vec<PeekedMessage>> {
+    let mut found = Vec::new();
+    each_message(context, request, most, |letter| {
+        found.push(letter.clone());
+        Ok(())
+    })
+    .await?;
+    Ok(found)
+}
