@@ -50,7 +50,8 @@ export function settingsForm(of) {
       await post("queue/settings", { ...of, settings });
       fill(preview, h("li", {}, "Changed."));
       fill(apply);
-      known = {};
+      // Not nothing: the next look would write over what somebody types until then.
+      known = { ...known, ...settings };
     }) : null);
   }
 
