@@ -29,7 +29,7 @@ RUN groupadd --system --gid 10001 ticketrail \
     && useradd --system --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/ticketrail \
         --shell /usr/sbin/nologin ticketrail \
     && install -d -o 10001 -g 10001 -m 0750 /var/lib/ticketrail
-# A folder in the volume: the volume's own root may hold `lost+found`. The verbs of the command line ask this very node.
+# A folder in the volume, as earlier images had it. The verbs of the command line ask this very node.
 ENV TICKETRAIL_LISTEN=0.0.0.0:7400 \
     TICKETRAIL_PEER_LISTEN=0.0.0.0:7500 \
     TICKETRAIL_METRICS_LISTEN=0.0.0.0:7600 \

@@ -63,6 +63,7 @@ mod live_counts;
 mod messages;
 mod namespace;
 pub mod outcome;
+mod overdue;
 mod parked;
 mod peek;
 #[cfg(test)]
@@ -112,6 +113,7 @@ pub use id::*;
 pub use job::{JobPlace, JobRow, JobState, JobTask};
 pub use live::{LiveBodies, LiveRun, SurveyCursor};
 pub use outcome::{Outcome, Rejection, SettleStatus};
+pub use overdue::Overdue;
 pub use restore::{RestoreError, Restoring};
 pub use row::{Counters, Row, RowKey};
 pub use settings::{

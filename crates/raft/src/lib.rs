@@ -56,7 +56,9 @@ mod types;
 mod watched;
 
 pub use applied::{AppliedEntry, AppliedSink, Replaced};
-pub use backup::{BackupContents, FirstMember, RestoreError, check_backup, restore_backup};
+pub use backup::{
+    BackupContents, Expired, FirstMember, RestoreError, check_backup, restore_backup,
+};
 pub use compaction::{CompactionCounts, DiskUse};
 pub use config::{DIGEST_EVERY, DIGESTS_KEPT, FRAME_BYTES_MAX, GROUP, ReplicaConfig};
 pub use divergence::DigestCounts;

@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use thiserror::Error;
-use ticketrail_core::{DiskId, NodeId};
-use ticketrail_raft::{FirstMember, PeerAddress};
+use ticketrail_core::{DiskId, NodeId, WallTime};
+use ticketrail_raft::{Expired, FirstMember, PeerAddress};
+use ticketrail_storage::disk::is_of_the_file_system;
 
+pub use ticketrail_core::Overdue;
 pub use ticketrail_raft::{BackupContents, check_backup};
 pub use ticketrail_storage::{BackupError, BackupManifest, BackupWriter, Identity, LogPosition};
 
@@ -44,6 +46,8 @@ pub enum RestoreError {
 pub struct Restored {
     /// What the backup holds.
     pub contents: BackupContents,
+    /// Its messages whose time to live has ended since.
+    pub overdue: Overdue,
     /// The new cluster.
     pub cluster_id: u128,
     /// Its only member.
@@ -53,11 +57,17 @@ pub struct Restored {
 }
 
 /// Makes the data folder of a configuration from the backup in `folder`: the node is the only member
-/// of a new cluster. Checks all of the backup first. Blocks.
+/// of a new cluster. Checks all of the backup first. With `keep_expired`, messages whose time to live is over at `now_ms` lose it and
+/// stay. Blocks.
 ///
 /// # Errors
 /// [`RestoreError`]
-pub fn restore(config: &ServerConfig, folder: &Path) -> Result<Restored, RestoreError> {
+pub fn restore(
+    config: &ServerConfig,
+    folder: &Path,
+    now_ms: u64,
+    keep_expired: bool,
+) -> Result<Restored, RestoreError> {
     let first_member = FirstMember {
         cluster_id: config
             .cluster_id
@@ -66,13 +76,19 @@ pub fn restore(config: &ServerConfig, folder: &Path) -> Result<Restored, Restore
         address: address(config)?,
         disk: DiskId(rand::random::<u128>().max(1)),
     };
-    let contents = ticketrail_raft::restore_backup(folder, &config.data_dir, &first_member)?;
+    let expired = Expired {
+        now: WallTime(now_ms),
+        keep: keep_expired,
+    };
+    let (contents, overdue) =
+        ticketrail_raft::restore_backup(folder, &config.data_dir, &first_member, expired)?;
     give_to_its_owner(&config.data_dir).map_err(|source| ticketrail_raft::RestoreError::Io {
         doing: "giving the files to the owner of the data folder",
         source,
     })?;
     Ok(Restored {
         contents,
+        overdue,
         cluster_id: first_member.cluster_id,
         node: first_member.node,
         data_dir: config.data_dir.clone(),
@@ -88,6 +104,9 @@ fn give_to_its_owner(folder: &Path) -> io::Result<()> {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
+            if is_of_the_file_system(&entry.file_name()) {
+                continue;
+            }
             let there = entry.metadata()?;
             if there.uid() == ROOT && owner.uid() != ROOT {
                 lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
@@ -131,7 +150,7 @@ mod tests {
         let text = format!("node_id = 1\ndata_dir = \"nowhere\"\n{more}");
         let written: WrittenConfig = toml::from_str(&text).unwrap();
         let config = written.validate().unwrap();
-        let error = restore(&config, Path::new("no-backup")).unwrap_err();
+        let error = restore(&config, Path::new("no-backup"), 0, false).unwrap_err();
         error.to_string()
     }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use ticketrail_storage::disk::is_of_the_file_system;
 use ticketrail_storage::{DiskSpace, disk_space};
 
 /// Folders within folders that are looked into.
@@ -55,6 +56,7 @@ fn folders(root: &Path) -> Vec<Folder> {
     let mut folders: Vec<Folder> = found
         .filter_map(Result::ok)
         .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+        .filter(|entry| !is_of_the_file_system(&entry.file_name()))
         .map(|entry| {
             let mut seen = Seen::default();
             look_into(&entry.path(), DEPTH_MAX, &mut seen);
@@ -105,6 +107,7 @@ mod tests {
         fs::create_dir_all(&deep).unwrap();
         fs::write(deep.join("1"), vec![1; 100_000]).unwrap();
         fs::write(root.path().join("lock"), "").unwrap();
+        fs::create_dir(root.path().join("lost+found")).unwrap();
         let found = folders(root.path());
         assert_eq!(found.len(), 1, "{found:?}");
         assert_eq!(found[0].name, "log");

@@ -1,5 +1,7 @@
 //! A copy of a running cluster, and a new cluster from it: byte by byte what was there.
 
+mod surroundings;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -24,6 +26,7 @@ use ticketrail_tests::cluster::{
 };
 use tokio::task::JoinHandle;
 
+use crate::examples::run;
 use crate::number;
 
 const BATCHES: u64 = 20;
@@ -259,15 +262,29 @@ fn refuses(output: &Output, words: &str) {
     assert!(error.contains(words), "`{words}` in: {error}");
 }
 
-/// `ticketrail backup` of the node at an address, under way.
-fn begin_backup(address: &str, to: &Path) -> Child {
+/// `ticketrail backup` of the node at an address, over a slow link, when it has written its first bodies.
+async fn backup_under_way(address: &str, to: &Path) -> (Child, Link) {
+    let link = Link::open(address.to_owned()).await;
+    link.behave(Behaviour {
+        delay: millis(10),
+        ..Behaviour::FINE
+    });
     let mut command = Command::new(Program::Product.path());
     command
-        .args(["--endpoints", address, "backup", "--to"])
+        .args(["--endpoints", &link.address(), "backup", "--to"])
         .arg(to)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    command.spawn().unwrap()
+    let program = command.spawn().unwrap();
+    until("the first bodies", secs(30), async || {
+        let bytes = fs::metadata(to.join("bodies")).map(|file| file.len());
+        if bytes.as_ref().is_ok_and(|bytes| *bytes > 0) {
+            return Ok(());
+        }
+        Err(bytes)
+    })
+    .await;
+    (program, link)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -284,29 +301,25 @@ async fn a_backup_that_is_cut_off_is_none_and_the_next_one_is_whole() {
         publish(&nodes, &producer.batch(items)).await;
     }
 
-    // The node dies while it sends, over a link on which all of it takes seconds.
+    // It is asked to stop, and then the node dies while it sends, over a link on which all of it takes seconds.
     let cut_off = home.path().join("cut-off");
     let node = cluster.follower().await;
-    let link = Link::open(cluster.address(node).to_owned()).await;
-    link.behave(Behaviour {
-        delay: millis(10),
-        ..Behaviour::FINE
-    });
-    let program = begin_backup(&link.address(), &cut_off);
-    until("the first bodies", secs(30), async || {
-        let bytes = fs::metadata(cut_off.join("bodies")).map(|file| file.len());
-        if bytes.as_ref().is_ok_and(|bytes| *bytes > 0) {
-            return Ok(());
-        }
-        Err(bytes)
-    })
-    .await;
+    let other = cluster.ids().into_iter().find(|id| *id != node).unwrap();
+    let (program, _link) = backup_under_way(cluster.address(other), &cut_off).await;
+    run(Command::new("kill").arg(program.id().to_string())).unwrap();
+    let ended = tokio::task::spawn_blocking(|| program.wait_with_output());
+    refuses(
+        &ended.await.unwrap().unwrap(),
+        "stopped: no backup was made",
+    );
+    assert!(!cut_off.exists());
+    let (program, _link) = backup_under_way(cluster.address(node), &cut_off).await;
     cluster.kill(node);
     let ended = tokio::task::spawn_blocking(|| program.wait_with_output());
     let ended = ended.await.unwrap().unwrap();
-    refuses(&ended, "is no backup: remove it");
+    refuses(&ended, "nothing of it is left");
     assert_eq!(ended.status.code(), Some(3), "{ended:?}");
-    assert!(!cut_off.join("manifest").exists());
+    assert!(!cut_off.exists());
     let shown = cut_off.display().to_string();
     let verified = cluster.ticketrail(&["backup", "verify", &shown]).await;
     refuses(&verified, "holds no `manifest`");

@@ -10,7 +10,7 @@ use super::Serve;
 ///
 /// Everything that was confirmed before is in it. The copy is made by a follower that is among the
 /// endpoints, by the leader only where there is no other. It is checked when it is complete; without its file
-/// `manifest` a folder is no backup.
+/// `manifest` a folder is no backup. A backup that fails or is interrupted removes what it has written.
 #[derive(Debug, Clone, Args)]
 #[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub(crate) struct Backup {
@@ -40,6 +40,10 @@ pub(crate) struct Restore {
     /// The folder of the backup
     #[arg(long, value_name = "FOLDER")]
     pub(crate) from: PathBuf,
+    /// Keep the messages whose time to live has ended since the backup: they lose it, and stay until somebody takes them.
+    /// Without this they expire when the node starts
+    #[arg(long)]
+    pub(crate) keep_expired: bool,
     #[command(flatten)]
     pub(crate) serve: Serve,
 }

@@ -1,6 +1,7 @@
 //! `ticketrail backup` and `ticketrail restore`.
 
 use std::path::{Path, PathBuf};
+use std::pin::{Pin, pin};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -8,8 +9,9 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::BackupBegun;
 use ticketrail_client::{Backup as BackupStream, BackupPart, ClientOptions};
 use ticketrail_server::backup::{
-    self, BackupContents, BackupError, BackupWriter, Identity, LogPosition, RestoreError,
+    self, BackupContents, BackupError, BackupWriter, Identity, LogPosition, Overdue, RestoreError,
 };
+use tokio::signal::unix::SignalKind;
 
 use super::Context;
 use super::cluster::by_role;
@@ -17,13 +19,13 @@ use crate::args::{Backup, BackupVerb, Restore};
 use crate::failure::{Effect, Failure, Result};
 use crate::show::{self, Show};
 use crate::units::{plural, show_about, show_bytes, show_count};
-use crate::{environment, serve};
+use crate::{environment, serve, signals};
 
 /// How often progress is drawn.
 const DRAW_EVERY: Duration = Duration::from_millis(100);
 
 /// What becomes of restored messages, by their state.
-const STATES: &str = "\nready, delayed and parked messages are as they were, dead letters with their history; those that were in flight come \
+const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight come \
     again, as after a failed delivery, or are given up, if that was their last one";
 
 pub(super) async fn run(context: &Context, args: Backup) -> Result {
@@ -37,19 +39,20 @@ pub(super) async fn run(context: &Context, args: Backup) -> Result {
 async fn take(context: &Context, to: PathBuf) -> Result {
     let started = Instant::now();
     // Before a node is asked for what would then be thrown away.
-    if to.read_dir().is_ok_and(|mut there| there.next().is_some()) {
-        return Err(written(&to, BackupError::NotEmpty));
-    }
+    BackupWriter::check_folder(&to).map_err(|error| written(&to, error))?;
     let copy = begin(context).await?;
     let node = copy.begun().node_id;
-    let begun = copy.begun().clone();
-    let writer = on_disk(&to, move |to| {
-        let (owner, last) = what_of(&begun);
-        BackupWriter::create_in(to, owner, last)
-    });
-    let received = receive(copy, writer.await?, &to).await;
+    let mut stop = pin!(signals::stop_signal());
+    let received = receive(copy, &to, stop.as_mut()).await;
     received.map_err(|failure| incomplete(failure, &to))?;
-    let contents = checked(to.clone()).await?;
+    let contents = tokio::select! {
+        contents = checked(to.clone()) => contents?,
+        by = stop => {
+            let folder = super::suggest::quoted(&to.display().to_string());
+            let text = format!("stopped: the backup is written; check it with `ticketrail backup verify {folder}`");
+            return Err(Failure::Stopped { by, text });
+        }
+    };
     let took = show_about(started.elapsed());
     let sentence = format!(
         "backup of node {node} in `{}`, taken in {took} and checked: {}",
@@ -81,16 +84,34 @@ async fn begin(context: &Context) -> Result<BackupStream> {
     Err(failed.with_effect(Effect::Nothing))
 }
 
-/// Writes the copy as it comes. What this machine does with it is done on a thread of its own.
-async fn receive(mut copy: BackupStream, mut writer: BackupWriter, to: &Path) -> Result {
+/// Writes the copy as it comes. What this machine does with it is done on a thread of its own, and is waited for even after a signal: a
+/// writer that does not finish removes its files.
+async fn receive(
+    mut copy: BackupStream,
+    to: &Path,
+    mut stop: Pin<&mut impl Future<Output = SignalKind>>,
+) -> Result {
     let begun = copy.begun();
-    let bar = progress(begun.state_bytes + begun.body_bytes_about);
-    while let Some(part) = copy.next().await? {
+    let total_bytes = begun.state_bytes + begun.body_bytes_about;
+    let (owner, last) = what_of(begun);
+    let create = move |to: &Path| BackupWriter::create_in(to, owner, last);
+    let mut writer = on_disk(to, total_bytes, create).await?;
+    let bar = progress(total_bytes);
+    loop {
+        let part = tokio::select! {
+            biased;
+            by = &mut stop => {
+                let text = "stopped".to_owned();
+                return Err(Failure::Stopped { by, text });
+            }
+            part = copy.next() => part?,
+        };
+        let Some(part) = part else { break };
         let bytes = match &part {
             BackupPart::State(data) => data.len(),
             BackupPart::Bodies(bodies) => bodies.iter().map(|(_, body)| body.len()).sum(),
         };
-        writer = on_disk(to, move |_| {
+        writer = on_disk(to, total_bytes, move |_| {
             match part {
                 BackupPart::State(data) => writer.push_state(&data)?,
                 BackupPart::Bodies(bodies) => {
@@ -106,7 +127,7 @@ async fn receive(mut copy: BackupStream, mut writer: BackupWriter, to: &Path) ->
             bar.inc(bytes as u64);
         }
     }
-    on_disk(to, move |_| writer.finish(now_ms())).await?;
+    on_disk(to, total_bytes, move |_| writer.finish(now_ms())).await?;
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
@@ -115,22 +136,39 @@ async fn receive(mut copy: BackupStream, mut writer: BackupWriter, to: &Path) ->
 
 async fn on_disk<T: Send + 'static>(
     to: &Path,
+    total_bytes: u64,
     work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T> {
     let folder = to.to_owned();
     let done = tokio::task::spawn_blocking(move || work(&folder)).await;
     let done = done.map_err(|error| Failure::local("writing", error))?;
-    done.map_err(|error| written(to, error))
+    done.map_err(|error| match error.is_disk_full() {
+        true => {
+            let needed = show_bytes(total_bytes);
+            let why = format!(
+                "{error}; the backup needs about {needed}: make room, or name another disk"
+            );
+            Failure::local(format!("`{}`", to.display()), why)
+        }
+        false => written(to, error),
+    })
 }
 
-/// Says what to do with a copy that is not whole.
+/// Says what is left of a copy that is not whole.
 fn incomplete(failure: Failure, to: &Path) -> Failure {
-    let what = format!(
-        "what is in `{}` is no backup: remove it, and run the same command again",
-        to.display()
-    );
+    let what = match BackupWriter::check_folder(to) {
+        Err(BackupError::Leftover | BackupError::NotEmpty { .. }) => format!(
+            "no backup was made, and `{}` is not empty: look at what it holds before you run the same command again",
+            to.display()
+        ),
+        _ => "no backup was made, and nothing of it is left: run the same command again".to_owned(),
+    };
     match failure {
         Failure::Local(why) => Failure::Local(format!("{why}\n  {what}")),
+        Failure::Stopped { by, text } => Failure::Stopped {
+            by,
+            text: format!("{text}: {what}"),
+        },
         failure => failure.with_effect(Effect::Incomplete).hint(what),
     }
 }
@@ -169,9 +207,10 @@ async fn checked(folder: PathBuf) -> Result<BackupContents> {
 pub(super) async fn restore(show: Show, args: Restore) -> Result {
     environment::check()?;
     let config = serve::config(args.serve)?;
-    let from = args.from;
+    let (from, keep) = (args.from, args.keep_expired);
     let shown = format!("`{}`", from.display());
-    let done = tokio::task::spawn_blocking(move || backup::restore(&config, &from)).await;
+    let restore = move || backup::restore(&config, &from, now_ms(), keep);
+    let done = tokio::task::spawn_blocking(restore).await;
     let done = done.map_err(|error| Failure::local("restoring", error))?;
     let restored = done.map_err(|error| match error {
         RestoreError::Failed(error) => Failure::local(shown, error),
@@ -184,17 +223,50 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
         restored.cluster_id,
         in_words(&restored.contents),
         match restored.contents.messages {
-            0 => "",
-            _ => STATES,
+            0 => String::new(),
+            _ => format!("\n{}", states(restored.overdue, keep)),
         },
     );
     let mut object = as_json(&restored.contents);
+    // `cluster_id` and `node_id` are the backup's, though they read as the new ones.
+    object["backup_cluster_id"] = object["cluster_id"].clone();
+    object["backup_node_id"] = object["node_id"].clone();
+    object["new_cluster_id"] = json!(format!("{:032x}", restored.cluster_id));
+    object["expired_messages"] = json!(restored.overdue.messages);
+    object["expired_messages_kept"] = json!(keep);
     object["restored"] = json!({
         "cluster_id": format!("{:032x}", restored.cluster_id),
         "node_id": restored.node.0,
         "data_dir": restored.data_dir,
     });
+    if show.is_json() && !keep && restored.overdue.messages > 0 {
+        show::remark(&expiring(restored.overdue));
+    }
     Ok(show.done(&sentence, &object)?)
+}
+
+fn states(overdue: Overdue, keep: bool) -> String {
+    let count = overdue.messages;
+    match (count, keep) {
+        (0, _) => STATES.to_owned(),
+        (_, true) => format!(
+            "kept without a time to live: {} message{} whose time has ended since the backup\notherwise {STATES}",
+            show_count(count),
+            plural(count),
+        ),
+        (_, false) => format!("{}\notherwise {STATES}", expiring(overdue)),
+    }
+}
+
+fn expiring(overdue: Overdue) -> String {
+    format!(
+        "warning: the time to live of {} message{} has ended since the backup; when the node starts, it drops {} and dead-letters {}\n  \
+         to keep them, empty the data folder and restore again with --keep-expired",
+        show_count(overdue.messages),
+        plural(overdue.messages),
+        show_count(overdue.without_target),
+        show_count(overdue.messages - overdue.without_target),
+    )
 }
 
 fn in_words(contents: &BackupContents) -> String {
@@ -219,11 +291,13 @@ fn in_words(contents: &BackupContents) -> String {
 
 fn as_json(contents: &BackupContents) -> Value {
     let manifest = &contents.manifest;
+    let taken_at = UNIX_EPOCH + Duration::from_millis(manifest.taken_at_ms);
     json!({
         "cluster_id": format!("{:032x}", manifest.owner.cluster_id),
         "node_id": manifest.owner.node_id,
         "last_index": manifest.last.index,
         "last_term": manifest.last.term,
+        "taken_at": show::time(Some(&taken_at.into())),
         "taken_at_ms": manifest.taken_at_ms,
         "queues": contents.queues,
         "messages": contents.messages,

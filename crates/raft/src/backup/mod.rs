@@ -14,7 +14,7 @@ use std::io;
 use ticketrail_storage::{BackupError, StorageError};
 
 pub use contents::{BackupContents, check_backup};
-pub use restore::{FirstMember, restore_backup};
+pub use restore::{Expired, FirstMember, restore_backup};
 
 use crate::error::StartError;
 
@@ -44,10 +44,17 @@ pub enum RestoreError {
     )]
     SameCluster(u128),
     /// There is something in the data folder.
-    #[error("the data folder `{0}` is not empty; name one that is empty or not there")]
-    NotEmpty(String),
-    /// The data folder. What is there of it is of no use.
-    #[error("{doing}: {source}; empty the data folder and restore again")]
+    #[error(
+        "the data folder `{folder}` is not empty, it holds `{found}`; name one that is empty or not there"
+    )]
+    NotEmpty {
+        /// The data folder.
+        folder: String,
+        /// One of its entries.
+        found: String,
+    },
+    /// The data folder.
+    #[error("{doing}: {source}; mend that, and restore again into an empty data folder")]
     Io {
         /// What was being done.
         doing: &'static str,
@@ -55,10 +62,10 @@ pub enum RestoreError {
         source: io::Error,
     },
     /// Likewise.
-    #[error("{0}; empty the data folder and restore again")]
+    #[error("{0}; mend that, and restore again into an empty data folder")]
     Storage(#[from] StorageError),
     /// Likewise.
-    #[error("{0}; empty the data folder and restore again")]
+    #[error("{0}; mend that, and restore again into an empty data folder")]
     Folders(#[from] StartError),
 }
 

@@ -9,14 +9,16 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
-use ticketrail_core::{DiskId, NodeId, State};
+use ticketrail_core::{DiskId, NodeId, Overdue, State, WallTime};
 use ticketrail_proto::stored::keep_bodies;
+use ticketrail_storage::disk::something_in;
 use ticketrail_storage::{Identity, Log, LogConfig, OsDisk};
 
 use super::contents::{BodyError, Opened};
 use super::{BackupContents, RestoreError, while_doing};
 use crate::codec;
 use crate::folders::{Folders, UNFINISHED};
+use crate::replica::Storage;
 use crate::rows;
 use crate::snapshot_files::{SnapshotFiles, push_all};
 use crate::types::{
@@ -36,31 +38,68 @@ pub struct FirstMember {
     pub disk: DiskId,
 }
 
+/// What becomes of messages whose time to live has ended since the backup.
+#[derive(Clone, Copy, Debug)]
+pub struct Expired {
+    /// The time of day.
+    pub now: WallTime,
+    /// They lose their time to live, and stay. Else they expire when the node starts.
+    pub keep: bool,
+}
+
 /// Makes the data folder `root` from the backup in `folder`, which is checked as a whole before
 /// anything is written. What it was the state of, see [`State::take_over`]. Blocks.
 ///
 /// # Errors
-/// [`RestoreError`]. After a failure or a crash the folder is marked as unfinished, if it was touched.
+/// [`RestoreError`]. After a failure what was written is removed; after a crash the folder is marked as unfinished.
 pub fn restore_backup(
     folder: &Path,
     root: &Path,
     first_member: &FirstMember,
-) -> Result<BackupContents, RestoreError> {
+    expired: Expired,
+) -> Result<(BackupContents, Overdue), RestoreError> {
     let mut opened = Opened::read(folder)?;
     let contents = opened.contents;
     if contents.manifest.owner.cluster_id == first_member.cluster_id {
         return Err(RestoreError::SameCluster(first_member.cluster_id));
     }
     opened.check_bodies()?;
+    // Before the leases end: that lets their messages expire.
+    let overdue = opened.state.overdue(expired.now);
+    if expired.keep {
+        opened.state.keep_overdue(expired.now);
+    }
     let taken = opened.state.take_over(first_member.cluster_id);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
     begin(root)?;
+    if let Err(error) = write(root, &opened, first_member) {
+        // It may have filled the disk. What cannot be removed keeps its mark, and the first error is the one to tell.
+        let _ = take_back(root);
+        return Err(error);
+    }
+    end(root).map_err(while_doing("finishing the data folder"))?;
+    Ok((contents, overdue))
+}
+
+fn write(root: &Path, opened: &Opened, first_member: &FirstMember) -> Result<(), RestoreError> {
     let config = LogConfig::new(first_member.cluster_id, first_member.node.0);
     let real = |folder: &Path| Ok(Arc::new(OsDisk::new(folder)?) as _);
     let (folders, storage, _) = Folders::open_unfinished(root, config, first_member.disk, &real)?;
-    let last = contents.manifest.last;
+    let filled = fill(&storage, opened, first_member);
+    drop(storage);
+    let closed = folders.close();
+    filled?;
+    Ok(closed?)
+}
+
+fn fill(
+    storage: &Storage,
+    opened: &Opened,
+    first_member: &FirstMember,
+) -> Result<(), RestoreError> {
+    let last = opened.contents.manifest.last;
     let last = log_id(last.term, last.index);
-    fill_log(&storage.log, &opened, first_member.node, last)?;
+    fill_log(&storage.log, opened, first_member.node, last)?;
     let owner = Identity {
         cluster_id: first_member.cluster_id,
         node_id: first_member.node.0,
@@ -69,19 +108,26 @@ pub fn restore_backup(
     let snapshot_files = SnapshotFiles::open(storage.snapshots.clone(), owner);
     let snapshot_files = snapshot_files.map_err(while_doing("opening the snapshots"))?;
     keep(&snapshot_files, &opened.state, first_member, last)
-        .map_err(while_doing("writing the state"))?;
-    drop(storage);
-    folders.close()?;
-    end(root).map_err(while_doing("finishing the data folder"))?;
-    Ok(contents)
+        .map_err(while_doing("writing the state"))
+}
+
+/// Removes the folders that were made behind the mark, and then the mark.
+fn take_back(root: &Path) -> io::Result<()> {
+    for folder in ["log", "snapshots", "checkpoint"].map(|name| root.join(name)) {
+        if folder.exists() {
+            fs::remove_dir_all(folder)?;
+        }
+    }
+    File::open(root)?.sync_all()?;
+    end(root)
 }
 
 /// An empty folder with the mark.
 fn begin(root: &Path) -> Result<(), RestoreError> {
     fs::create_dir_all(root).map_err(while_doing("making the data folder"))?;
-    let mut there = fs::read_dir(root).map_err(while_doing("reading the data folder"))?;
-    if there.next().is_some() {
-        return Err(RestoreError::NotEmpty(root.display().to_string()));
+    if let Some(found) = something_in(root).map_err(while_doing("reading the data folder"))? {
+        let folder = root.display().to_string();
+        return Err(RestoreError::NotEmpty { folder, found });
     }
     let mark = || -> io::Result<()> {
         File::create_new(root.join(UNFINISHED))?.sync_all()?;

@@ -8,14 +8,18 @@ use crate::harness::{
     receive, stop,
 };
 use tempfile::TempDir;
-use ticketrail_core::{BootId, DiskId, NodeId};
+use ticketrail_core::{BootId, DiskId, NodeId, WallTime};
 use ticketrail_raft::{
-    FirstMember, Folders, Replica, ReplicaConfig, RestoreError, Source, StartError, check_backup,
-    restore_backup,
+    Expired, FirstMember, Folders, Replica, ReplicaConfig, RestoreError, Source, StartError,
+    check_backup, restore_backup,
 };
 use ticketrail_storage::{BackupError, BackupWriter, Identity, LogConfig, LogPosition};
 
 const NEW: u128 = 0x0b5e;
+const EXPIRED: Expired = Expired {
+    now: WallTime(0),
+    keep: false,
+};
 const PIECE: usize = 10 << 10;
 
 fn first_member(cluster_id: u128) -> FirstMember {
@@ -113,7 +117,9 @@ async fn a_new_cluster_holds_what_the_backup_holds_and_goes_on() {
     assert_eq!(contents.manifest.last.index, last_index);
     assert_eq!((contents.queues, contents.messages), (1, messages));
     assert_eq!(
-        restore_backup(&folder, &root, &first_member(NEW)).unwrap(),
+        restore_backup(&folder, &root, &first_member(NEW), EXPIRED)
+            .unwrap()
+            .0,
         contents
     );
 
@@ -144,13 +150,13 @@ async fn only_an_empty_folder_is_restored_to_and_an_unfinished_one_is_not_starte
     let home = TempDir::new().unwrap();
     let (folder, root) = (home.path().join("backup"), home.path().join("data"));
     backup_of(&cluster, &folder).await;
-    let same = restore_backup(&folder, &root, &first_member(CLUSTER));
+    let same = restore_backup(&folder, &root, &first_member(CLUSTER), EXPIRED);
     assert!(matches!(same, Err(RestoreError::SameCluster(CLUSTER))));
     assert!(!root.exists(), "nothing was touched");
 
-    restore_backup(&folder, &root, &first_member(NEW)).unwrap();
-    let again = restore_backup(&folder, &root, &first_member(NEW)).unwrap_err();
-    assert!(matches!(again, RestoreError::NotEmpty(_)), "{again}");
+    restore_backup(&folder, &root, &first_member(NEW), EXPIRED).unwrap();
+    let again = restore_backup(&folder, &root, &first_member(NEW), EXPIRED).unwrap_err();
+    assert!(matches!(again, RestoreError::NotEmpty { .. }), "{again}");
 
     // As a crash leaves it.
     std::fs::write(root.join("restore-unfinished"), b"").unwrap();
@@ -183,7 +189,7 @@ async fn a_backup_without_a_body_that_is_wanted_is_found_out_before_anything_is_
         let folder = home.path().join(format!("without-{lost}"));
         write(&source, leader, &folder, |index| index != lost);
         let root = home.path().join("data");
-        let broken = restore_backup(&folder, &root, &first_member(NEW)).unwrap_err();
+        let broken = restore_backup(&folder, &root, &first_member(NEW), EXPIRED).unwrap_err();
         let told = format!("the bytes of log entry {lost} are missing");
         assert!(broken.to_string().contains(&told), "{broken}");
         assert!(!root.exists());

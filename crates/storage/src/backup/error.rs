@@ -18,8 +18,17 @@ pub enum BackupError {
         source: io::Error,
     },
     /// There is something in the folder already.
-    #[error("the folder is not empty; name one that is empty or not there")]
-    NotEmpty,
+    #[error("the folder is not empty, it holds `{found}`; name one that is empty or not there")]
+    NotEmpty {
+        /// One of its entries.
+        found: String,
+    },
+    /// The files of a backup are there already, without a manifest.
+    #[error(
+        "the folder is not empty: it holds a backup that is still being written, or was killed; if none runs, remove its \
+         files, which are of no use without a `manifest`"
+    )]
+    Leftover,
     /// There is no manifest.
     #[error(
         "the folder holds no `manifest`: it is no backup, or one that did not come to its end, which is of no use; \
@@ -72,6 +81,11 @@ pub enum BackupError {
 }
 
 impl BackupError {
+    /// Whether it is for want of room on the disk.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if crate::disk::is_full(source))
+    }
+
     pub(super) fn io(operation: &'static str, file: &str) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| Self::Io {

@@ -12,6 +12,7 @@
 mod error;
 mod manifest;
 mod reader;
+mod unfinished;
 mod writer;
 
 #[cfg(test)]

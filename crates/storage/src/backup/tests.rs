@@ -221,7 +221,7 @@ fn a_folder_with_something_in_it_is_left_alone() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("mine")).unwrap();
     let refused = BackupWriter::create_in(folder.path(), OWNER, LAST);
-    assert!(matches!(refused, Err(BackupError::NotEmpty)));
+    assert!(matches!(refused, Err(BackupError::NotEmpty { .. })));
     let new = folder.path().join("new");
     assert!(matches!(
         Backup::open_in(&new),
@@ -229,4 +229,27 @@ fn a_folder_with_something_in_it_is_left_alone() {
     ));
     assert!(!new.exists());
     BackupWriter::create_in(&new, OWNER, LAST).unwrap();
+}
+
+#[test]
+fn a_backup_that_does_not_end_removes_what_it_made_and_nothing_else() {
+    let disk = tempfile::tempdir().unwrap();
+    std::fs::create_dir(disk.path().join("lost+found")).unwrap();
+    let names = || {
+        let entries = std::fs::read_dir(disk.path()).unwrap();
+        let names = entries.map(|entry| entry.unwrap().file_name());
+        names.collect::<Vec<_>>()
+    };
+    for folder in [disk.path().to_owned(), disk.path().join("new")] {
+        let mut first = BackupWriter::create_in(&folder, OWNER, LAST).unwrap();
+        first.push_state(&[1; 2 * PIECE_BYTES]).unwrap();
+        let second = BackupWriter::create_in(&folder, OWNER, LAST);
+        assert!(matches!(second, Err(BackupError::Leftover)));
+        // One that found the folder empty a moment ago.
+        let racing = Arc::new(crate::OsDisk::new(&folder).unwrap());
+        assert!(BackupWriter::create(racing, OWNER, LAST).is_err());
+        assert!(folder.join(STATE).exists());
+        assert!(first.finish(1).is_err());
+        assert_eq!(names(), ["lost+found"]);
+    }
 }

@@ -1,24 +1,24 @@
 //! Writing a backup, piece by piece as it comes.
 
-use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::disk::{Disk, DiskFile, OsDisk};
+use crate::disk::{Disk, DiskFile, OsDisk, something_in};
 use crate::header;
 use crate::identity::Identity;
 use crate::log::LogPosition;
 
 use super::manifest::Seal;
+use super::unfinished::Unfinished;
 use super::{
     BODIES, BODIES_MAGIC, BODY_BYTES_MAX, Backup, BackupError, BackupManifest, MANIFEST,
     NEW_MANIFEST, PIECE_BYTES, STATE, record_head,
 };
 
-/// Writes one backup. Dropped unfinished, it leaves files without a manifest.
+/// Writes one backup. Dropped unfinished, it removes what it has written.
 pub struct BackupWriter {
-    disk: Arc<dyn Disk>,
+    files: Unfinished,
     owner: Identity,
     last: LogPosition,
     state: Output,
@@ -40,29 +40,56 @@ impl BackupWriter {
     /// `last`: the newest entry in it.
     ///
     /// # Errors
-    /// `NotEmpty`; `Io`.
+    /// `NotEmpty`, `Leftover`; `Io`.
     pub fn create_in(
         folder: &Path,
         owner: Identity,
         last: LogPosition,
     ) -> Result<Self, BackupError> {
+        Self::check_folder(folder)?;
+        let made = (!folder.exists()).then(|| folder.to_owned());
         let disk = OsDisk::new(folder).map_err(BackupError::io("make the folder", "."))?;
-        let mut there = fs::read_dir(folder).map_err(BackupError::io("list", "."))?;
-        match there.next() {
-            None => Self::create(Arc::new(disk), owner, last),
-            Some(_) => Err(BackupError::NotEmpty),
+        Self::create_on(Arc::new(disk), made, owner, last)
+    }
+
+    /// Whether a backup may go into a folder.
+    ///
+    /// # Errors
+    /// `NotEmpty`, `Leftover`; `Io`.
+    pub fn check_folder(folder: &Path) -> Result<(), BackupError> {
+        let has = |name| folder.join(name).is_file();
+        match something_in(folder) {
+            Ok(None) => Ok(()),
+            Ok(Some(_)) if has(STATE) && has(BODIES) && !has(MANIFEST) => {
+                Err(BackupError::Leftover)
+            }
+            Ok(Some(found)) => Err(BackupError::NotEmpty { found }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(BackupError::io("list", ".")(error)),
         }
     }
 
+    #[cfg(test)]
     pub(super) fn create(
         disk: Arc<dyn Disk>,
         owner: Identity,
         last: LogPosition,
     ) -> Result<Self, BackupError> {
-        let (state, mut bodies) = (Output::new(&*disk, STATE)?, Output::new(&*disk, BODIES)?);
+        Self::create_on(disk, None, owner, last)
+    }
+
+    fn create_on(
+        disk: Arc<dyn Disk>,
+        made: Option<PathBuf>,
+        owner: Identity,
+        last: LogPosition,
+    ) -> Result<Self, BackupError> {
+        let mut files = Unfinished::new(disk, made);
+        let state = Output::new(&mut files, STATE)?;
+        let mut bodies = Output::new(&mut files, BODIES)?;
         bodies.push(&header::encode(BODIES_MAGIC, owner, &[]))?;
         Ok(Self {
-            disk,
+            files,
             owner,
             last,
             state,
@@ -101,7 +128,7 @@ impl BackupWriter {
     /// Syncs all, reads all of it back, and only then writes the manifest.
     ///
     /// # Errors
-    /// `Io`; `Damaged` and its like where what is read back, or was pushed, is no copy: the folder is of no use then.
+    /// `Io`; `Damaged` and its like where what is read back, or was pushed, is no copy. Nothing is left then.
     pub fn finish(mut self, taken_at_ms: u64) -> Result<BackupManifest, BackupError> {
         self.state.sync()?;
         self.bodies.sync()?;
@@ -113,25 +140,28 @@ impl BackupWriter {
             state: self.state.seal,
             bodies: self.bodies.seal,
         };
-        let written = Backup::of(self.disk.clone(), manifest);
+        let written = Backup::of(self.files.disk.clone(), manifest);
         written.state()?;
         let mut bodies = written.bodies()?;
         while bodies.next()?.is_some() {}
-        let seal = || -> io::Result<()> {
-            let file = self.disk.create(NEW_MANIFEST)?;
+        let mut seal = || -> io::Result<()> {
+            let file = self.files.create(NEW_MANIFEST)?;
             file.write_at(&manifest.encode(), 0)?;
             file.sync_data()?;
-            self.disk.rename(NEW_MANIFEST, MANIFEST)?;
-            self.disk.sync_dir()
+            self.files.rename(NEW_MANIFEST, MANIFEST)?;
+            self.files.disk.sync_dir()
         };
         seal().map_err(BackupError::io("write", MANIFEST))?;
+        self.files.keep();
         Ok(manifest)
     }
 }
 
 impl Output {
-    fn new(disk: &dyn Disk, name: &'static str) -> Result<Self, BackupError> {
-        let file = disk.create(name).map_err(BackupError::io("create", name))?;
+    fn new(files: &mut Unfinished, name: &'static str) -> Result<Self, BackupError> {
+        let file = files
+            .create(name)
+            .map_err(BackupError::io("create", name))?;
         Ok(Self {
             name,
             file,

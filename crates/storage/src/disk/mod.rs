@@ -4,6 +4,7 @@
 //! can crash, fail and lie; `PowerCutDisk` (feature `power-cut`) is the real one that forgets what was not synced.
 
 mod direct;
+mod empty;
 mod extents;
 mod in_place;
 mod os;
@@ -17,6 +18,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub use empty::{is_of_the_file_system, something_in};
 pub use in_place::write_in_place;
 pub use os::OsDisk;
 #[cfg(feature = "power-cut")]

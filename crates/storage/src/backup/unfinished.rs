@@ -1,0 +1,56 @@
+//! What a backup has written so far. It is of no use without the rest, and may have filled its disk.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::disk::{Disk, DiskFile};
+
+/// Removes what it made when it is dropped, and nothing else: another backup may be writing to the same folder.
+pub(super) struct Unfinished {
+    pub(super) disk: Arc<dyn Disk>,
+    files: Vec<&'static str>,
+    /// The folder, where it was not there before.
+    made: Option<PathBuf>,
+}
+
+impl Unfinished {
+    pub(super) fn new(disk: Arc<dyn Disk>, made: Option<PathBuf>) -> Self {
+        let files = Vec::new();
+        Self { disk, files, made }
+    }
+
+    pub(super) fn create(&mut self, name: &'static str) -> io::Result<Arc<dyn DiskFile>> {
+        let file = self.disk.create(name)?;
+        self.files.push(name);
+        Ok(file)
+    }
+
+    pub(super) fn rename(&mut self, from: &'static str, to: &'static str) -> io::Result<()> {
+        self.disk.rename(from, to)?;
+        self.files.retain(|name| *name != from);
+        self.files.push(to);
+        Ok(())
+    }
+
+    /// The backup is whole: all stays.
+    pub(super) fn keep(&mut self) {
+        self.files.clear();
+        self.made = None;
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        // The newest first, so that no manifest is left without its files. The caller sees what could not be removed.
+        for name in self.files.iter().rev() {
+            if self.disk.remove(name).is_err() {
+                return;
+            }
+        }
+        if let Some(folder) = &self.made {
+            let _ = fs::remove_dir(folder);
+        }
+    }
+}
