@@ -341,3 +341,66 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: ticketrail, instance: a}
             exp_annotations: {summary: "1 in 100 syncs of a takes over 248.5ms: its disk is slow"}
+
+  - name: all nodes go down
+    interval: 15s
+    input_series:
+      - {series: 'up{job="ticketrail",instance="a"}', values: "1x8 0x40"}
+      - {series: 'up{job="ticketrail",instance="b"}', values: "1x16 0x32"}
+      - {series: 'up{job="other",instance="c"}', values: "1x48"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TicketrailClusterDown}
+      - eval_time: 5m
+        alertname: TicketrailClusterDown
+        exp_alerts: &cluster_down
+          - exp_labels: {severity: critical, job: ticketrail}
+            exp_annotations: {summary: "No node answers Prometheus: the cluster is down, or cannot be watched. Start the nodes"}
+
+  - name: Prometheus starts while all nodes are down, and so has no targets
+    alert_rule_test:
+      - {eval_time: 1m, alertname: TicketrailClusterDown, exp_alerts: *cluster_down}
+
+  - name: the first losses of a queue are told, old ones are not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_ready{job="ticketrail",instance="a"}', values: "1x40"}
+      # Lost before Prometheus came. Node a is restarted and replays them, node b is new and catches up.
+      - {series: 'ticketrail_queue_dropped_total{job="ticketrail",instance="a",namespace="default",queue="old"}', values: "7x5 3 7x33"}
+      - {series: 'ticketrail_ready{job="ticketrail",instance="b"}', values: "_x5 0 1x34"}
+      - {series: 'ticketrail_queue_dropped_total{job="ticketrail",instance="b",namespace="default",queue="old"}', values: "_x5 0 7x34"}
+      - {series: 'ticketrail_queue_dropped_total{job="ticketrail",instance="a",namespace="default",queue="new"}', values: "_x5 2x35"}
+      - {series: 'ticketrail_queue_recent_losses{job="ticketrail",instance="a",namespace="default",queue="new",how="dropped"}', values: "_x5 2x15 stale"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: TicketrailDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: new}
+            exp_annotations:
+              summary: >-
+                2 messages of new were dropped in 15 minutes: rejected, or too many for it. To keep such messages, name a dead-letter queue
+      - {eval_time: 25m, alertname: TicketrailDropped}
+
+  - name: what a young process counted before its first sample is told, what an old one did is not
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="ticketrail",instance="young"}', values: "0x80"}
+      - {series: 'process_start_time_seconds{job="ticketrail",instance="old"}', values: "-9000x80"}
+      - {series: 'ticketrail_digests_differ_total{job="ticketrail",instance="young"}', values: "1x80"}
+      - {series: 'ticketrail_digests_differ_total{job="ticketrail",instance="old"}', values: "1x80"}
+      - {series: 'ticketrail_disk_recoveries_total{job="ticketrail",instance="young"}', values: "1x80"}
+      - {series: 'ticketrail_disk_recoveries_total{job="ticketrail",instance="old"}', values: "1x80"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TicketrailDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, instance: young}
+            exp_annotations:
+              summary: "young, as the leader, found a node whose state differs from a majority's: that node stops itself"
+      - {eval_time: 20m, alertname: TicketrailDiverged}
+      - eval_time: 50m
+        alertname: TicketrailDiskWasFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: young}
+            exp_annotations:
+              summary: "The disk of young was full in the last hour, and the cluster refused publishes: find what filled it"
+      - {eval_time: 70m, alertname: TicketrailDiskWasFull}

@@ -1,8 +1,19 @@
 # Alerts for Ticketrail. Each says what is wrong and what to look at; thresholds are a start, not a law.
 # Checked by: promtool check rules alerts.yml; promtool test rules alerts.test.yml
+#
+# `increase` does not see what was counted before the first sample. So a counter of a process is also taken whole while that process is
+# younger than the rule looks back.
 groups:
   - name: ticketrail-cluster
     rules:
+      - alert: TicketrailClusterDown
+        # Also where there are no targets at all: it is the nodes that tell Prometheus of them.
+        expr: absent(up{job="ticketrail"} == 1)
+        for: 30s
+        labels: {severity: critical, job: ticketrail}
+        annotations:
+          summary: "No node answers Prometheus: the cluster is down, or cannot be watched. Start the nodes"
+
       - alert: TicketrailNodeDown
         expr: up{job="ticketrail"} == 0
         for: 1m
@@ -32,7 +43,9 @@ groups:
           summary: "{{ $labels.instance }} is not well: stop no other node. `ticketrail cluster status` says why"
 
       - alert: TicketrailLeaderChanges
-        expr: increase(ticketrail_raft_leader_changes_total[15m]) > 5
+        expr: >-
+          increase(ticketrail_raft_leader_changes_total[15m]) > 5
+          or (ticketrail_raft_leader_changes_total > 5 and on (job, instance) time() - process_start_time_seconds < 900)
         labels: {severity: warning}
         annotations:
           summary: "The leader changes often at {{ $labels.instance }}: look at sync latency, CPU and the network"
@@ -53,14 +66,19 @@ groups:
           summary: "Node {{ $labels.peer }} does not catch up: its leader waits for {{ $value }} entries. Stop no other node"
 
       - alert: TicketrailDiverged
-        expr: increase(ticketrail_digests_differ_total[15m]) > 0
+        expr: >-
+          increase(ticketrail_digests_differ_total[15m]) > 0
+          or (ticketrail_digests_differ_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}, as the leader, found a node whose state differs from a majority's: that node stops itself"
 
       - alert: TicketrailDigestsUndecided
         expr: >-
-          sum by (job) (increase(ticketrail_digests_undecided_total[15m])) > 0
+          sum by (job) (
+            increase(ticketrail_digests_undecided_total[15m]) > 0
+            or (ticketrail_digests_undecided_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
+          )
           unless sum by (job) (increase(ticketrail_digests_agreed_total[5m])) > 0
         for: 1m
         labels: {severity: critical}
@@ -76,7 +94,9 @@ groups:
           summary: "{{ $labels.instance }} took its state from another node when it started: its own was {{ $labels.why }}"
 
       - alert: TicketrailSnapshotsFail
-        expr: increase(ticketrail_snapshot_failures_total[15m]) > 3
+        expr: >-
+          increase(ticketrail_snapshot_failures_total[15m]) > 3
+          or (ticketrail_snapshot_failures_total > 3 and on (job, instance) time() - process_start_time_seconds < 900)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lags, and {{ $value | humanize }} snapshots failed to reach it: its log says why"
@@ -144,8 +164,14 @@ groups:
             {{ $value }} messages of {{ $labels.queue }} are parked, since it has no dead-letter queue: `ticketrail dead list` shows why,
             `ticketrail dead redrive` tries them again, `ticketrail dead delete` removes them
 
+      # The nodes say what was lost in the last 15 minutes, which needs no sample from before. The counter is asked, too: for nodes of
+      # release 0.2.0, and for parked messages that go later. A node that was not well may have counted old losses anew while it caught up.
       - alert: TicketrailGivenUp
-        expr: max by (job, namespace, queue) (increase(ticketrail_queue_dead_lettered_out_total[15m])) > 0
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_recent_losses{how="dead_lettered"}) > 0
+          or max by (job, namespace, queue) (
+            delta(ticketrail_queue_dead_lettered_out_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -153,7 +179,11 @@ groups:
             `ticketrail dead list` on its dead-letter queue shows why
 
       - alert: TicketrailDropped
-        expr: max by (job, namespace, queue) (increase(ticketrail_queue_dropped_total[15m])) > 0
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_recent_losses{how="dropped"}) > 0
+          or max by (job, namespace, queue) (
+            delta(ticketrail_queue_dropped_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -161,7 +191,11 @@ groups:
             messages, name a dead-letter queue
 
       - alert: TicketrailExpired
-        expr: max by (job, namespace, queue) (increase(ticketrail_queue_expired_total[15m])) > 0
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_recent_losses{how="expired"}) > 0
+          or max by (job, namespace, queue) (
+            delta(ticketrail_queue_expired_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
+          ) > 0
         labels: {severity: info}
         annotations:
           summary: >-
@@ -215,7 +249,9 @@ groups:
           summary: "{{ $labels.queue }} has been paused for an hour and gives no messages out: `ticketrail queue resume` ends that"
 
       - alert: TicketrailUnroutable
-        expr: max by (job) (increase(ticketrail_unroutable_total[15m])) > 0
+        expr: >-
+          max by (job) (ticketrail_recent_unroutable) > 0
+          or max by (job) (delta(ticketrail_unroutable_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -265,6 +301,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
+
+      - alert: TicketrailDiskWasFull
+        # However short it was: what fills a disk for a moment at night is over before the other alerts fire.
+        expr: >-
+          increase(ticketrail_disk_recoveries_total[1h]) > 0
+          or (ticketrail_disk_recoveries_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} was full in the last hour, and the cluster refused publishes: find what filled it"
 
       - alert: TicketrailDiskFillsSoon
         expr: >-

@@ -22,6 +22,7 @@ use crate::bodies::Pace;
 use crate::counts::Counts;
 use crate::dead_letters::News;
 use crate::given_up_log;
+use crate::recent_losses::RecentLosses;
 use crate::waiters::Waiters;
 
 /// How a command that was handed to the log ended, as far as this node can know.
@@ -111,6 +112,7 @@ pub(crate) struct Hub {
     applied_at: AtomicU64,
     counts: Counts,
     given_up: given_up_log::Notes,
+    losses: RecentLosses,
     letters: News,
     pace: Pace,
 }
@@ -142,6 +144,7 @@ impl Hub {
             applied_at: AtomicU64::new(0),
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
+            losses: RecentLosses::default(),
             letters: News::default(),
             pace: Pace::default(),
         }
@@ -160,6 +163,11 @@ impl Hub {
     /// What queues gave up, for the log.
     pub(crate) fn given_up(&self) -> &given_up_log::Notes {
         &self.given_up
+    }
+
+    /// What queues lost lately, for alerts.
+    pub(crate) fn losses(&self) -> &RecentLosses {
+        &self.losses
     }
 
     /// Whether there is work on dead letters.
@@ -421,6 +429,7 @@ impl AppliedSink for Hub {
         // leader may put entries of the present boot where this node's log had others.
         self.tell_sessions(&applied, state.lease_now(), now);
         self.letters.applied(&applied.entry.commands);
+        self.losses.applied(state, applied.events);
         self.note_progress(state, applied.term);
         self.answer(&applied);
     }
@@ -432,6 +441,7 @@ impl AppliedSink for Hub {
         }
         self.note_progress(state, replaced.term);
         self.letters.parked_somewhere();
+        self.losses.replaced(state);
         lock(&self.waiters).replaced(replaced.term);
     }
 

@@ -168,7 +168,6 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         return skipped("the test of alerts", &why);
     }
     let mut watch = Watch::start().await;
-    // Before anything is counted: what a queue has counted when it is first seen is no trouble.
     troubles::create_queues(&watch.cluster).await;
     watch.well().await;
     troubles::of_queues(&mut watch).await;
@@ -190,10 +189,11 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
     let quiet: Vec<&str> = alerts.filter(|alert| !fired.contains(alert)).collect();
     let of_disks = [
+        "TicketrailPublishesBlocked",
         "TicketrailDiskLow",
         "TicketrailDiskFull",
+        "TicketrailDiskWasFull",
         "TicketrailDiskFillsSoon",
-        "TicketrailPublishesBlocked",
     ];
     let expected: &[&str] = match watch.has_disks {
         true => &[],

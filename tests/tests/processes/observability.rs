@@ -112,6 +112,10 @@ async fn operators_see_what_happens() {
         // Nobody is told that a node is down which was sent away.
         watched.cluster.ok(&["cluster", "remove", "3"]).await;
         prometheus.reaches("count(up)", 2.0).await;
+        watched.cluster.kill_all();
+        prometheus
+            .fires("TicketrailClusterDown", "severity", "critical")
+            .await;
     }
 }
 
@@ -209,6 +213,10 @@ async fn a_real_prometheus_reads_rules_and_dashboard(watched: &Watched) -> Optio
     prometheus.reaches_at_least(counted, PUBLISHED as f64).await;
     prometheus
         .fires("TicketrailDeadLetters", "queue", "orders.dead")
+        .await;
+    // They died before Prometheus had its first sample.
+    prometheus
+        .fires("TicketrailGivenUp", "queue", "orders")
         .await;
     prometheus.dashboard_shows_data_everywhere().await;
     Some(prometheus)

@@ -129,6 +129,7 @@ struct Marks {
     memory: Watermark,
     lag: Watermark,
     disk_short: bool,
+    disk_recoveries: u64,
     memory_bytes: u64,
     disk_free_bytes: u64,
     disk_bytes: u64,
@@ -148,6 +149,7 @@ impl Admission {
                 config.apply_lag_entries_max / 2,
             ),
             disk_short: false,
+            disk_recoveries: 0,
             memory_bytes: 0,
             disk_free_bytes: 0,
             disk_bytes: 0,
@@ -280,11 +282,18 @@ impl Admission {
             true => left_at(floor),
             false => floor,
         };
+        marks.disk_recoveries += u64::from(marks.disk_short && free >= floor);
         marks.disk_short = free < floor;
         let short = marks.disk_short;
         drop(marks);
         self.pressure.set(Bound::Disk, short);
         short
+    }
+
+    /// How often the disk was short, and then had room again.
+    #[must_use]
+    pub fn disk_recoveries(&self) -> u64 {
+        self.marks().disk_recoveries
     }
 
     /// The free bytes below which publishes are refused, on a disk of so many bytes.

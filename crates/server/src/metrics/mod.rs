@@ -12,6 +12,7 @@ mod exchanges;
 mod full_queues;
 mod http;
 mod jobs;
+mod losses;
 pub(crate) mod names;
 mod node;
 mod process;

@@ -93,6 +93,10 @@ metrics! {
         "Messages removed by purges.";
     QUEUE_MOVED = Counter "ticketrail_queue_moved_total" ["namespace", "queue"]
         "Messages that somebody sent elsewhere, deleted or cancelled.";
+    QUEUE_RECENT_LOSSES = Gauge "ticketrail_queue_recent_losses" ["namespace", "queue", "how"]
+        "Messages that were `dead_lettered`, `dropped` or `expired` in the last 15 minutes; absent where there were none.";
+    RECENT_UNROUTABLE = Gauge "ticketrail_recent_unroutable" []
+        "Messages that reached no queue in the last 15 minutes.";
     QUEUES = Gauge "ticketrail_queues" []
         "Queues that there are.";
     QUEUES_SHOWN = Gauge "ticketrail_queues_shown" []
@@ -277,6 +281,8 @@ metrics! {
         "Bytes of that file system.";
     DISK_SHARED = Gauge "ticketrail_disk_shared_bytes" []
         "Bytes that the log has written ahead and shares with a snapshot or a copy: it needs as much fresh room.";
+    DISK_RECOVERIES = Counter "ticketrail_disk_recoveries_total" []
+        "How often the disk was so full that publishes were refused, and then had room again.";
     LINES_LOST = Counter "ticketrail_log_lines_lost_total" []
         "Lines for people that the standard error did not take.";
 

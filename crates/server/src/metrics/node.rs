@@ -5,6 +5,7 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::Status;
 use tonic::Code;
 
+use super::losses;
 use super::names as n;
 use super::process::Process;
 use super::replica;
@@ -31,10 +32,15 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     peers(watched, &status, text);
     replica::write(replica, text);
     broker(&node.broker.figures(), text);
+    losses::write(&node.broker.recent_losses(), text);
     bounds(node.broker.admission(), text);
     clients(watched, text);
     disk(machine.data.as_ref(), text);
     text.one(&n::DISK_SHARED, replica.log_wants().shared_bytes);
+    text.one(
+        &n::DISK_RECOVERIES,
+        node.broker.admission().disk_recoveries(),
+    );
     text.one(&n::LINES_LOST, crate::standard_error::lines_lost());
     process(watched, &machine.process, text);
 }

@@ -31,6 +31,8 @@ pub(super) struct Phase {
 const AGES: &str = "_age_seconds";
 /// What goes on growing while a trouble lasts.
 const GROWS: [&str; 2] = ["_lag_entries", "_bound_used{bound=\"disk\""];
+/// What was counted in the last 15 minutes. The test is over before a node forgets any of it.
+const RECENT: &str = "_recent_";
 /// Times of day, which are told by the clock of the timeline.
 const TIMES: [&str; 2] = ["_timestamp_seconds", "process_start_time_seconds"];
 
@@ -144,7 +146,9 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
         let begin = match told(first) {
             Some(value) => value,
             // The first of its kind was counted in between.
-            None if is_counter(name) && first.nodes[&node].is_some() => 0.0,
+            None if (is_counter(name) || name.contains(RECENT)) && first.nodes[&node].is_some() => {
+                0.0
+            }
             None => last,
         };
         let a_minute = (last - begin) / seconds * 60.0;
@@ -156,6 +160,7 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
                 let now = second.wall.duration_since(UNIX_EPOCH).unwrap_or_default();
                 (last - now.as_secs_f64() + f64::from(minute) * 60.0, 0.0)
             }
+            () if name.contains(RECENT) => (15.0 * a_minute.max(0.0), 0.0),
             () if is_counter(name) => {
                 let from = match before {
                     // As much as was really added since; less than before is a new process.

@@ -83,6 +83,13 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         .job_when(job, "waits", |job| !job.waits_for_queue.is_empty())
         .await;
     verbs(&cluster, &["queue pause idle", "queue create eleventh"]).await;
+    // It is new, and has no counters of its own: its first loss is told by its name all the same.
+    reject(&cluster, "eleventh").await;
+    let lost =
+        r#"ticketrail_queue_recent_losses{namespace="default",queue="eleventh",how="dropped"}"#;
+    for id in cluster.ids() {
+        reaches(watch, id, lost, 1.0).await;
+    }
     let fires = [
         "TicketrailDeadLetters",
         "TicketrailGivenUp",
@@ -112,6 +119,7 @@ pub(super) async fn of_queues(watch: &mut Watch) {
             send(&cluster, vec![item("full", "one too many")]).await;
         })
         .await;
+    assert!(number(watch, 1, "ticketrail_recent_unroutable").await > 0.0);
     verbs(
         &cluster,
         &[
@@ -220,7 +228,11 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
     watch
         .trouble(&["TicketrailNoLeader", "TicketrailNotServing"], async || {})
         .await;
-    others.iter().for_each(|id| cluster.spawn(*id));
+    cluster.kill(left);
+    watch
+        .lasts(10, &["TicketrailClusterDown"], async || {})
+        .await;
+    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
     watch.well().await;
 
     let leader_moves = async || {
@@ -368,6 +380,9 @@ async fn of_full_disks(watch: &mut Watch) {
     watch.trouble(&fires, fill).await;
     disk.relieve().unwrap();
     reaches(watch, 1, blocked, 0.0).await;
+    watch
+        .lasts(10, &["TicketrailDiskWasFull"], async || {})
+        .await;
     watch.well().await;
 }
 

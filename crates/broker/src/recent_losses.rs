@@ -1,0 +1,179 @@
+//! What queues lost in the last quarter of an hour, for alerts.
+//!
+//! The counters of a queue do not say when. Whoever sees one for the first time cannot tell a new queue's first losses from old ones, and a
+//! node that replays its log counts old losses anew. Here each loss has the time of its entry.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ticketrail_core::{DeathReason, Event, GivenUp, QueueId, State, WallTime};
+
+use crate::broker::Broker;
+
+const MINUTE_MS: u64 = 60_000;
+/// So many whole minutes count beside the present one.
+const MINUTES: u64 = 15;
+/// Counts of one minute that have the name of their queue; the others are summed up.
+const NAMED_MAX: usize = 250;
+
+/// How a message was lost to its queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Loss {
+    /// It was given up, and moved to the dead-letter target.
+    DeadLettered,
+    /// It was rejected or over the limit, and is gone.
+    Dropped,
+    /// Its time was over, and it is gone.
+    Expired,
+    /// It reached no queue.
+    Unroutable,
+}
+
+/// A namespace, and a queue in it.
+type Name = (String, String);
+
+/// Messages by how they were lost and by their queue; without one where they had none, or too many queues lost some.
+pub type Losses = BTreeMap<(Loss, Option<Name>), u64>;
+
+/// See the top of the file.
+#[derive(Debug, Default)]
+pub(crate) struct RecentLosses(Mutex<Noted>);
+
+#[derive(Debug, Default)]
+struct Noted {
+    /// By minutes since 1970.
+    minutes: BTreeMap<u64, Minute>,
+    /// The count of the state after the last entry.
+    unroutable: Option<u64>,
+}
+
+/// By id, so that a name is copied once in a minute.
+type Minute = BTreeMap<(Loss, Option<QueueId>), (Option<Name>, u64)>;
+
+impl RecentLosses {
+    /// An entry was applied, and this is the state after it.
+    pub(crate) fn applied(&self, state: &State, events: &[Event]) {
+        let (mut noted, at) = (self.lock(), state.wall_now());
+        let before = noted.unroutable.replace(state.unroutable());
+        let more = before.map_or(0, |before| state.unroutable().saturating_sub(before));
+        if more > 0 {
+            noted.add(at, (Loss::Unroutable, None), more, || None);
+        }
+        for event in events {
+            let Event::GivenUp {
+                queue,
+                count,
+                reason,
+                fate,
+            } = event
+            else {
+                continue;
+            };
+            let loss = match (fate, reason) {
+                (GivenUp::Parked, _) => continue,
+                (GivenUp::DeadLettered, _) => Loss::DeadLettered,
+                (GivenUp::Dropped, DeathReason::Expired) => Loss::Expired,
+                (GivenUp::Dropped, _) => Loss::Dropped,
+            };
+            noted.add(at, (loss, Some(*queue)), *count, || {
+                let view = state.queue_by_id(*queue)?;
+                Some((view.namespace.to_owned(), view.name.to_owned()))
+            });
+        }
+    }
+
+    /// A snapshot took the place of the state: nobody knows here when its losses were.
+    pub(crate) fn replaced(&self, state: &State) {
+        self.lock().unroutable = Some(state.unroutable());
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Noted> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Noted {
+    fn add(
+        &mut self,
+        at: WallTime,
+        key: (Loss, Option<QueueId>),
+        count: u64,
+        name: impl FnOnce() -> Option<Name>,
+    ) {
+        while let Some(oldest) = self.minutes.first_entry()
+            && *oldest.key() < first_minute(at)
+        {
+            oldest.remove();
+        }
+        let minute = self.minutes.entry(at.0 / MINUTE_MS).or_default();
+        let (_, sum) = match minute.len() < NAMED_MAX || minute.contains_key(&key) {
+            true => minute.entry(key).or_insert_with(|| (name(), 0)),
+            false => minute.entry((key.0, None)).or_default(),
+        };
+        *sum = sum.saturating_add(count);
+    }
+
+    fn at(&self, now: WallTime) -> Losses {
+        let mut losses = Losses::new();
+        let recent = self.minutes.range(first_minute(now)..);
+        for ((loss, _), (name, count)) in recent.flat_map(|(_, minute)| minute) {
+            let sum = losses.entry((*loss, name.clone())).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+        losses
+    }
+}
+
+fn first_minute(now: WallTime) -> u64 {
+    (now.0 / MINUTE_MS).saturating_sub(MINUTES)
+}
+
+impl Broker {
+    /// What was lost in the last 15 minutes, by the entries that this process has applied.
+    #[must_use]
+    pub fn recent_losses(&self) -> Losses {
+        let now = WallTime(self.wall_now_ms());
+        self.inner.hub.losses().lock().at(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn minute(number: u64) -> WallTime {
+        WallTime(number * MINUTE_MS)
+    }
+
+    fn name(queue: &str) -> Option<Name> {
+        Some(("default".to_owned(), queue.to_owned()))
+    }
+
+    #[test]
+    fn a_loss_counts_for_a_quarter_of_an_hour_from_its_entry_whenever_that_is_applied() {
+        let mut noted = Noted::default();
+        // The queue was deleted and made anew in between.
+        for (at, id, count) in [(100, 1, 2), (110, 2, 5)] {
+            let key = (Loss::Dropped, Some(QueueId(id)));
+            noted.add(minute(at), key, count, || name("q"));
+        }
+        let told = |at| noted.at(minute(at)).remove(&(Loss::Dropped, name("q")));
+        assert_eq!([115, 116, 126].map(told), [Some(7), Some(5), None]);
+    }
+
+    #[test]
+    fn any_number_of_queues_is_counted_in_bounded_memory() {
+        let mut noted = Noted::default();
+        let queues = NAMED_MAX as u64 + 10;
+        for at in 0..3 * MINUTES {
+            for id in 0..queues {
+                let key = (Loss::Expired, Some(QueueId(id)));
+                noted.add(minute(at), key, 1, || name(&id.to_string()));
+            }
+        }
+        assert_eq!(noted.minutes.len() as u64, MINUTES + 1);
+        let losses = noted.at(minute(3 * MINUTES - 1));
+        assert_eq!(losses.len(), NAMED_MAX + 1);
+        assert_eq!(losses.values().sum::<u64>(), queues * (MINUTES + 1));
+    }
+}
