@@ -56,21 +56,17 @@ impl<'a> Tree<'a> {
         // What lies outside of what is shown cannot be read.
         let within = within.strip_prefix(self.shows).unwrap_or(Path::new(""));
         let top = root.join(self.mounted_at.trim_start_matches('/'));
-        let file = match self.is_version_1 {
-            true => "memory.limit_in_bytes",
-            false => "memory.max",
+        // Above `memory.high` (`MemoryHigh` of systemd) a process is not killed, but throttled until it seems to hang.
+        let files: &[&str] = match self.is_version_1 {
+            true => &["memory.limit_in_bytes"],
+            false => &["memory.max", "memory.high"],
         };
         let folder: PathBuf = top.join(within);
         let folders = folder.ancestors().take_while(|one| one.starts_with(&top));
+        let files = folders.flat_map(|folder| files.iter().map(|file| folder.join(file)));
         // `max`, and a group that has no such file, limit nothing.
-        let limit = |folder: &Path| {
-            fs::read_to_string(folder.join(file))
-                .ok()?
-                .trim()
-                .parse()
-                .ok()
-        };
-        folders.filter_map(limit).collect()
+        let limit = |file: PathBuf| fs::read_to_string(file).ok()?.trim().parse().ok();
+        files.filter_map(limit).collect()
     }
 }
 
@@ -110,6 +106,25 @@ mod tests {
             ("sys/fs/cgroup/other.slice/memory.max", "1\n"),
         ]);
         assert_eq!(found, [4_000]);
+    }
+
+    #[test]
+    fn where_a_service_or_its_slice_is_throttled_is_a_limit() {
+        let found = limits(&[
+            ("proc/self/mountinfo", UNIFIED),
+            ("proc/self/cgroup", "0::/a.slice/b.slice/c.service\n"),
+            ("sys/fs/cgroup/a.slice/memory.high", "2000\n"),
+            ("sys/fs/cgroup/a.slice/b.slice/memory.high", "max\n"),
+            (
+                "sys/fs/cgroup/a.slice/b.slice/c.service/memory.high",
+                "3000\n",
+            ),
+            (
+                "sys/fs/cgroup/a.slice/b.slice/c.service/memory.max",
+                "4000\n",
+            ),
+        ]);
+        assert_eq!(found, [2_000, 3_000, 4_000]);
     }
 
     #[test]
