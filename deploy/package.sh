@@ -41,6 +41,7 @@ install -d -m 0755 "$root/etc/ticketrail"
 install -D -m 0644 deploy/systemd/ticketrail.sysusers.conf "$root/usr/lib/sysusers.d/ticketrail.conf"
 install -D -m 0644 deploy/systemd/ticketrail.service "$root/lib/systemd/system/ticketrail.service"
 sed -i 's#/usr/local/bin/ticketrail#/usr/bin/ticketrail#; s#/usr/local/bin#/usr/bin#' "$root/lib/systemd/system/ticketrail.service"
+install -D -m 0644 deploy/systemd/ticketrail.needrestart.conf "$root/etc/needrestart/conf.d/ticketrail.conf"
 install -D -m 0644 deploy/ticketrail.example.toml "$root/usr/share/doc/ticketrail/ticketrail.example.toml"
 install -m 0644 LICENSE "$root/usr/share/doc/ticketrail/copyright"
 install -m 0644 CHANGELOG.md "$root/usr/share/doc/ticketrail/CHANGELOG.md"
@@ -53,6 +54,7 @@ gzip -9n "$root"/usr/share/man/man1/*
 "$program" completions fish >"$root/usr/share/fish/vendor_completions.d/ticketrail.fish"
 
 install -d "$root/DEBIAN"
+echo /etc/needrestart/conf.d/ticketrail.conf >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<CONTROL
 Package: ticketrail
 Version: $version

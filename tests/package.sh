@@ -68,6 +68,20 @@ inside ticketrail restore --from /tmp/copy --config /etc/ticketrail/ticketrail.t
 inside systemctl start ticketrail
 inside ticketrail health --endpoints 127.0.0.1:7400 --wait --timeout 30s || failed
 inside ticketrail --endpoints 127.0.0.1:7400 receive orders --ack | grep -q 'the second' || failed
+# A folder elsewhere, by the commands that `init` prints. Here ssh and scp are this script's ways into the container.
+ssh() {
+    [ "$1" != -n ] || shift
+    [ "$1" = root@fd00::1 ] && shift && timeout 60 docker exec --interactive "$name" sh -c "$*"
+}
+scp() { sed 's/\[fd00::1\]/127.0.0.1/g' "$1" | ssh root@fd00::1 "cat >${2#'root@[fd00::1]:'}"; }
+for data in '/srv/my disk' /home/somebody/data; do
+    inside systemctl stop ticketrail
+    inside install -d -m 0700 /home/somebody
+    eval "$("$program" init --nodes '[fd00::1]' --data-dir "$data" --to "$(mktemp -d -p "$folder")" 2>/dev/null | grep '^  ')" </dev/null
+    inside ticketrail health --endpoints 127.0.0.1:7400 --wait --timeout 30s || failed
+    inside test -d "$data/log"
+done
+inside grep -q override_rc /etc/needrestart/conf.d/ticketrail.conf
 inside apt-get remove -y -qq ticketrail >/dev/null 2>&1
 inside sh -c '! systemctl is-active --quiet ticketrail && [ -e /var/lib/ticketrail/log ]'
-echo "installed, served, restarted, restored and removed; its data stay"
+echo "installed, served, restarted, restored, moved and removed; its data stay"

@@ -1,6 +1,9 @@
 //! `ticketrail serve`: gathers the configuration, sets up logging, and runs one node.
 
+use std::ffi::CString;
 use std::future::pending;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
@@ -37,6 +40,7 @@ async fn serve(args: Serve) -> Result {
     }
     let console = console(&config).await?;
     let stop = crate::signals::to_stop_node(|| standard_error::end(&[]));
+    let data_dir = config.data_dir.clone();
     let running = ticketrail_server::run(config, stop);
     let pages = async {
         if let Some(console) = console
@@ -49,9 +53,26 @@ async fn serve(args: Serve) -> Result {
     tokio::select! {
         ended = running => ended.map_err(|error| {
             tracing::error!(%error, "ended");
-            Failure::Local(error.to_string())
+            Failure::Local(format!("{error}{}", hint_for_a_service(&data_dir)))
         }),
         () = pages => Ok(()),
+    }
+}
+
+/// The shipped service may write to one folder only, which no error of the system says.
+fn hint_for_a_service(data_dir: &Path) -> &'static str {
+    // Set by systemd for each run of a service.
+    let is_service = std::env::var_os("INVOCATION_ID").is_some();
+    let there = data_dir.ancestors().find(|folder| folder.exists());
+    let there = there.and_then(|folder| CString::new(folder.as_os_str().as_bytes()).ok());
+    // SAFETY: the path ends with a zero and outlives the call, which only reads it.
+    let is_closed = |path: CString| unsafe { libc::access(path.as_ptr(), libc::W_OK) } != 0;
+    match is_service && there.is_some_and(is_closed) {
+        true => {
+            "; the service cannot write to `data_dir`: outside of /var/lib/ticketrail it must belong to the service's user, and a drop-in \
+             must allow it (`ticketrail init --data-dir` prints the commands)"
+        }
+        false => "",
     }
 }
 

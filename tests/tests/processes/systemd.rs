@@ -68,3 +68,22 @@ fn wrong_settings_are_not_tried_again(folder: &Path, unit: &str) {
     let prevented = format!("\nRestartPreventExitStatus={code}\n");
     assert!(unit.contains(&prevented), "{prevented}");
 }
+
+/// As needrestart reads its settings, which are Perl.
+#[test]
+fn needrestart_leaves_the_node_running_and_no_other_service() {
+    if let Err(why) = run(Command::new("perl").arg("-v")) {
+        return skipped("the settings for needrestart", &why);
+    }
+    let script = r#"
+        our %nrconf = (override_rc => {qr(^dbus) => 0});
+        eval do { local $/; <> }; die $@ if $@;
+        for my $service (qw(dbus.service ticketrail.service ticketrail-worker.service)) {
+            print "$service " if grep { $service =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
+        }"#;
+    let mut perl = Command::new("perl");
+    perl.args(["-e", script]);
+    let left = perl.arg(deploy("ticketrail.needrestart.conf")).output();
+    let left = String::from_utf8(left.unwrap().stdout).unwrap();
+    assert_eq!(left, "dbus.service ticketrail.service ");
+}

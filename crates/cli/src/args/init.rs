@@ -11,7 +11,7 @@ use clap::Args;
 )]
 pub(crate) struct Init {
     /// The machines, separated by commas: HOST, or HOST:PORT where clients are not to be served on port 7400. Other nodes are served on
-    /// that port + 100, metrics on that port + 200
+    /// that port + 100, metrics on that port + 200. An IPv6 address stands in brackets
     #[arg(long, value_name = "LIST", required = true, value_delimiter = ',')]
     pub(crate) nodes: Vec<String>,
     /// They join the cluster that --endpoints reaches, with numbers that were never used there; else they are the first of a new one
@@ -20,7 +20,7 @@ pub(crate) struct Init {
     /// Where to write the files
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,
-    /// Where each node keeps its data
+    /// Where each node keeps its data. For another folder than this one, the commands also allow the service to write there
     #[arg(long, value_name = "DIR", default_value = "/var/lib/ticketrail")]
     pub(crate) data_dir: PathBuf,
 }

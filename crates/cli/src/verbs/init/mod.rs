@@ -1,6 +1,7 @@
 //! `ticketrail init`: a file of settings for each of some new nodes.
 
 mod cluster;
+mod service;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -32,6 +33,8 @@ struct Node {
     port: u16,
     /// The node that was at this address before.
     replaces: Option<u64>,
+    /// Another node is on its machine already.
+    shares_machine: bool,
     data_dir: PathBuf,
     file: PathBuf,
 }
@@ -110,8 +113,18 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
         .collect();
     show::remark(&format!(
         "then, from anywhere that reaches them:\n  export TICKETRAIL_ENDPOINTS={}\n  ticketrail health --wait",
-        endpoints.join(",")
+        service::quoted_address(&endpoints.join(","))
     ));
+    for node in nodes
+        .iter()
+        .filter(|node| node.shares_machine && !node.is_here())
+    {
+        show::remark(&format!(
+            "warning: node {} is not the only one on {}, and the package has one service: its commands would replace the other node's \
+             settings. Give it a file and a copy of the service under other names",
+            node.id, node.host
+        ));
+    }
     let count = endpoints.len();
     if count.is_multiple_of(2) {
         show::remark(&format!(
@@ -148,21 +161,9 @@ fn quoted_in_toml(text: &str) -> String {
 
 /// What to do with a file. The commands are those of the package; without it, one starts the node.
 fn next(node: &Node, file: &str) -> Vec<String> {
-    let host = &node.host;
-    let start = match node.replaces {
-        _ if node.is_here() => vec![format!("ticketrail serve --config {file}")],
-        // All lines may be pasted at once: without -n the first ssh would take the others as its input.
-        None => vec![
-            format!("scp {file} root@{host}:/etc/ticketrail/ticketrail.toml"),
-            format!("ssh -n root@{host} systemctl enable --now ticketrail"),
-        ],
-        // There the service may still be trying with the old settings.
-        Some(_) => vec![
-            format!("scp {file} root@{host}:/etc/ticketrail/ticketrail.toml"),
-            format!(
-                "ssh -n root@{host} 'systemctl enable ticketrail; systemctl restart ticketrail'"
-            ),
-        ],
+    let start = match node.is_here() {
+        true => vec![format!("ticketrail serve --config {file}")],
+        false => service::commands(node, file),
     };
     // The old one goes when the new one votes, and not before.
     let then = node.replaces.map(|lost| {
@@ -195,7 +196,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
         let written = written.trim();
         let (host, port) = host_and_port(written).ok_or_else(|| {
             usage(format!(
-                "`{written}` must be HOST or HOST:PORT, with a port up to {PORT_MAX}"
+                "`{written}` must be HOST or HOST:PORT, with a port up to {PORT_MAX}, and an IPv6 address in brackets: [fd00::1]"
             ))
         })?;
         if let Some(same) = nodes
@@ -227,6 +228,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
             host: host.to_owned(),
             port,
             replaces: there.map(|lost| lost.id),
+            shares_machine: *count > 1,
             data_dir,
             file: match args.to.as_os_str() == "." {
                 true => PathBuf::from(format!("ticketrail-{id}.toml")),
@@ -244,7 +246,7 @@ fn host_and_port(written: &str) -> Option<(&str, u16)> {
         _ => (written, CLIENT_PORT),
     };
     let is_host = !host.is_empty()
-        && (host.starts_with('[') || !host.contains(':'))
+        && (host.starts_with('[') && host.ends_with(']') || !host.contains([':', '[', ']']))
         && !host.contains(|c: char| c.is_whitespace() || "/@,=\"\\".contains(c));
     (is_host && (1..=PORT_MAX).contains(&port)).then_some((host, port))
 }
@@ -263,7 +265,8 @@ listen = {listen}
 # Where the other nodes are served. Keep it away from clients: peers are trusted.
 peer_listen = {peers}
 
-# Folder of everything that this node keeps.
+# Folder of everything that this node keeps. Keep it out of automatic snapshots (btrfs): they take room, and are no backup.
+# The package's service can write only to /var/lib/ticketrail; another folder needs the drop-in that `ticketrail init --data-dir` prints.
 data_dir = {data_dir}
 
 {entrance}
@@ -373,14 +376,16 @@ mod tests {
         assert_eq!(nodes[0].data_dir, Path::new("/data"));
         let next = next(&nodes[0], "file");
         assert_eq!(
-            next[2..],
+            next[4..],
             ["ticketrail cluster promote 3 --wait --timeout 24h && ticketrail cluster remove 2"]
         );
     }
 
     #[test]
     fn what_is_no_machine_is_named() {
-        for wrong in ["", "a:b", "a:0", "a:65500", "a b", "http://a", "::1"] {
+        for wrong in [
+            "", "a:b", "a:0", "a:65500", "a b", "http://a", "::1", "[::1",
+        ] {
             let refused = of(&["x", wrong]).map(drop).unwrap_err();
             assert!(
                 refused.contains(&format!("`{wrong}` must be HOST")),
