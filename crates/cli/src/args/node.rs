@@ -56,8 +56,8 @@ pub(crate) struct Serve {
         conflicts_with = "bootstrap"
     )]
     pub(crate) join: Option<String>,
-    /// With --join: follow, and never vote
-    #[arg(long, env = "TICKETRAIL_LEARNER", requires = "join")]
+    /// With --join, or `join` in the file: follow, and never vote
+    #[arg(long, env = "TICKETRAIL_LEARNER")]
     pub(crate) learner: bool,
     /// If the disk was put back to an older state: take what it lacks from the other nodes
     #[arg(long, env = "TICKETRAIL_CATCH_UP")]

@@ -47,6 +47,7 @@ pub(crate) async fn run(args: Dev) -> Result {
         exited,
         running: BTreeMap::new(),
         orders: mpsc::channel(4),
+        failed_at_start: 0,
         leader: 0,
         term: 0,
     };
@@ -63,6 +64,7 @@ struct Cluster {
     running: BTreeMap<u64, Process>,
     /// What somebody at the console's pages wants of nodes.
     orders: (mpsc::Sender<NodeOrder>, mpsc::Receiver<NodeOrder>),
+    failed_at_start: u64,
     /// The leader that was told last, and its term; 0 where it is down.
     leader: u64,
     term: u64,
@@ -72,7 +74,9 @@ impl Cluster {
     async fn live(&mut self, demo: bool) -> Result {
         let mut stop = std::pin::pin!(signals::to_stop());
         for id in self.plan.ids() {
-            self.start(id)?;
+            if let Err(why) = self.start(id) {
+                self.go_on_without(id, why)?;
+            }
         }
         tokio::select! {
             ready = self.until_ready() => ready?,
@@ -100,10 +104,38 @@ impl Cluster {
         Ok(())
     }
 
-    fn start(&mut self, id: u64) -> Result {
-        let process = node::start(&self.plan, id, self.exits.clone())?;
+    /// Starts a node: its pid, or why it does not run.
+    fn start(&mut self, id: u64) -> Result<u32, String> {
+        let process = node::start(&self.plan, id, self.exits.clone()).map_err(|failure| {
+            let why = failure.lines().join("\n");
+            format!(
+                "node {id} did not start: {}",
+                why.trim_start_matches("error: ")
+            )
+        })?;
+        let pid = process.pid;
         self.running.insert(id, process);
-        Ok(())
+        Ok(pid)
+    }
+
+    /// A node failed at the first start. The others go on as long as they are a majority.
+    fn go_on_without(&mut self, id: u64, why: String) -> Result {
+        self.running.remove(&id);
+        self.failed_at_start += 1;
+        if 2 * self.failed_at_start >= *self.plan.ids().end() {
+            return Err(Failure::Local(why));
+        }
+        Ok(say(&format!("{why}\nthe others go on; {}", again(id)))?)
+    }
+
+    /// Starts a node again, and says how that went. No failure of it ends the others.
+    fn restart(&mut self, id: u64) -> Result<Result<(), String>> {
+        let started = self.start(id);
+        say(&match &started {
+            Ok(pid) => format!("node {id} started, with pid {pid}"),
+            Err(why) => format!("{why}; {}", again(id)),
+        })?;
+        Ok(started.map(drop))
     }
 
     /// Waits until the cluster has a leader that every node knows, and decides as these nodes know to: a queue that is made
@@ -112,14 +144,14 @@ impl Cluster {
         let started = Instant::now();
         loop {
             if let Ok(exit) = self.exited.try_recv() {
-                self.running.remove(&exit.id);
-                return Err(Failure::Local(format!(
+                let why = format!(
                     "node {} {} at its start; the end of {}:\n{}",
                     exit.id,
                     exit.how,
                     self.plan.log_file(exit.id).display(),
                     self.plan.log_tail(exit.id)
-                )));
+                );
+                self.go_on_without(exit.id, why)?;
             }
             let seen = self.ask_all().await;
             let is_late = started.elapsed() >= VERSION_TIMEOUT;
@@ -144,10 +176,11 @@ impl Cluster {
         }
     }
 
-    /// What the last node says, once each of them knows the same leader.
+    /// What the last node says, once each that runs knows the same leader.
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
-        for endpoint in self.plan.endpoints() {
+        for id in self.running.keys() {
+            let endpoint = format!("http://{}", self.plan.client_address(*id));
             let client = ClientOptions::new()
                 .timeout(WATCH_TIMEOUT)
                 .connect_lazy([endpoint])
@@ -167,10 +200,10 @@ impl Cluster {
     fn exited(&mut self, exit: &Exit) -> Result {
         self.running.remove(&exit.id);
         let id = exit.id;
-        say(&format!(
-            "node {id} {}; start it again: r {id} and Enter",
-            exit.how
-        ))?;
+        say(&format!("node {id} {}; {}", exit.how, again(id)))?;
+        if exit.failed {
+            say(self.plan.log_tail(id).lines().last().unwrap_or_default())?;
+        }
         if self.leader == id {
             self.leader = 0;
         }
@@ -183,13 +216,7 @@ impl Cluster {
             Key::Kill(id) if !self.plan.has(id) => say(&format!("there is no node {id}"))?,
             Key::Restart(id) => match self.running.get(&id) {
                 Some(process) => say(&format!("node {id} runs, with pid {}", process.pid))?,
-                None => {
-                    self.start(id)?;
-                    say(&format!(
-                        "node {id} started, with pid {}",
-                        self.running[&id].pid
-                    ))?;
-                }
+                None => drop(self.restart(id)?),
             },
             Key::Kill(id) => match self.running.get(&id) {
                 Some(process) => process.kill().await,
@@ -209,7 +236,7 @@ impl Cluster {
             _ if !self.plan.has(id) => Err(format!("there is no node {id} here")),
             (true, true) => Err(format!("node {id} runs")),
             (false, false) => Err(format!("node {id} does not run")),
-            (false, true) => self.press(Key::Restart(id)).await.map(Ok)?,
+            (false, true) => self.restart(id)?,
             (true, false) => self.press(Key::Kill(id)).await.map(Ok)?,
         };
         // The page may be closed by now.
@@ -274,6 +301,10 @@ impl Cluster {
             }
         }
     }
+}
+
+fn again(id: u64) -> String {
+    format!("start it again: r {id} and Enter")
 }
 
 /// Whether the newest version of the state that a node knows is in force.

@@ -1,6 +1,8 @@
 //! One node process and the task that owns it.
 
 use std::fs::OpenOptions;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 
 use tokio::process::{Child, Command};
@@ -9,6 +11,9 @@ use tokio::sync::mpsc;
 use super::plan::Plan;
 use crate::child::stop_with_parent;
 use crate::failure::{Failure, Result};
+
+/// On Linux the file that a process was started from, whatever has become of its name.
+const RUNNING_PROGRAM: &str = "/proc/self/exe";
 
 /// A running node.
 #[derive(Debug)]
@@ -30,6 +35,8 @@ pub(super) struct Exit {
     pub(super) id: u64,
     /// `was killed by signal 9`.
     pub(super) how: String,
+    /// It ended with an error of its own, which its log has.
+    pub(super) failed: bool,
 }
 
 impl Process {
@@ -54,8 +61,7 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .append(true)
         .open(&path)
         .map_err(local)?;
-    let program = std::env::current_exe().map_err(|error| Failure::local("this program", error))?;
-    let mut command = Command::new(program);
+    let mut command = this_program()?;
     command
         .arg("serve")
         .args(["--node-id", &id.to_string()])
@@ -76,11 +82,25 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
     stop_with_parent(&mut command);
     let child = command
         .spawn()
-        .map_err(|error| Failure::local(format!("node {id}"), error))?;
+        .map_err(|error| Failure::local("its process", error))?;
     let pid = child.id().unwrap_or_default();
     let (orders, inbox) = mpsc::channel(4);
     tokio::spawn(own(id, child, inbox, exits));
     Ok(Process { pid, orders })
+}
+
+/// The program that runs here, also when an installation has replaced or removed its file since.
+fn this_program() -> Result<Command> {
+    let path = std::env::current_exe().map_err(|error| Failure::local("this program", error))?;
+    let file = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    let running = file(Path::new(RUNNING_PROGRAM));
+    // By its path where that is possible: `ps` calls the other one `exe`.
+    if running.is_none() || running == file(&path) {
+        return Ok(Command::new(path));
+    }
+    let mut command = Command::new(RUNNING_PROGRAM);
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    Ok(command)
 }
 
 /// Waits for the process, and is the only one to signal it: its pid is its own until it was waited for.
@@ -100,12 +120,14 @@ async fn own(
             },
         }
     };
+    let code = status.as_ref().ok().and_then(ExitStatus::code);
+    let failed = code.is_some_and(|code| code != 0);
     let how = match status {
         Ok(status) => describe(status),
         Err(error) => format!("cannot be waited for: {error}"),
     };
     // At our own end nobody listens any more.
-    let _ = exits.send(Exit { id, how }).await;
+    let _ = exits.send(Exit { id, how, failed }).await;
 }
 
 fn describe(status: ExitStatus) -> String {

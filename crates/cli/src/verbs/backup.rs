@@ -297,7 +297,7 @@ fn as_json(contents: &BackupContents) -> Value {
         "node_id": manifest.owner.node_id,
         "last_index": manifest.last.index,
         "last_term": manifest.last.term,
-        "taken_at": show::time(Some(&taken_at.into())),
+        "taken_at": show::time_json(Some(&taken_at.into())),
         "taken_at_ms": manifest.taken_at_ms,
         "queues": contents.queues,
         "messages": contents.messages,

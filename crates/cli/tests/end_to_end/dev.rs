@@ -28,7 +28,11 @@ impl Dev {
     }
 
     pub(crate) fn with_nodes(data_dir: &Path, base_port: u16, nodes: u16) -> Self {
-        let mut process = Command::new(PROGRAM)
+        Self::of_program(Path::new(PROGRAM), data_dir, base_port, nodes)
+    }
+
+    pub(crate) fn of_program(program: &Path, data_dir: &Path, base_port: u16, nodes: u16) -> Self {
+        let mut process = Command::new(program)
             .args(["dev", "--base-port", &base_port.to_string(), "--data-dir"])
             .arg(data_dir)
             .args(["--nodes", &nodes.to_string()])

@@ -40,7 +40,7 @@ impl Entrance {
         node: NodeId,
         cluster_id: Option<u128>,
     ) -> Result<Self, ConfigError> {
-        if written.join.is_none() && written.learner.is_some() {
+        if written.join.is_none() && written.learner == Some(true) {
             return Err(ConfigError::Missing("join"));
         }
         match (&written.bootstrap, &written.join) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use ticketrail_client::overview::{self, Answers};
+use ticketrail_client::overview::{self, Answers, KnownNode};
 use ticketrail_client::proto::{DiskUse, GetClusterResponse, PublishesRefused};
 
 use super::super::Context;
@@ -250,15 +250,27 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     remarks
 }
 
+/// An endpoint that does not answer cannot say which node it is, and may have another name than the node's own. As many of these as there
+/// are nodes without an endpoint are those nodes.
+fn were_all_asked(answers: &Answers, rows: &[KnownNode<'_>]) -> bool {
+    let is_known = |endpoint: &str| rows.iter().any(|row| row.endpoint == Some(endpoint));
+    let failed = answers.iter().filter(|one| one.answer.is_err());
+    let strangers = failed.filter(|one| !is_known(&one.endpoint));
+    strangers.count() >= rows.iter().filter(|row| row.endpoint.is_none()).count()
+}
+
 fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
-    let nodes: Vec<Value> = answers
-        .nodes()
+    let rows = answers.nodes();
+    let all_asked = were_all_asked(answers, &rows);
+    let nodes: Vec<Value> = rows
         .iter()
         .map(|row| {
+            let asked = all_asked || row.endpoint.is_some();
             json!({
                 "node_id": row.node_id,
                 "role": node::role(row.role()),
-                "up": row.own.is_some(),
+                "asked": asked,
+                "up": asked.then_some(row.own.is_some()),
                 "why_not_well": row.why_not_well,
                 "error": row.error.map(|error| error.reason()),
                 "endpoint": row.endpoint,
