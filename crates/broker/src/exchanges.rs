@@ -3,8 +3,11 @@
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, UpdateExchange,
 };
+use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::{BindingFilter, BindingPlace, ExchangeView};
-use ticketrail_core::{Binding, Command, Destination, ExchangeSettings, Outcome, Rejection, State};
+use ticketrail_core::{
+    Binding, Command, Destination, ExchangeSettings, Labels, Outcome, Rejection, State,
+};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
@@ -97,12 +100,13 @@ impl Broker {
         namespace: &str,
         exchange: &str,
         deadline: Instant,
-        read: impl FnOnce(ExchangeView<'_>) -> T,
+        read: impl FnOnce(&State, ExchangeView<'_>) -> T,
     ) -> Result<T, Problem> {
         let namespace = namespace_or_default(namespace);
         let found = self.read(deadline, |state| {
             state.find_exchange(namespace, exchange)?;
-            Ok(state.exchange(namespace, exchange).map(read))
+            let view = state.exchange(namespace, exchange);
+            Ok(view.map(|view| read(state, view)))
         });
         let found: Result<Option<T>, Rejection> = found.await?;
         let found = found.map_err(|rejection| self.inner.problem(&rejection))?;
@@ -144,7 +148,7 @@ impl Broker {
         self.write(command, deadline, done).await
     }
 
-    /// Up to `limit` bindings in the order of their creation, from a place on; fewer where they have more bytes than an answer.
+    /// Up to `limit` bindings with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
     ///
     /// # Errors
     /// No such namespace, nor what the filter names; no leader in time.
@@ -155,7 +159,7 @@ impl Broker {
         from: BindingPlace,
         limit: usize,
         deadline: Instant,
-    ) -> Result<Vec<(BindingPlace, Binding)>, Problem> {
+    ) -> Result<Vec<(BindingPlace, Binding, Labels)>, Problem> {
         let namespace = namespace_or_default(namespace);
         let listed = self.read(deadline, |state| {
             check_filter(state, namespace, filter)?;
@@ -163,7 +167,11 @@ impl Broker {
             let mut room = limit + ANSWER_BYTES_MAX / ROOM_BYTES;
             let found = state.bindings(namespace, filter, from).take(limit);
             let found = found.take_while(|(_, binding)| has_room(&mut room, binding));
-            Ok(found.collect())
+            let labelled = found.map(|(place, binding)| {
+                let labels = state.labels(&LabelsOf::Binding(place.0, place.1));
+                (place, binding, labels)
+            });
+            Ok(labelled.collect())
         });
         let listed: Result<_, Rejection> = listed.await?;
         listed.map_err(|rejection| self.inner.problem(&rejection))

@@ -43,6 +43,7 @@ mod given_up_log;
 mod health;
 mod hub;
 mod in_flight;
+mod labels;
 mod lane;
 mod leases;
 pub mod limits;

@@ -257,7 +257,7 @@ pub use message::{HeaderValue, Message};
 pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks};
 pub use publish::{Publication, Published};
 pub use receive::{Settlement, Wanted};
-pub use topology::{Binding, Target};
+pub use topology::{Binding, Labelled, Labels, Target};
 pub use worker::{Failure, Job, Worker};
 
 /// The generated types of package `ticketrail.v1`, which the thin calls take and give.

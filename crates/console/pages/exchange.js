@@ -2,6 +2,7 @@
 
 import { action, field, fill, h, path, scroll } from "./dom.js";
 import { pairs } from "./format.js";
+import { labelList, labelSection } from "./labels.js";
 import { get, post } from "./server.js";
 
 /** What each type looks at. @type {Record<string, string>} */
@@ -30,7 +31,7 @@ function whole(namespace, exchange, bindings) {
   const rows = bindings.map((binding) => h("tr", {},
     h("td", {}, binding.routing_key || "–"),
     h("td", {}, binding.headers.map((/** @type {any} */ one) => (one.any_value ? one.key : `${one.key}=${one.value}`)).join(binding.match === "any" ? " or " : " and ") || "–"),
-    h("td", {}, binding.queue ? queue(binding.queue) : ["exchange ", other(binding.to_exchange)])));
+    h("td", {}, binding.queue ? queue(binding.queue) : ["exchange ", other(binding.to_exchange)], labelList(binding.labels))));
   const more = exchange.bindings - bindings.length;
   const key = h("input", { placeholder: "orders.paid" });
   const headers = h("input", { placeholder: "type=order, city=Bern" });
@@ -44,6 +45,7 @@ function whole(namespace, exchange, bindings) {
     h("p", {}, `A ${exchange.type} exchange: ${TYPES[exchange.type]}. What no binding takes `,
       exchange.alternate_exchange ? ["goes to ", other(exchange.alternate_exchange)] : "is refused, or dropped if its producer wants it so", "."),
     exchange.unroutable > 0 ? h("p", { class: "bad" }, `Published here, confirmed, and dropped since no queue took them: ${exchange.unroutable.toLocaleString("en")}.`) : null,
+    labelSection("Labels", exchange.labels),
     h("h2", {}, "Bindings"),
     scroll("bindings", h("table", {}, h("thead", {}, h("tr", {}, ["Key", "Headers", "To"].map((title) => h("th", { scope: "col" }, title)))), h("tbody", {}, rows)),
       more > 0 ? h("p", { class: "note" }, `${more} more.`) : null),

@@ -4,7 +4,7 @@
  * @typedef {object} Queue
  * @property {number} id @property {string} namespace @property {string} name
  * @property {number} ready @property {number} in_flight @property {number} delayed @property {number} parked
- * @property {number} consumers @property {number} bytes @property {boolean} paused @property {boolean} full
+ * @property {number} consumers @property {number} bytes @property {boolean} paused @property {boolean} full @property {boolean} played
  * @property {number} came @property {number} done @property {number} failed @property {number | null} oldest_at
  * @property {string | null} dead_letter_queue @property {string | null} dead_letter_exchange
  * @property {number} acknowledged @property {number} dead_letters_in @property {number} dead_letters_out
@@ -105,9 +105,9 @@ export function queueOf(namespace, name) {
   return undefined;
 }
 
-/** Namespaces of playgrounds are left out where all are shown. @param {Queue} queue */
+/** What a playground made is left out where all are shown. @param {Queue} queue */
 export function isPlayed(queue) {
-  return queue.namespace.startsWith("playground-");
+  return queue.played;
 }
 
 /** The queues that other queues send their dead letters to: `namespace name`. */

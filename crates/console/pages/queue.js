@@ -3,6 +3,7 @@
 import { charts, samples } from "./chart.js";
 import { action, confirmed, field, fill, h, path, refill, scroll } from "./dom.js";
 import { about, bytes, clock, count, death, many, pairs, waits } from "./format.js";
+import { labelList, labelSection } from "./labels.js";
 import { deadLetterQueues, letters, live, queueOf, sourcesOf, waiting, watch } from "./live.js";
 import { get, post } from "./server.js";
 import { settingsForm } from "./settings.js";
@@ -21,6 +22,7 @@ export function queuePage(namespace, name) {
   const lines = charts();
   const settings = settingsForm(of);
   const pause = h("span");
+  const labels = h("div");
   let [closed, told] = [false, 0];
   /** @type {{samples: any[], events: any[]}} */
   let past = { samples: [], events: [] };
@@ -51,6 +53,7 @@ export function queuePage(namespace, name) {
     settings.show(queue.settings);
     refill(holders, holdersTable(found.holders, stats.consumers));
     refill(ways, waysHere(found));
+    refill(labels, labelSection("Labels", queue.labels), labelSection("Labels of its namespace", found.namespace_labels));
     const all = [
       ["waiting", stats.ready], ["worked on", stats.in_flight], ["delayed", stats.delayed], ["parked", stats.parked],
       ["published", stats.published], ["acknowledged", stats.acknowledged], ["delivered again", stats.redelivered],
@@ -96,7 +99,7 @@ export function queuePage(namespace, name) {
       })),
     lines.element, counts,
     h("h2", {}, "Who works on it"), holders,
-    h("h2", {}, "Where messages come from and go"), ways,
+    h("h2", {}, "Where messages come from and go"), ways, labels,
     h("h2", {}, "Messages"), publishForm(of), browse(of),
     h("h2", {}, "Settings"), settings.element);
   const close = watch(now);
@@ -129,7 +132,7 @@ function waysHere(found) {
   const taken = (/** @type {any} */ binding) => {
     const headers = binding.headers.map((/** @type {any} */ one) => (one.any_value ? one.key : `${one.key}=${one.value}`));
     const what = [binding.routing_key, ...headers].filter(Boolean).join(", ");
-    return h("li", {}, "the exchange ", h("a", { href: path("exchanges", namespace, binding.exchange) }, binding.exchange), what ? ` with ${what}` : "");
+    return h("li", {}, "the exchange ", h("a", { href: path("exchanges", namespace, binding.exchange) }, binding.exchange), what ? ` with ${what}` : "", labelList(binding.labels));
   };
   const more = found.binding_count - found.bindings.length;
   return [

@@ -28,6 +28,7 @@ const FILES: &[(&str, &str)] = files![
     "exchange.js",
     "format.js",
     "icon.svg",
+    "labels.js",
     "live.js",
     "map.js",
     "message.js",

@@ -89,6 +89,7 @@ use crate::id::{
     SessionId, WallTime,
 };
 use crate::job::{JobPlace, JobTask};
+use crate::labels::{Labelled, Labels};
 use crate::settings::{QueueChanges, QueueSettings, Rate};
 
 /// One entry of the log: a batch of commands and the proposer's clocks.
@@ -151,6 +152,10 @@ pub enum Command {
     CreateBinding(CreateBinding),
     /// Ends that.
     DeleteBinding(DeleteBinding),
+    /// Makes a namespace, queue, exchange or binding, with labels.
+    CreateLabelled(CreateLabelled),
+    /// Sets and removes labels.
+    UpdateLabels(UpdateLabels),
     /// Opens or re-opens a producer.
     OpenProducer(OpenProducer),
     /// Forgets a producer's name.
@@ -469,6 +474,74 @@ pub struct DeleteBinding {
     pub namespace: String,
     /// The binding.
     pub binding: Binding,
+}
+
+/// Does what `creation` does, with its answer, and sets labels on what it made or found; other labels of that stay. First the labels are
+/// judged as by [`UpdateLabels`], with `labels` as the field. After any rejection nothing is made and no label is set. Only from version 3 on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CreateLabelled {
+    /// What is made.
+    pub creation: Creation,
+    /// What is set.
+    pub labels: Labels,
+}
+
+/// A command that makes something which may have labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Creation {
+    /// Makes a namespace.
+    Namespace(CreateNamespace),
+    /// Makes a queue.
+    Queue(CreateQueue),
+    /// Makes an exchange.
+    Exchange(CreateExchange),
+    /// Makes a binding.
+    Binding(CreateBinding),
+}
+
+impl Creation {
+    /// What it makes, and in which namespace.
+    #[must_use]
+    pub fn subject(&self) -> (&str, Labelled) {
+        match self {
+            Self::Namespace(c) => (&c.namespace, Labelled::Namespace),
+            Self::Queue(c) => (&c.namespace, Labelled::Queue(c.queue.clone())),
+            Self::Exchange(c) => (&c.namespace, Labelled::Exchange(c.exchange.clone())),
+            Self::Binding(c) => (&c.namespace, Labelled::Binding(c.binding.clone())),
+        }
+    }
+}
+
+impl From<Creation> for Command {
+    fn from(creation: Creation) -> Self {
+        match creation {
+            Creation::Namespace(c) => Self::CreateNamespace(c),
+            Creation::Queue(c) => Self::CreateQueue(c),
+            Creation::Exchange(c) => Self::CreateExchange(c),
+            Creation::Binding(c) => Self::CreateBinding(c),
+        }
+    }
+}
+
+/// Removes the labels with the keys of `remove`, then sets those of `set`; others stay. Nothing else changes: no revision, and it is no use of a
+/// queue. Labels end with what has them. Answer: `Done`. Only from version 3 on. Rejections, in this order:
+///
+/// * `NamespaceNotFound`, `QueueNotFound`, `ExchangeNotFound`, `BindingNotFound`.
+/// * `InvalidField` for `set`, where the labels would then be more than [`crate::limits::LABELS_MAX`], have more than
+///   [`crate::limits::LABELS_BYTES_MAX`] of keys and texts, or have a key that is empty, longer than [`crate::limits::LABEL_KEY_BYTES_MAX`] or holds
+///   a control character.
+/// * `TooMany`, where all labels of the cluster would have more than [`crate::limits::ALL_LABELS_BYTES_MAX`], each with
+///   [`crate::limits::LABEL_OVERHEAD_BYTES`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpdateLabels {
+    /// The namespace.
+    pub namespace: String,
+    /// Whose labels.
+    pub subject: Labelled,
+    /// What is set.
+    pub set: Labels,
+    /// Keys that are removed, if they are there.
+    pub remove: Vec<String>,
 }
 
 /// Opens a producer. Without a name: a new producer `fresh_id` at epoch 1. With a name that is

@@ -15,6 +15,8 @@ use crate::state::State;
 const COUNTED_MAX: usize = ENTRY_EFFORT_MAX as usize;
 /// A delayed message is sought by halving its queue.
 const SEARCH: u64 = 5;
+/// All labels of a thing are packed anew when one of them changes.
+const LABELS: u64 = 100;
 
 impl State {
     /// About how many messages, bindings or leases a command touches one by one, if it is applied at `now`. Each takes some microseconds.
@@ -58,6 +60,10 @@ impl State {
                 Destination::Queue(_) => 0,
             },
             Command::UpdateExchange(c) => self.effort_to_find_cycle(&c.namespace, &c.exchange),
+            Command::CreateLabelled(c) => {
+                LABELS + self.effort(&c.creation.clone().into(), headers, now)
+            }
+            Command::UpdateLabels(_) => LABELS,
             Command::ForwardDeadLetters(c) => effort_to_move(&c.letters),
             Command::AdvanceJob(c) => effort_to_move(&c.letters),
             Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {

@@ -51,6 +51,10 @@ pub mod id;
 pub mod job;
 #[cfg(test)]
 mod job_stories;
+mod label_rows;
+#[cfg(test)]
+mod label_stories;
+pub mod labels;
 mod late_settlement;
 mod lease;
 mod letters;
@@ -111,6 +115,7 @@ pub use history::{Death, History};
 pub use holders::{HolderCount, HolderView};
 pub use id::*;
 pub use job::{JobPlace, JobRow, JobState, JobTask};
+pub use labels::{Labelled, Labels};
 pub use live::{LiveBodies, LiveRun, SurveyCursor};
 pub use outcome::{Outcome, Rejection, SettleStatus};
 pub use overdue::Overdue;

@@ -14,6 +14,16 @@ pub const QUEUES_MAX: usize = if cfg!(test) { 200 } else { 1_000_000 };
 pub const EXCHANGES_MAX: usize = if cfg!(test) { 50 } else { 100_000 };
 /// Bindings in a cluster; as above.
 pub const BINDINGS_MAX: usize = if cfg!(test) { 300 } else { 1_000_000 };
+/// Longest key of a label, in bytes.
+pub const LABEL_KEY_BYTES_MAX: usize = 255;
+/// Labels of one namespace, queue, exchange or binding.
+pub const LABELS_MAX: usize = 1_024;
+/// Their keys and texts together, in bytes.
+pub const LABELS_BYTES_MAX: usize = 32 << 10;
+/// All labels of a cluster, in bytes; in this crate's own tests few enough to be reached.
+pub const ALL_LABELS_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256 << 20 };
+/// What each label takes of that beside its key and text.
+pub const LABEL_OVERHEAD_BYTES: usize = 16;
 /// Exchanges that are named as the reason why one cannot be removed.
 pub const IN_USE_TOLD_MAX: usize = 10;
 /// Header values that one binding names.

@@ -332,7 +332,7 @@ pub enum Rejection {
     BatchRefused,
     /// A cap of the cluster is reached.
     TooMany {
-        /// Of what (`producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`, `jobs`).
+        /// Of what (`producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`, `jobs`, `bytes of labels`).
         what: &'static str,
         /// The cap.
         limit: u64,

@@ -145,6 +145,7 @@ impl Restoring {
                 self.bindings.push((id, number, row));
                 return true;
             }
+            (RowKey::Labels(of), Row::Labels(row)) => return self.state.labels.load(of, row),
             (RowKey::Runs(id, at), Row::Runs(stored)) => (id, Part::Runs(at, stored)),
             (RowKey::ReadySpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, false)),
             (RowKey::AloneSpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, true)),
@@ -216,6 +217,9 @@ impl Restoring {
             if !put_binding(state, id, number, binding) {
                 return Err(error("a binding has no ends, or is there twice"));
             }
+        }
+        if !state.labels_have_owners() {
+            return Err(error("labels belong to nothing"));
         }
         for (id, chunk, stored) in self.chunks {
             let producer = state.producers.get_unmarked(&id);

@@ -18,6 +18,7 @@ use crate::id::{
     ProducerId, QueueId, SessionId, WallTime,
 };
 use crate::job::JobRow;
+use crate::labels::Labels;
 use crate::settings::QueueSettings;
 
 /// Which row. The order is that of [`crate::State::rows`].
@@ -80,6 +81,21 @@ pub enum RowKey {
     /// Requests to publish that are remembered, in the order in which they were stored, so many in a row: request `n` is in chunk
     /// `n / REQUEST_CHUNK`: [`Row::Requests`].
     Requests(u64),
+    /// The labels of something that has any: [`Row::Labels`].
+    Labels(LabelsOf),
+}
+
+/// What has labels, as the key of its own row names it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum LabelsOf {
+    /// A namespace.
+    Namespace(String),
+    /// A queue.
+    Queue(QueueId),
+    /// An exchange.
+    Exchange(ExchangeId),
+    /// A binding of an exchange, by its number there.
+    Binding(ExchangeId, u64),
 }
 
 /// The value of a row; which variant belongs to which key is told at [`RowKey`].
@@ -119,6 +135,8 @@ pub enum Row {
     Job(alloc::boxed::Box<JobRow>),
     /// Up to [`crate::limits::REQUEST_CHUNK`] requests to publish, of which only the last ones of all may be missing.
     Requests(Vec<RequestRow>),
+    /// Labels, at least one.
+    Labels(Labels),
 }
 
 /// A request to publish that was stored.

@@ -46,6 +46,7 @@ impl State {
             let row = Row::Requests(requests.clone());
             rows.push((RowKey::Requests(*chunk), row));
         }
+        rows.extend(self.labels.rows());
         rows.sort_by(|a, b| a.0.cmp(&b.0));
         rows
     }
@@ -89,6 +90,7 @@ impl State {
         });
         self.drain_producers(room, &mut tell_new);
         self.drain_exchanges(room, &mut tell_new);
+        self.labels.drain_changes(room, &mut tell_new);
         self.context.sessions.drain_dirty(room, |id, session| {
             let row = session.map(|session| Row::Session(session.row));
             tell_new(RowKey::Session(*id), row);

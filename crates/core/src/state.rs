@@ -20,6 +20,7 @@ use crate::id::{
     saturating_u32,
 };
 use crate::job::JobRow;
+use crate::label_rows::LabelRows;
 use crate::limits;
 use crate::namespace::Namespace;
 use crate::outcome::Outcome;
@@ -73,6 +74,7 @@ pub struct State {
     pub(crate) arrows: Arrows,
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
+    pub(crate) labels: LabelRows,
     /// Node ids that were ever taken.
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
     pub(crate) producers: Tracked<ProducerId, Producer>,

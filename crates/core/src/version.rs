@@ -62,6 +62,9 @@ pub const SHORT_ENTRIES: u32 = RELEASE_0_3_0;
 /// The filter of a job may name offsets. The state machine does not read filters, but a leader of an older release would overlook these.
 pub const LETTERS_BY_OFFSET: u32 = RELEASE_0_3_0;
 
+/// Namespaces, queues, exchanges and bindings have labels.
+pub const LABELS: u32 = RELEASE_0_3_0;
+
 impl State {
     /// Whether the cluster decides by this version already.
     pub(crate) fn has(&self, version: u32) -> bool {

@@ -15,6 +15,7 @@ mod error;
 mod exchange;
 mod job;
 mod kept;
+mod labels;
 mod message;
 mod parts;
 mod row;

@@ -18,6 +18,7 @@ impl Cluster {
                 r#type: exchange_type as i32,
                 alternate_exchange: String::new(),
             }),
+            ..Default::default()
         };
         until("an exchange to be created", secs(20), async || {
             let mut node = self.on(self.leader().await);

@@ -109,6 +109,7 @@ impl<'a> QueueSpec<'a> {
             namespace: String::new(),
             name: self.name,
             settings: Some(self.settings),
+            ..Default::default()
         };
         until("a queue to be created", secs(20), async || {
             let mut last = None;

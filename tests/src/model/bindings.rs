@@ -43,7 +43,11 @@ impl Model {
         Ok(Outcome::Done)
     }
 
-    fn need_destination(&self, namespace: &str, to: &Destination) -> Result<(), Rejection> {
+    pub(super) fn need_destination(
+        &self,
+        namespace: &str,
+        to: &Destination,
+    ) -> Result<(), Rejection> {
         match to {
             Destination::Queue(name) => self.need_queue(namespace, name).map(drop),
             Destination::Exchange(name) => self.need_exchange(namespace, name).map(drop),
@@ -66,7 +70,7 @@ impl Model {
 }
 
 /// Headers in whatever order they came are the same ones.
-fn sorted(binding: &Binding) -> Binding {
+pub(super) fn sorted(binding: &Binding) -> Binding {
     let mut binding = binding.clone();
     binding.rule.headers.sort();
     binding

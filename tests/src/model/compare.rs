@@ -4,6 +4,7 @@
 //! restored from rows a while ago, and wants them to agree on everything that can be asked.
 //! [`shrink`] makes a failing script short.
 
+mod labels;
 mod letters;
 mod life;
 mod producers;

@@ -36,7 +36,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ),
 ];
 
-const COMMANDS: [&str; 31] = [
+const COMMANDS: [&str; 33] = [
     "Bootstrap",
     "SetVersion",
     "CreateNamespace",
@@ -56,6 +56,8 @@ const COMMANDS: [&str; 31] = [
     "DeleteExchange",
     "CreateBinding",
     "DeleteBinding",
+    "CreateLabelled",
+    "UpdateLabels",
     "OpenProducer",
     "DeleteProducer",
     "Publish",
@@ -140,7 +142,8 @@ const EVENTS: [&str; 8] = [
 ];
 
 /// Rare ways through the model.
-const PLACES: [&str; 77] = [
+const PLACES: [&str; 78] = [
+    "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for room",
     "a job was forgotten",
@@ -325,6 +328,8 @@ fn command_name(command: &Command) -> &'static str {
         Command::DeleteExchange(_) => "DeleteExchange",
         Command::CreateBinding(_) => "CreateBinding",
         Command::DeleteBinding(_) => "DeleteBinding",
+        Command::CreateLabelled(_) => "CreateLabelled",
+        Command::UpdateLabels(_) => "UpdateLabels",
         Command::OpenProducer(_) => "OpenProducer",
         Command::DeleteProducer(_) => "DeleteProducer",
         Command::Publish(_) => "Publish",

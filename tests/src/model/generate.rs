@@ -5,12 +5,14 @@
 
 mod claims;
 mod exchanges;
+mod labels;
 mod leases;
 mod letters;
 mod names;
 mod producers;
 mod queues;
 pub mod wild;
+mod wild_labels;
 mod wild_letters;
 mod wild_routing;
 
@@ -100,6 +102,8 @@ pub struct Generator {
     asleep: u32,
     attempts: u64,
     bootstrapped: bool,
+    /// Labels have dice of their own, so that a seed draws all else as it did before there were any.
+    label_dice: Dice,
 }
 
 impl Generator {
@@ -152,6 +156,7 @@ impl Generator {
             asleep: 0,
             attempts: 0,
             bootstrapped: false,
+            label_dice: Dice::new(!seed),
         }
     }
 
@@ -189,7 +194,8 @@ impl Generator {
             }
         }
         for _ in 0..self.dice.between(0, self.habits.commands) {
-            commands.push(self.command(model));
+            let command = self.command(model);
+            commands.extend(self.with_labels(model, command));
         }
         Entry { stamps, commands }
     }

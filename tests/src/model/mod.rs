@@ -26,6 +26,7 @@ mod exchanges;
 mod give_up;
 mod holders;
 mod jobs;
+mod labels;
 mod parked;
 mod producers;
 mod publish;
@@ -75,9 +76,11 @@ impl Model {
                 self.accepted += copies.sum::<usize>();
             }
             outcomes.push(answer.unwrap_or_else(Outcome::Rejected));
+            self.forget_labels();
             self.deal_everywhere();
         }
         self.fire_timers();
+        self.forget_labels();
         self.announce_ready();
         (outcomes, std::mem::take(&mut self.events))
     }
@@ -120,6 +123,8 @@ impl Model {
             Command::DeleteExchange(c) => self.delete_exchange(c),
             Command::CreateBinding(c) => self.create_binding(c),
             Command::DeleteBinding(c) => self.delete_binding(c),
+            Command::CreateLabelled(c) => self.create_labelled(position, c),
+            Command::UpdateLabels(c) => self.update_labels(c),
             Command::OpenProducer(c) => self.open_producer(c),
             Command::DeleteProducer(c) => self.delete_producer(c),
             Command::Publish(c) => self.publish(position, c),

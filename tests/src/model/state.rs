@@ -34,6 +34,8 @@ pub struct Model {
     pub queues: BTreeMap<QueueId, Queue>,
     /// All exchanges, in the order in which they were made.
     pub exchanges: Vec<Exchange>,
+    /// Labels, by namespace and what has them.
+    pub labels: BTreeMap<(String, ticketrail_core::Labelled), BTreeMap<String, String>>,
     /// All sessions.
     pub sessions: BTreeMap<SessionId, Session>,
     /// All producers.

@@ -191,6 +191,9 @@ async fn a_new_cluster_holds_byte_by_byte_what_was_confirmed_before_the_backup()
     let orders = cluster.peek_all("orders").await;
     let dead = there(&cluster, "dead").await;
     assert_eq!((orders.len(), dead.len()), (190, 5));
+    cluster
+        .ok(&["queue", "label", "orders", "team=billing"])
+        .await;
     let before = traffic.so_far();
     let said = cluster.ok(&["backup", "--to", &shown]).await;
     let after = traffic.stop().await;
@@ -209,6 +212,8 @@ async fn a_new_cluster_holds_byte_by_byte_what_was_confirmed_before_the_backup()
     assert_ne!(cluster.cluster_id(), old_cluster);
     assert_eq!(there(&cluster, "orders").await, given_back(orders));
     assert_eq!(there(&cluster, "dead").await, dead);
+    let labels = cluster.ok(&["queue", "label", "orders"]).await;
+    assert_eq!(labels.trim(), "team=billing");
     let noise = bodies(&cluster.peek_all("noise").await);
     assert!(noise.is_superset(&before), "confirmed before, and lost");
     assert!(noise.is_subset(&after), "never published");

@@ -484,6 +484,7 @@ async fn thousands_of_queues_stay_quick(browser: &Browser, client: &Client) {
     let queues = (0..MANY).map(|number| DeclaredQueue {
         name: format!("queue {number:05}"),
         settings: None,
+        ..Default::default()
     });
     let request = ApplyTopologyRequest {
         topology: Some(Topology {

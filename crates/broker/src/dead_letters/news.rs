@@ -67,6 +67,7 @@ impl News {
                 Command::UpdateQueue(_)
                 | Command::CreateExchange(_)
                 | Command::UpdateExchange(_)
+                | Command::CreateLabelled(_)
                 | Command::CreateBinding(_) => {
                     self.ways.store(true, Ordering::Release);
                     self.ring();

@@ -5,9 +5,10 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    ENDING_QUEUES, EXCHANGES, LASTING_NAMES, LETTERS_BY_OFFSET, PRIORITIES, TIMES_AND_LIMITS,
+    ENDING_QUEUES, EXCHANGES, LABELS, LASTING_NAMES, LETTERS_BY_OFFSET, PRIORITIES,
+    TIMES_AND_LIMITS,
 };
-use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch};
+use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled};
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
 
@@ -16,6 +17,7 @@ use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
 
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
+const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// A table: one command a line.
 #[rustfmt::skip]
@@ -44,6 +46,8 @@ pub(super) fn of_command(command: &Command) -> Needs {
         | Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _ }) => AN_EXCHANGE,
         Command::CreateBinding(CreateBinding { namespace: _, binding })
         | Command::DeleteBinding(DeleteBinding { namespace: _, binding }) => of_binding(binding),
+        Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
+        Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
 
         Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected }) => each(*expected, kinds::producer_past),
         Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
@@ -176,6 +180,13 @@ fn of_binding(binding: &Binding) -> Needs {
         .iter()
         .filter_map(|HeaderMatch { name: _, value }| header_value_of(value.as_ref()?));
     kinds::destination(to).and(each(values, of_value))
+}
+
+fn of_labelled(subject: &Labelled) -> Needs {
+    match subject {
+        Labelled::Namespace | Labelled::Queue(_) | Labelled::Exchange(_) => WITH_LABELS,
+        Labelled::Binding(binding) => WITH_LABELS.and(of_binding(binding)),
+    }
 }
 
 fn of_letter(letter: &Letter) -> Needs {

@@ -3,11 +3,12 @@
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
 use ticketrail_core::State;
+use ticketrail_core::command::{CreateQueue, Creation};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::changes::{Subject, TopologyChange};
-use super::declared::DeclaredTopology;
+use super::declared::{DeclaredTopology, labels_of};
 use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
@@ -55,10 +56,12 @@ impl Broker {
             if !state.has_namespace(namespace) {
                 return Err(Problem::namespace_not_found(namespace));
             }
-            match options.delete_others {
-                true => Known::all(state, namespace),
-                false => Ok(Known::named(state, namespace, declared)),
-            }
+            let known = match options.delete_others {
+                true => Known::all(state, namespace)?,
+                false => Known::named(state, namespace, declared),
+            };
+            let labels = labels_of(state, namespace, declared.labels.keys().cloned());
+            Ok(Known { labels, ..known })
         };
         let known = self.read(deadline, look).await??;
         let steps = plan(namespace, declared, &known, options.delete_others)?;
@@ -67,8 +70,8 @@ impl Broker {
         if !options.validate_only {
             check_empty(&steps)?;
         }
-        for step in &steps {
-            self.inner.await_version(&step.command, deadline).await?;
+        for command in steps.iter().flat_map(Step::commands) {
+            self.inner.await_version(command, deadline).await?;
         }
         if !options.validate_only {
             self.take_steps(&steps, deadline).await?;
@@ -93,7 +96,16 @@ impl Broker {
             .filter(|(name, settings)| {
                 settings.idle_expiry_ms.is_some() && known.queues.contains_key(name)
             })
-            .map(|(name, settings)| self.create_queue(namespace, name, settings.clone(), deadline))
+            .map(|(name, settings)| {
+                // It may have ended just now.
+                let labels = declared.labels.get(&Subject::Queue(name.clone()));
+                let creation = Creation::Queue(CreateQueue {
+                    namespace: namespace.to_owned(),
+                    queue: name.clone(),
+                    settings: settings.clone(),
+                });
+                self.declare(creation, labels.cloned().unwrap_or_default(), deadline)
+            })
             .collect();
         let mut again = futures::stream::iter(again).buffer_unordered(TOGETHER_MAX);
         while again.try_next().await?.is_some() {}
@@ -111,21 +123,25 @@ impl Broker {
                 taken.push(self.take_step(step, deadline));
             }
             let made = steps.len() - rest.len();
+            let commands = together.iter().flat_map(Step::commands).count();
             let taken = try_join_all(taken).await;
-            taken.map_err(|problem| in_part(problem, made, together.len()))?;
+            taken.map_err(|problem| in_part(problem, made, commands))?;
             rest = later;
         }
         Ok(())
     }
 
     async fn take_step(&self, step: &Step, deadline: Instant) -> Result<(), Problem> {
-        match self.write_whole(&step.command, deadline).await {
-            Ok(_) => Ok(()),
-            // Somebody else deleted it.
-            Err(problem) if step.deletes() && is_gone(problem.reason()) => Ok(()),
-            Err(problem) if step.declared_at.is_empty() => Err(problem),
-            Err(problem) => Err(problem.with("field", &step.declared_at)),
+        for command in step.commands() {
+            match self.write_whole(command, deadline).await {
+                Ok(_) => {}
+                // Somebody else deleted it.
+                Err(problem) if step.deletes() && is_gone(problem.reason()) => {}
+                Err(problem) if step.declared_at.is_empty() => return Err(problem),
+                Err(problem) => return Err(problem.with("field", &step.declared_at)),
+            }
         }
+        Ok(())
     }
 }
 

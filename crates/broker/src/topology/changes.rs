@@ -1,6 +1,6 @@
 //! What changes when a namespace becomes as declared.
 
-use ticketrail_core::{Binding, Destination, HeaderMatch};
+use ticketrail_core::{Binding, Destination, HeaderMatch, Labelled};
 
 /// What a change takes of an answer beside its names and words, at most; and what each header and each setting of it does.
 const CHANGE_BYTES: usize = 32;
@@ -24,28 +24,20 @@ pub struct TopologyChange {
 pub enum ChangeKind {
     /// It is created.
     Create,
-    /// Its settings change.
+    /// Its settings or labels change.
     Update,
     /// It is deleted.
     Delete,
 }
 
 /// A part of a topology.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
-    /// The queue of this name.
-    Queue(String),
-    /// The exchange of this name.
-    Exchange(String),
-    /// This binding.
-    Binding(Binding),
-}
+pub type Subject = Labelled;
 
 /// A setting that changes, in words that a person reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettingChange {
     /// Its name, as clients call it.
-    pub name: &'static str,
+    pub name: String,
     /// Before.
     pub before: String,
     /// After.
@@ -57,6 +49,7 @@ impl TopologyChange {
     #[must_use]
     pub fn answer_bytes(&self) -> usize {
         let subject = match &self.subject {
+            Subject::Namespace => 0,
             Subject::Queue(name) | Subject::Exchange(name) => name.len(),
             Subject::Binding(binding) => binding_bytes(binding),
         };

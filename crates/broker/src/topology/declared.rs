@@ -1,10 +1,15 @@
 //! Queues, exchanges and bindings as they are declared; and all that a namespace has, read so.
 
+use std::collections::BTreeMap;
+
 use ticketrail_core::view::{BindingFilter, ExchangeView};
-use ticketrail_core::{Binding, Destination, ExchangeId, ExchangeSettings, QueueSettings, State};
+use ticketrail_core::{
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
+};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
+use super::changes::Subject;
 use super::namespace_or_default;
 use crate::broker::Broker;
 use crate::exchanges::has_room;
@@ -19,6 +24,8 @@ pub struct DeclaredTopology {
     pub exchanges: Vec<(String, ExchangeSettings)>,
     /// The bindings.
     pub bindings: Vec<Binding>,
+    /// The labels of those of them that have any, and of the namespace.
+    pub labels: BTreeMap<Subject, Labels>,
 }
 
 impl DeclaredTopology {
@@ -28,7 +35,19 @@ impl DeclaredTopology {
         self.queues.len() + self.exchanges.len() + self.bindings.len()
     }
 
-    /// All that a namespace has, unless that is too much.
+    /// The namespace and each of its parts, with its place in the list of its kind.
+    pub(super) fn subjects(&self) -> impl Iterator<Item = (usize, Subject)> {
+        let (queues, exchanges) = (self.queues.iter(), self.exchanges.iter());
+        let queues = queues.map(|(name, _)| Subject::Queue(name.clone()));
+        let exchanges = exchanges.map(|(name, _)| Subject::Exchange(name.clone()));
+        let bindings = self.bindings.iter().cloned().map(Subject::Binding);
+        std::iter::once((0, Subject::Namespace))
+            .chain(queues.enumerate())
+            .chain(exchanges.enumerate())
+            .chain(bindings.enumerate())
+    }
+
+    /// All that a namespace has but labels, unless that is too much.
     pub(super) fn of(state: &State, namespace: &str) -> Result<Self, Problem> {
         let max = TOPOLOGY_PARTS_MAX;
         if !has_few_parts(state, namespace) {
@@ -55,7 +74,19 @@ impl DeclaredTopology {
                 .map(|exchange| (exchange.name.to_owned(), settings_of(exchange)))
                 .collect(),
             bindings,
+            labels: BTreeMap::new(),
         })
+    }
+
+    fn with_labels(mut self, state: &State, namespace: &str) -> Self {
+        if state.has_labels() {
+            self.labels = labels_of(
+                state,
+                namespace,
+                self.subjects().map(|(_, subject)| subject),
+            );
+        }
+        self
     }
 
     /// Leaves out the queues that consumers have for themselves, and what leads to these: nobody declares them.
@@ -68,6 +99,19 @@ impl DeclaredTopology {
         });
         self
     }
+}
+
+/// The labels of those that are there and have any.
+pub(super) fn labels_of(
+    state: &State,
+    namespace: &str,
+    subjects: impl Iterator<Item = Subject>,
+) -> BTreeMap<Subject, Labels> {
+    let found = subjects.filter_map(|subject| {
+        let labels = state.labels_by_name(namespace, &subject).ok()?;
+        (!labels.is_empty()).then_some((subject, labels))
+    });
+    found.collect()
 }
 
 fn is_exclusive(state: &State, namespace: &str, queue: &str) -> bool {
@@ -107,7 +151,7 @@ pub(super) fn settings_of(exchange: ExchangeView<'_>) -> ExchangeSettings {
 }
 
 impl Broker {
-    /// All queues, exchanges and bindings of a namespace, but for queues that consumers have for themselves.
+    /// All queues, exchanges and bindings of a namespace with their labels, but for queues that consumers have for themselves.
     ///
     /// # Errors
     /// No such namespace; too many for one answer; no leader in time.
@@ -120,7 +164,11 @@ impl Broker {
         let read = self.read(deadline, |state| {
             let is_there = state.has_namespace(namespace);
             let all = || DeclaredTopology::of(state, namespace);
-            is_there.then(|| all().map(|all| all.without_exclusive(state, namespace)))
+            let declared = |all: DeclaredTopology| {
+                all.without_exclusive(state, namespace)
+                    .with_labels(state, namespace)
+            };
+            is_there.then(|| all().map(declared))
         });
         let read = read.await?;
         read.ok_or_else(|| Problem::namespace_not_found(namespace))?

@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::view::{BindingFilter, QueueView};
-use ticketrail_core::{Binding, Destination, ExchangeId, ExchangeSettings, QueueSettings, State};
+use ticketrail_core::{
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
+};
 use ticketrail_proto::error::Problem;
 
+use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
 use crate::exchanges::{bindings_between, has_room};
 use crate::limits::BINDINGS_ROOM;
@@ -17,6 +20,8 @@ pub(super) struct Known {
     pub(super) queues: BTreeMap<String, KnownQueue>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
     pub(super) bindings: Vec<Binding>,
+    /// Of what is declared with labels, those that it has.
+    pub(super) labels: BTreeMap<Subject, Labels>,
 }
 
 /// A queue that is there.
@@ -40,6 +45,7 @@ impl Known {
             queues: queues.map(queue).collect(),
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
+            labels: BTreeMap::new(),
         })
     }
 

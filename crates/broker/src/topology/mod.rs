@@ -5,6 +5,7 @@ mod changes;
 mod declared;
 mod deletion;
 mod known;
+mod labels;
 mod others;
 mod plan;
 mod step;

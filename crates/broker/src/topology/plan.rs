@@ -1,5 +1,5 @@
 //! What must be done so that a namespace is as declared, in an order in which each step finds what it needs: queues, exchanges with
-//! their alternate ones before them, bindings; what is deleted comes last.
+//! their alternate ones before them, bindings, labels; what is deleted comes last.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,7 @@ use ticketrail_proto::error::{Problem, Problems};
 use super::changes::Subject;
 use super::declared::DeclaredTopology;
 use super::known::{Known, KnownQueue};
+use super::labels::add_labels;
 use super::others::delete_others;
 use super::step::Step;
 use super::words;
@@ -34,6 +35,7 @@ pub(super) fn plan(
         queues,
         exchanges,
         bindings,
+        labels: _,
     } = declared;
     let mut problems = Problems::default();
     let names = queues.iter().map(|(name, _)| name);
@@ -46,6 +48,7 @@ pub(super) fn plan(
     let mut steps = queue_steps(namespace, queues, known, &mut problems);
     steps.extend(exchange_steps(namespace, exchanges, known, &mut problems)?);
     steps.extend(binding_steps(namespace, bindings, known));
+    add_labels(namespace, declared, known, &mut steps, &mut problems);
     if deletes_others {
         let others = delete_others(namespace, declared, known, &mut problems)?;
         steps.extend(others);

@@ -9,6 +9,8 @@ use super::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
 pub(super) struct Step {
     pub(super) change: TopologyChange,
     pub(super) command: Command,
+    /// What follows it, where labels change beside settings.
+    pub(super) then: Option<Command>,
     /// The path of what is declared; empty for what is deleted.
     pub(super) declared_at: String,
 }
@@ -42,8 +44,13 @@ impl Step {
                 messages: 0,
             },
             command,
+            then: None,
             declared_at,
         }
+    }
+
+    pub(super) fn commands(&self) -> impl Iterator<Item = &Command> {
+        std::iter::once(&self.command).chain(&self.then)
     }
 
     pub(super) fn deletes(&self) -> bool {

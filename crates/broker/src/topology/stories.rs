@@ -64,6 +64,7 @@ fn known(there: &DeclaredTopology, messages: u64) -> Known {
         queues: queues.collect(),
         exchanges: there.exchanges.iter().cloned().collect(),
         bindings: there.bindings.clone(),
+        labels: there.labels.clone(),
     }
 }
 
@@ -86,6 +87,7 @@ fn told(steps: &[Step]) -> Vec<String> {
             ChangeKind::Delete => '-',
         };
         match &step.change.subject {
+            Subject::Namespace => format!("{sign}namespace"),
             Subject::Queue(name) => format!("{sign}queue {name}"),
             Subject::Exchange(name) => format!("{sign}exchange {name}"),
             Subject::Binding(binding) => match &binding.to {
@@ -109,6 +111,7 @@ fn logs() -> DeclaredTopology {
             to_queue("logs", "errors", "*.error"),
             to_queue("rest", "all", ""),
         ],
+        ..Default::default()
     }
 }
 
@@ -139,6 +142,7 @@ fn a_queue_that_a_consumer_has_for_itself_stays() {
             exchange("old", Fanout, None),
         ],
         bindings: vec![to_queue("news", own, ""), to_queue("old", own, "")],
+        ..Default::default()
     };
     let mut there = known(&there, 7);
     there.queues.get_mut(own).unwrap().exclusive = true;
@@ -162,6 +166,7 @@ fn what_differs_is_changed_and_what_is_not_declared_goes_last() {
         ],
         bindings: vec![to_queue("logs", "errors", "#.error")],
         queues: vec![queue("errors"), queue("unused")],
+        ..Default::default()
     };
     let mut wanted = logs();
     wanted.queues[0].1.lease_ms = 60_000;

@@ -26,7 +26,10 @@ const TOLD_MAX: usize = 20;
 pub(super) fn check(namespace: &str, known: &Known, steps: &[Step]) -> Result<(), Problem> {
     let mut commands = what_is_there(namespace, known);
     let there = commands.len();
-    let made = || steps.iter().filter(|step| !step.deletes());
+    // The plan has judged labels by those that are there, which this state has not.
+    let is_tried =
+        |step: &&Step| !step.deletes() && !matches!(step.command, Command::UpdateLabels(_));
+    let made = || steps.iter().filter(is_tried);
     commands.extend(made().map(|step| step.command.clone()));
     let stamps = Stamps::default();
     let tried = State::new().apply(1, &Entry { stamps, commands }, &());
@@ -66,7 +69,7 @@ fn made_by(step: &Step) -> Option<Name<'_>> {
     match &step.change.subject {
         Subject::Queue(name) => Some((true, name.as_str())),
         Subject::Exchange(name) => Some((false, name.as_str())),
-        Subject::Binding(_) => None,
+        Subject::Namespace | Subject::Binding(_) => None,
     }
 }
 

@@ -21,6 +21,7 @@ const BYTES: [(&str, u64); 4] = [
 ];
 const DEFAULT: &str = "default";
 const NONE: &str = "none";
+const LABEL_CHARACTERS: usize = 60;
 
 /// What makes a queue with these settings one with those, and the same in words.
 pub(super) fn queue_changes(
@@ -61,7 +62,8 @@ pub(super) fn queue_changes(
                 "idle_expiry_ms" => "idle_expiry",
                 "rate" => "messages_per_second",
                 same => same,
-            },
+            }
+            .to_owned(),
             before: queue_setting(name, there)?,
             after: queue_setting(name, wanted)?,
         })
@@ -118,8 +120,21 @@ fn dead_letter(target: &DeadLetter) -> String {
 pub(super) fn alternate_change(there: Option<&str>, wanted: Option<&str>) -> SettingChange {
     let words = |name: Option<&str>| name.unwrap_or(NONE).to_owned();
     SettingChange {
-        name: "alternate_exchange",
+        name: "alternate_exchange".to_owned(),
         before: words(there),
+        after: words(wanted),
+    }
+}
+
+/// A label that is set. Of a long text only the beginning is told.
+pub(super) fn label_change(key: &str, there: Option<&str>, wanted: &str) -> SettingChange {
+    let words = |text: &str| match text.char_indices().nth(LABEL_CHARACTERS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    };
+    SettingChange {
+        name: format!("labels.{key}"),
+        before: or_none(there, words),
         after: words(wanted),
     }
 }
@@ -215,7 +230,7 @@ mod tests {
         assert_eq!(changes.rate, Some(Some(Rate(2_500))));
         let told: Vec<_> = told
             .iter()
-            .map(|change| (change.name, change.before.as_str(), change.after.as_str()))
+            .map(|change| (&*change.name, change.before.as_str(), change.after.as_str()))
             .collect();
         assert_eq!(
             told,

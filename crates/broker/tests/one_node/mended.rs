@@ -41,6 +41,7 @@ fn one_queue(name: &str, settings: QueueSettings) -> DeclaredTopology {
         queues: vec![(name.to_owned(), settings)],
         exchanges: Vec::new(),
         bindings: Vec::new(),
+        ..Default::default()
     }
 }
 

@@ -163,6 +163,7 @@ async fn a_namespace_becomes_as_declared_and_is_shown_so() {
             ("rest".to_owned(), topic(None)),
         ],
         bindings: vec![binding("#.error", "errors")],
+        ..Default::default()
     };
     let only_told = ApplyOptions {
         delete_others: true,

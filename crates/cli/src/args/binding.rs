@@ -3,6 +3,8 @@
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
 
+use super::{LabelChanges, LabelOptions};
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Binding {
     /// Let an exchange send messages to a queue, or on to another exchange; a binding that exists is left as it is
@@ -12,7 +14,12 @@ pub(crate) enum Binding {
                       ticketrail binding create events orders --header type=order --header customer\n  \
                       ticketrail binding create logs audit --key '#' --to-exchange"
     )]
-    Create(BindingOptions),
+    Create {
+        #[command(flatten)]
+        binding: BindingOptions,
+        #[command(flatten)]
+        labels: LabelOptions,
+    },
     /// List the bindings
     #[command(
         alias = "ls",
@@ -25,6 +32,16 @@ pub(crate) enum Binding {
         /// Only those that lead to this queue
         #[arg(long, value_name = "NAME")]
         queue: Option<String>,
+    },
+    /// Set or remove labels of a binding; with neither, show them
+    #[command(
+        after_help = "Example:\n  ticketrail binding label logs errors --key '*.error' team=billing --remove on-call"
+    )]
+    Label {
+        #[command(flatten)]
+        binding: BindingOptions,
+        #[command(flatten)]
+        changes: LabelChanges,
     },
     /// Delete a binding: say what it was created with
     #[command(

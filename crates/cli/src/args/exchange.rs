@@ -4,6 +4,8 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
 
+use super::{LabelChanges, LabelOptions};
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Exchange {
     /// Create an exchange; one that exists with the same settings is left as it is
@@ -20,6 +22,8 @@ pub(crate) enum Exchange {
         /// The exchange that gets what none of the bindings takes; each exchange behind this one needs its own [default: nobody does]
         #[arg(long, value_name = "EXCHANGE", value_parser = NonEmptyStringValueParser::new())]
         alternate: Option<String>,
+        #[command(flatten)]
+        labels: LabelOptions,
     },
     /// List the exchanges
     #[command(
@@ -40,6 +44,16 @@ pub(crate) enum Exchange {
         name: String,
         #[command(flatten)]
         change: AlternateChange,
+    },
+    /// Set or remove labels of an exchange; with neither, show them
+    #[command(
+        after_help = "Example:\n  ticketrail exchange label logs team=billing --remove on-call"
+    )]
+    Label {
+        /// The name
+        name: String,
+        #[command(flatten)]
+        changes: LabelChanges,
     },
     /// Delete an exchange; messages that are in queues stay there
     #[command(

@@ -10,6 +10,7 @@ mod dead;
 mod exchange;
 mod health;
 mod init;
+mod labels;
 mod lease;
 mod limits;
 mod message;
@@ -43,6 +44,7 @@ pub(crate) use dead::{Dead, Edit, LetterFilter, OneLetter, Reason, Redrive};
 pub(crate) use exchange::{Exchange, ExchangeType};
 pub(crate) use health::Health;
 pub(crate) use init::Init;
+pub(crate) use labels::{LabelChanges, LabelOptions};
 pub(crate) use lease::{Lease, Whose};
 pub(crate) use limits::{
     LimitOptions, OrNone, Overflow, parse_duration_or_none, parse_max_bytes, parse_max_messages,
@@ -142,7 +144,7 @@ pub(crate) enum Verb {
     /// Keep queues, exchanges and bindings in a file
     #[command(subcommand)]
     Topology(Topology),
-    /// Create, list and delete namespaces
+    /// Create, show, label and delete namespaces
     #[command(subcommand)]
     Namespace(Namespace),
     /// Look at the cluster, and change who belongs to it
@@ -175,10 +177,27 @@ pub(crate) enum Namespace {
     Create {
         /// The name
         name: String,
+        #[command(flatten)]
+        labels: LabelOptions,
     },
     /// List the namespaces
     #[command(alias = "ls")]
     List,
+    /// Show a namespace
+    Show {
+        /// The name
+        name: String,
+    },
+    /// Set or remove labels of a namespace; with neither, show them
+    #[command(
+        after_help = "Example:\n  ticketrail namespace label shop team=billing --remove on-call"
+    )]
+    Label {
+        /// The name
+        name: String,
+        #[command(flatten)]
+        changes: LabelChanges,
+    },
     /// Delete an empty namespace
     #[command(alias = "rm")]
     Delete {

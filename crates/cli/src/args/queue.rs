@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{QueueChanges, QueueOptions};
+use super::{LabelChanges, LabelOptions, QueueChanges, QueueOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
@@ -19,6 +19,8 @@ pub(crate) enum Queue {
         name: String,
         #[command(flatten)]
         settings: QueueOptions,
+        #[command(flatten)]
+        labels: LabelOptions,
     },
     /// List the queues with their counts
     #[command(alias = "ls")]
@@ -34,6 +36,16 @@ pub(crate) enum Queue {
         name: String,
         #[command(flatten)]
         changes: QueueChanges,
+    },
+    /// Set or remove labels of a queue; with neither, show them
+    #[command(
+        after_help = "Example:\n  ticketrail queue label orders team=billing --remove on-call"
+    )]
+    Label {
+        /// The name
+        name: String,
+        #[command(flatten)]
+        changes: LabelChanges,
     },
     /// Delete a queue
     #[command(alias = "rm")]

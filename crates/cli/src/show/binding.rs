@@ -8,16 +8,17 @@ use ticketrail_client::proto::{Binding, HeaderMatch, HeadersMatch};
 
 use super::message::header_text;
 use super::name;
-pub(crate) use ticketrail_console::json::binding::{json, match_word, value};
+pub(crate) use ticketrail_console::json::binding::{json, match_word, value, with_labels};
 
-pub(crate) const TITLES: [&str; 4] = ["EXCHANGE", "KEY", "TO", "HEADERS"];
+pub(crate) const TITLES: [&str; 5] = ["EXCHANGE", "KEY", "TO", "HEADERS", "LABELS"];
 
-pub(crate) fn row(binding: &Binding) -> [String; 4] {
+pub(crate) fn row(binding: &Binding) -> [String; 5] {
     [
         name(&binding.exchange),
         name(&binding.routing_key),
         destination(binding),
         headers(binding),
+        super::labels::in_short(&binding.labels),
     ]
 }
 

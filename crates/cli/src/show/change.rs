@@ -16,6 +16,7 @@ pub(crate) fn line(change: &TopologyChange) -> String {
         ChangeKind::Delete => '-',
     };
     let subject = match &change.subject {
+        Some(Subject::NamespaceItself(_)) => "namespace".to_owned(),
         Some(Subject::Queue(queue)) => format!("queue {}", name(queue)),
         Some(Subject::Exchange(exchange)) => format!("exchange {}", name(exchange)),
         Some(Subject::Binding(binding)) => format!("binding {}", binding::text(binding)),
@@ -66,13 +67,14 @@ pub(crate) fn summary(changes: &[TopologyChange]) -> String {
 
 /// `2 queues, 1 binding`, of one kind of change; empty where there is none.
 pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
-    let words = ["queue", "exchange", "binding"];
-    let mut counts = [0_u64; 3];
+    let words = ["queue", "exchange", "binding", "namespace"];
+    let mut counts = [0_u64; 4];
     for change in changes.iter().filter(|change| change.kind() == kind) {
         match change.subject {
             Some(Subject::Queue(_)) => counts[0] += 1,
             Some(Subject::Exchange(_)) => counts[1] += 1,
             Some(Subject::Binding(_)) => counts[2] += 1,
+            Some(Subject::NamespaceItself(_)) => counts[3] += 1,
             None => {}
         }
     }

@@ -35,6 +35,7 @@ pub(crate) fn pairs(exchange: &Exchange) -> Vec<(&'static str, String)> {
     ];
     let created = time(exchange.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
+    pairs.extend(super::labels::pairs(&exchange.labels));
     pairs
 }
 

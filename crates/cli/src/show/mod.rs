@@ -6,6 +6,7 @@ pub(crate) mod dead_letter;
 pub(crate) mod exchange;
 mod filter;
 pub(crate) mod job;
+pub(crate) mod labels;
 pub(crate) mod lease;
 pub(crate) mod limits;
 pub(crate) mod message;

@@ -1,7 +1,7 @@
 //! Fields of the API as somebody at a terminal knows them: by the options that fill them.
 
 /// Fields, and their options. A part of a field, such as `headers[3].key`, has the same one.
-const OPTIONS: [(&str, &str); 44] = [
+const OPTIONS: [(&str, &str); 47] = [
     ("properties.ttl", "--ttl"),
     ("properties.delay", "--delay"),
     ("properties.deliver_at", "--at"),
@@ -10,6 +10,9 @@ const OPTIONS: [(&str, &str); 44] = [
     ("properties.correlation_id", "--correlation-id"),
     ("properties.reply_to", "--reply-to"),
     ("headers", "--header"),
+    ("labels", "--label"),
+    ("binding.labels", "--label"),
+    ("remove", "--remove"),
     ("settings.lease_duration", "--lease"),
     ("settings.max_deliveries", "--max-deliveries"),
     ("settings.dead_letter.exchange", "--dead-letter-exchange"),

@@ -55,6 +55,7 @@ pub(crate) fn pairs(
     ];
     let created = time(queue.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
+    pairs.extend(super::labels::pairs(&queue.labels));
     pairs.push(("", String::new()));
     pairs.extend(settings_pairs(&settings, until));
     pairs.extend(limits::pairs(&settings));

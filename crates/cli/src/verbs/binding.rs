@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use ticketrail_client::proto::binding::Destination;
-use ticketrail_client::{Binding, BindingFilter, ExchangeType, proto};
+use ticketrail_client::{Binding, BindingFilter, ExchangeType, Labelled, Labels, proto};
 
-use super::Context;
 use super::suggest::quoted;
-use crate::args::{Binding as Verb, BindingOptions, HeadersMatch};
+use super::{Context, labels};
+use crate::args::{Binding as Verb, BindingOptions, HeadersMatch, LabelChanges};
 use crate::failure::{Failure, Result};
 use crate::show;
 
@@ -17,7 +17,10 @@ pub(super) const X_MATCH: &str = "x-match";
 
 pub(super) async fn run(context: &Context, verb: Verb) -> Result {
     match verb {
-        Verb::Create(options) => create(context, &options).await,
+        Verb::Create { binding, labels } => {
+            create(context, &binding, labels::given(&labels.labels)?).await
+        }
+        Verb::Label { binding, changes } => label(context, &binding, &changes).await,
         Verb::List { exchange, queue } => list(context, exchange, queue).await,
         Verb::Delete(options) => delete(context, &options).await,
     }
@@ -50,20 +53,25 @@ fn declared(options: &BindingOptions) -> Result<proto::Binding> {
     })
 }
 
-async fn create(context: &Context, options: &BindingOptions) -> Result {
+async fn create(context: &Context, options: &BindingOptions, labels: Labels) -> Result {
     if options.headers.iter().any(|(key, _)| key == X_MATCH) {
         return Err(Failure::Usage(format!(
             "`{X_MATCH}` is an option here: say --match any, or nothing for all"
         )));
     }
-    let binding = declared(options)?;
+    let also = labels::also_set(&labels);
+    let binding = proto::Binding {
+        labels,
+        ..declared(options)?
+    };
     let response = context.client.create_binding(binding.clone()).await?;
     let text = show::binding::text(&binding);
     let sentence = match response.already_existed {
-        true => format!("binding {text} exists already"),
+        true => format!("binding {text} exists already{also}"),
         false => format!("binding {text} created"),
     };
     let mut object = show::binding::json(&binding);
+    object["labels"] = json!(response.labels);
     object["already_existed"] = response.already_existed.into();
     context.show.done(&sentence, &object)?;
     look_at_key(context, options).await;
@@ -106,12 +114,12 @@ async fn list(context: &Context, exchange: Option<String>, queue: Option<String>
     let filter = exchange.map(BindingFilter::Exchange);
     let filter = filter.or(queue.map(BindingFilter::Queue));
     let bindings = context.client.list_bindings(filter).await?;
-    let mut table = show::table(&show::binding::TITLES);
+    let mut rows = Vec::new();
     for binding in &bindings {
         if context.show.is_json() {
-            context.show.json(&show::binding::json(binding))?;
+            context.show.json(&show::binding::with_labels(binding))?;
         } else {
-            table.add_row(show::binding::row(binding));
+            rows.push(show::binding::row(binding));
         }
     }
     if context.show.is_json() {
@@ -121,7 +129,24 @@ async fn list(context: &Context, exchange: Option<String>, queue: Option<String>
         show::remark(&format!("there are no bindings: {next}"));
         return Ok(());
     }
-    Ok(context.show.line(&show::lines(&table))?)
+    let table = show::table_of(&show::binding::TITLES, &rows, "LABELS");
+    Ok(context.show.line(&table)?)
+}
+
+async fn label(context: &Context, options: &BindingOptions, changes: &LabelChanges) -> Result {
+    let mut binding = declared(options)?;
+    if !binding.headers.is_empty()
+        && let Some(meant) = only_alike(context, &binding).await
+    {
+        binding = meant;
+    }
+    labels::run(
+        context,
+        &context.client,
+        Labelled::Binding(binding),
+        changes,
+    )
+    .await
 }
 
 async fn delete(context: &Context, options: &BindingOptions) -> Result {

@@ -1,10 +1,10 @@
 //! `ticketrail exchange ...`
 
 use serde_json::json;
-use ticketrail_client::{Error, ExchangeSettings, proto};
+use ticketrail_client::{Error, ExchangeSettings, Labelled, Labels, proto};
 
-use super::Context;
 use super::suggest::quoted;
+use super::{Context, labels};
 use crate::args::{Exchange, ExchangeType};
 use crate::failure::{Failure, Result};
 use crate::show;
@@ -16,10 +16,17 @@ pub(super) async fn run(context: &Context, verb: Exchange) -> Result {
             name,
             kind,
             alternate,
-        } => create(context, &name, settings(kind, alternate)).await,
+            labels,
+        } => {
+            let labels = labels::given(&labels.labels)?;
+            create(context, &name, settings(kind, alternate), labels).await
+        }
         Exchange::List => list(context).await,
         Exchange::Show { name } => show(context, &name).await,
         Exchange::Update { name, change } => update(context, &name, change.alternate).await,
+        Exchange::Label { name, changes } => {
+            labels::run(context, &context.client, Labelled::Exchange(name), &changes).await
+        }
         Exchange::Delete {
             name,
             with_bindings,
@@ -41,8 +48,17 @@ pub(super) fn settings(kind: ExchangeType, alternate: Option<String>) -> Exchang
     }
 }
 
-async fn create(context: &Context, name: &str, settings: ExchangeSettings) -> Result {
-    let created = context.client.create_exchange(name, settings).await;
+async fn create(
+    context: &Context,
+    name: &str,
+    settings: ExchangeSettings,
+    labels: Labels,
+) -> Result {
+    let also = labels::also_set(&labels);
+    let created = context
+        .client
+        .create_exchange_with_labels(name, settings, labels)
+        .await;
     let response = created.map_err(|error| match error.reason() {
         "ALREADY_EXISTS" => {
             let hint = differs(name, &error);
@@ -51,7 +67,7 @@ async fn create(context: &Context, name: &str, settings: ExchangeSettings) -> Re
         _ => error.into(),
     })?;
     let sentence = match response.already_existed {
-        true => format!("exchange `{name}` exists already, with these settings"),
+        true => format!("exchange `{name}` exists already, with these settings{also}"),
         false => format!("exchange `{name}` created"),
     };
     let mut object = show::exchange::json(&response.exchange.unwrap_or_default());

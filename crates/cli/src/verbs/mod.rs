@@ -16,6 +16,7 @@ mod exchange;
 mod fate;
 mod health;
 mod init;
+mod labels;
 mod lease;
 mod man;
 mod namespace;
@@ -104,9 +105,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
 fn with_exchange(verb: &Verb) -> &'static str {
     match verb {
         Verb::Publish(_) => "publish --exchange NAME KEY BODY",
-        Verb::Binding(Binding::Create(_)) => "binding create FROM NAME --to-exchange",
+        Verb::Binding(Binding::Create { .. }) => "binding create FROM NAME --to-exchange",
         Verb::Binding(Binding::Delete(_)) => "binding delete FROM NAME --to-exchange",
+        Verb::Binding(Binding::Label { .. }) => "binding label FROM NAME --to-exchange",
         Verb::Queue(Queue::Delete { .. }) => "exchange delete NAME",
+        Verb::Queue(Queue::Label { .. }) => "exchange label NAME",
         // It says which queues have the messages.
         _ => "binding list --exchange NAME",
     }

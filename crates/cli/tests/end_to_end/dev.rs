@@ -32,10 +32,21 @@ impl Dev {
     }
 
     pub(crate) fn of_program(program: &Path, data_dir: &Path, base_port: u16, nodes: u16) -> Self {
+        Self::with_options(program, data_dir, base_port, nodes, &[])
+    }
+
+    pub(crate) fn with_options(
+        program: &Path,
+        data_dir: &Path,
+        base_port: u16,
+        nodes: u16,
+        options: &[&str],
+    ) -> Self {
         let mut process = Command::new(program)
             .args(["dev", "--base-port", &base_port.to_string(), "--data-dir"])
             .arg(data_dir)
             .args(["--nodes", &nodes.to_string()])
+            .args(options)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -8,6 +8,7 @@ mod consume;
 mod dead_letters;
 mod dev;
 mod growing;
+mod labels;
 mod machine;
 mod mended;
 mod mistakes;

@@ -41,6 +41,8 @@ pub struct QueueRow {
     pub stats: QueueStats,
     /// Its settings.
     pub settings: QueueSettings,
+    /// Those of its labels whose keys begin with `tr.`.
+    pub labels: crate::Labels,
 }
 
 /// Whether a queue refuses new messages, since it holds as much as it may: producers wait until there is room.
@@ -85,6 +87,7 @@ impl QueueRow {
             paused: queue.paused,
             full: is_full(&settings, stats),
             stats: *stats,
+            labels: queue.labels,
             settings,
         }
     }

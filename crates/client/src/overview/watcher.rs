@@ -24,6 +24,8 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
 const STATS_AT_ONCE: usize = 16;
 /// How many pages of names are read in one look.
 const PAGES_MAX: usize = 40;
+/// Only these labels are asked for: all of them at each look may be many megabytes.
+const OUR_LABELS: &str = "tr.";
 /// How many nodes are asked.
 const NODES_MAX: usize = 64;
 
@@ -188,7 +190,7 @@ impl Watcher {
         let mut page_token = String::new();
         let mut more = true;
         for _ in 0..PAGES_MAX {
-            let page = client.list_queues_page_with_stats(page_token).await?;
+            let page = client.queues_page(page_token, true, OUR_LABELS).await?;
             let fits = |queue: &Queue| queue.name.contains(&self.filter);
             fitting.extend(page.queues.into_iter().filter(fits));
             page_token = page.next_page_token;

@@ -83,6 +83,13 @@ impl Binding {
         self.0.r#match = HeadersMatch::Any.into();
         self
     }
+
+    /// A label that [`Client::create_binding`] sets, also where the binding exists. Labels do not make it another binding.
+    #[must_use]
+    pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
+        self.0.labels.insert(key.into(), text.into());
+        self
+    }
 }
 
 impl From<Binding> for v1::Binding {
@@ -103,9 +110,11 @@ impl Client {
         &self,
         binding: impl Into<v1::Binding>,
     ) -> Result<v1::CreateBindingResponse> {
+        let binding = binding.into();
+        self.check_labels([&binding.labels]).await?;
         let request = v1::CreateBindingRequest {
             namespace: self.namespace.clone(),
-            binding: Some(binding.into()),
+            binding: Some(binding),
         };
         self.call(Repeat::Always, request, async |channel, request| {
             Self::topology(channel).create_binding(request).await

@@ -17,7 +17,7 @@ impl Client {
     /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
     /// let queue = |name: &str| DeclaredQueue {
     ///     name: name.to_owned(),
-    ///     settings: None,
+    ///     ..DeclaredQueue::default()
     /// };
     /// let topology = Topology {
     ///     queues: vec![queue("orders"), queue("invoices")],
@@ -43,6 +43,13 @@ impl Client {
         mut request: v1::ApplyTopologyRequest,
     ) -> Result<Vec<v1::TopologyChange>> {
         request.namespace = self.namespace.clone();
+        if let Some(topology) = &request.topology {
+            let mut labels = vec![&topology.labels];
+            labels.extend(topology.queues.iter().map(|queue| &queue.labels));
+            labels.extend(topology.exchanges.iter().map(|exchange| &exchange.labels));
+            labels.extend(topology.bindings.iter().map(|binding| &binding.labels));
+            self.check_labels(labels).await?;
+        }
         let repeat = match request.validate_only {
             true => Repeat::Always,
             false => Repeat::IfNothingDone,

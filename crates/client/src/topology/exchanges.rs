@@ -2,7 +2,7 @@
 
 use ticketrail_proto::v1;
 
-use super::PAGE_SIZE;
+use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
@@ -37,10 +37,27 @@ impl Client {
         name: impl Into<String>,
         settings: v1::ExchangeSettings,
     ) -> Result<v1::CreateExchangeResponse> {
+        self.create_exchange_with_labels(name, settings, Labels::new())
+            .await
+    }
+
+    /// The same, and sets these labels in the same step, also on an exchange that exists. Its other labels stay.
+    ///
+    /// # Errors
+    ///
+    /// As without labels, and as [`update_labels`](Client::update_labels).
+    pub async fn create_exchange_with_labels(
+        &self,
+        name: impl Into<String>,
+        settings: v1::ExchangeSettings,
+        labels: Labels,
+    ) -> Result<v1::CreateExchangeResponse> {
+        self.check_labels([&labels]).await?;
         let request = v1::CreateExchangeRequest {
             namespace: self.namespace.clone(),
             name: name.into(),
             settings: Some(settings),
+            labels,
         };
         self.call(Repeat::Always, request, async |channel, request| {
             Self::topology(channel).create_exchange(request).await

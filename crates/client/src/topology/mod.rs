@@ -3,11 +3,13 @@
 mod bindings;
 mod declared;
 mod exchanges;
+mod labels;
 mod namespaces;
 mod queues;
 mod target;
 
 pub use bindings::Binding;
+pub use labels::{Labelled, Labels};
 pub use target::Target;
 
 /// How many items a page of a listing asks for.

@@ -2,7 +2,7 @@
 
 use ticketrail_proto::v1;
 
-use super::PAGE_SIZE;
+use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
@@ -17,7 +17,24 @@ impl Client {
         &self,
         name: impl Into<String>,
     ) -> Result<v1::CreateNamespaceResponse> {
-        let request = v1::CreateNamespaceRequest { name: name.into() };
+        self.create_namespace_with_labels(name, Labels::new()).await
+    }
+
+    /// The same, and sets these labels in the same step, also on a namespace that exists. Its other labels stay.
+    ///
+    /// # Errors
+    ///
+    /// As without labels, and as [`update_labels`](Client::update_labels).
+    pub async fn create_namespace_with_labels(
+        &self,
+        name: impl Into<String>,
+        labels: Labels,
+    ) -> Result<v1::CreateNamespaceResponse> {
+        self.check_labels([&labels]).await?;
+        let request = v1::CreateNamespaceRequest {
+            name: name.into(),
+            labels,
+        };
         self.call(Repeat::Always, request, async |channel, request| {
             Self::topology(channel).create_namespace(request).await
         })

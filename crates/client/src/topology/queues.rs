@@ -2,7 +2,7 @@
 
 use ticketrail_proto::v1;
 
-use super::PAGE_SIZE;
+use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
@@ -20,10 +20,27 @@ impl Client {
         name: impl Into<String>,
         settings: v1::QueueSettings,
     ) -> Result<v1::CreateQueueResponse> {
+        self.create_queue_with_labels(name, settings, Labels::new())
+            .await
+    }
+
+    /// The same, and sets these labels in the same step, also on a queue that exists. Its other labels stay.
+    ///
+    /// # Errors
+    ///
+    /// As without labels, and as [`update_labels`](Client::update_labels).
+    pub async fn create_queue_with_labels(
+        &self,
+        name: impl Into<String>,
+        settings: v1::QueueSettings,
+        labels: Labels,
+    ) -> Result<v1::CreateQueueResponse> {
+        self.check_labels([&labels]).await?;
         let request = v1::CreateQueueRequest {
             namespace: self.namespace.clone(),
             name: name.into(),
             settings: Some(settings),
+            labels,
         };
         self.call(Repeat::Always, request, async |channel, request| {
             Self::topology(channel).create_queue(request).await
@@ -59,7 +76,7 @@ impl Client {
         &self,
         page_token: impl Into<String>,
     ) -> Result<v1::ListQueuesResponse> {
-        self.queues_page(page_token.into(), false).await
+        self.queues_page(page_token.into(), false, "").await
     }
 
     /// The same with the counts of each queue, as `stats`. A cluster of release 0.1.0 leaves them out.
@@ -71,19 +88,21 @@ impl Client {
         &self,
         page_token: impl Into<String>,
     ) -> Result<v1::ListQueuesResponse> {
-        self.queues_page(page_token.into(), true).await
+        self.queues_page(page_token.into(), true, "").await
     }
 
-    async fn queues_page(
+    pub(crate) async fn queues_page(
         &self,
         page_token: String,
         with_stats: bool,
+        label_prefix: &str,
     ) -> Result<v1::ListQueuesResponse> {
         let request = v1::ListQueuesRequest {
             namespace: self.namespace.clone(),
             page_size: Some(PAGE_SIZE),
             page_token,
             with_stats,
+            label_prefix: label_prefix.to_owned(),
             ..Default::default()
         };
         self.call(Repeat::Always, request, async |channel, request| {

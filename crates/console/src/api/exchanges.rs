@@ -49,7 +49,7 @@ async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<ExchangeName>)
     let bindings = page.bindings.iter().take(DRAWN_MAX);
     Ok(Json(json!({
         "exchange": exchange::json(&found),
-        "bindings": bindings.map(binding::json).collect::<Vec<_>>(),
+        "bindings": bindings.map(binding::with_labels).collect::<Vec<_>>(),
     })))
 }
 

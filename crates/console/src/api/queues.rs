@@ -29,7 +29,8 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let to_it = BindingFilter::Queue(of.queue.clone());
-    let (found, stats, holders, bindings) = try_join!(
+    let (namespace, found, stats, holders, bindings) = try_join!(
+        client.get_namespace(&of.namespace),
         client.get_queue(&of.queue),
         client.queue_stats(&of.queue),
         client.lease_holders(&of.queue),
@@ -38,8 +39,9 @@ async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) ->
     let holders = holders.holders.iter();
     Ok(Json(json!({
         "queue": queue::json(&found, Some(&stats)),
+        "namespace_labels": namespace.labels,
         "holders": holders.map(|holder| lease::json(&of.queue, holder)).collect::<Vec<_>>(),
-        "bindings": bindings.iter().take(DRAWN_MAX).map(binding::json).collect::<Vec<_>>(),
+        "bindings": bindings.iter().take(DRAWN_MAX).map(binding::with_labels).collect::<Vec<_>>(),
         "binding_count": bindings.len(),
     })))
 }
@@ -71,6 +73,7 @@ async fn change_settings(State(shared): State<Arc<Shared>>, Json(wanted): Json<C
     let declared = DeclaredQueue {
         name: wanted.of.queue.clone(),
         settings: Some(changed.clone()),
+        ..DeclaredQueue::default()
     };
     let request = ApplyTopologyRequest {
         topology: Some(Topology {

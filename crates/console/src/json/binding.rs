@@ -32,6 +32,13 @@ pub fn json(binding: &Binding) -> Value {
     })
 }
 
+/// The same with its labels, where it comes from a call that tells them.
+pub fn with_labels(binding: &Binding) -> Value {
+    let mut object = json(binding);
+    object["labels"] = json!(binding.labels);
+    object
+}
+
 /// The value that a header must have; none where any will do.
 pub fn value(header: &HeaderMatch) -> Option<HeaderValue> {
     let value = header.value.clone()?.value?;

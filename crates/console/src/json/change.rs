@@ -15,6 +15,7 @@ pub fn json(change: &TopologyChange) -> Value {
         ChangeKind::Delete => "delete",
     };
     let (subject, value) = match &change.subject {
+        Some(Subject::NamespaceItself(_)) => ("namespace", true.into()),
         Some(Subject::Queue(queue)) => ("queue", queue.as_str().into()),
         Some(Subject::Exchange(exchange)) => ("exchange", exchange.as_str().into()),
         Some(Subject::Binding(binding)) => ("binding", binding::json(binding)),

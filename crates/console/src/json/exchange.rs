@@ -16,6 +16,7 @@ pub fn json(exchange: &Exchange) -> Value {
         "alternate_exchange": alternate(&settings),
         "bindings": exchange.bindings,
         "unroutable": exchange.unroutable,
+        "labels": exchange.labels,
         "created_at": time(exchange.created_at.as_ref()),
     })
 }

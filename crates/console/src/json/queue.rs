@@ -22,6 +22,7 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "active_consumer": queue.active_consumer.as_ref().map(|active| json!({
             "session_id": hex(&active.session_id), "client": active.client, "node_id": active.node_id,
         })),
+        "labels": queue.labels,
         "settings": queue.settings.as_ref().map(settings_json),
         "stats": stats.map(stats_json),
     })

@@ -9,6 +9,7 @@ use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
 
 use crate::json::hex;
 use crate::json::node::role;
+use crate::playground::is_played;
 
 /// Ages that differ by less are those of the same message: they come from two clocks.
 const SAME_AGE_MS: u64 = 1_500;
@@ -74,6 +75,8 @@ pub(super) struct Queue {
     bytes: u64,
     paused: bool,
     full: bool,
+    /// A playground made it.
+    played: bool,
     /// Messages a second: come, acknowledged, and delivered again since they had failed.
     pub(super) came: f64,
     pub(super) done: f64,
@@ -271,6 +274,7 @@ fn queue(row: QueueRow, at: u64, known: Option<&(Queue, u64, u64)>) -> Queue {
         bytes: stats.bytes,
         paused: row.paused,
         full: row.full,
+        played: is_played(&row.namespace, &row.labels),
         came: rounded(row.published_per_second.unwrap_or_default()),
         done: rounded(row.acknowledged_per_second.unwrap_or_default()),
         failed: rounded(failed),

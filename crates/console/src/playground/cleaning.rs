@@ -1,28 +1,48 @@
-//! Nothing of a session is left: neither of one that ends, nor of those that a killed console left behind.
+//! Nothing of a session is left: neither of one that ends, nor of those that a killed console left behind. Nothing else is deleted: a
+//! namespace, queue or exchange is a playground's by its label, never by its name.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use ticketrail_client::{Client, Code, Error, Reason, Result};
+use ticketrail_client::proto::Namespace;
+use ticketrail_client::{Client, Code, Error, Labelled, Labels, Reason, Result};
 use tokio::time::sleep;
 
-use super::names::is_of_a_session;
+use super::names::{is_played, labels_of};
 
 const TRIES: u32 = 10;
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// Namespaces without queues that are older than this are what a killed console left.
+/// Namespaces of playgrounds that are older than this, and have lost their queues, are what a killed console left.
 const LEFT_BEHIND_S: i64 = 180;
 
-/// Deletes all queues and exchanges of the client's namespace.
+/// Makes the client's namespace for a session, or finds it made for that. None where somebody else has one of this name.
+pub(super) async fn claim(client: &Client) -> Result<Option<Namespace>> {
+    let name = client.namespace();
+    match client.get_namespace(name).await {
+        Ok(there) => Ok(is_played(name, &there.labels).then_some(there)),
+        Err(error) if error.is(Reason::NamespaceNotFound) => {
+            let made = client.create_namespace_with_labels(name, labels_of(name));
+            Ok(made.await?.namespace)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Deletes the queues and exchanges that a playground made in the client's namespace.
 pub(super) async fn delete_all(client: &Client) -> Result<()> {
     let is_gone = |error: &Error| error.code() == Code::NotFound;
-    for queue in client.list_queues().await? {
+    let is_ours = |labels: &Labels| is_played(client.namespace(), labels);
+    let queues = client.list_queues().await?.into_iter();
+    for queue in queues.filter(|queue| is_ours(&queue.labels)) {
         match client.delete_queue(queue.name).await {
             Err(error) if !is_gone(&error) => return Err(error),
             _ => {}
         }
     }
-    for exchange in client.list_exchanges().await? {
+    let exchanges = client.list_exchanges().await?.into_iter();
+    for exchange in exchanges.filter(|exchange| is_ours(&exchange.labels)) {
         match client.delete_exchange(exchange.name, true).await {
+            // An exchange of somebody else leads to it.
+            Err(error) if error.is(Reason::ExchangeInUse) => {}
             Err(error) if !is_gone(&error) => return Err(error),
             _ => {}
         }
@@ -30,15 +50,11 @@ pub(super) async fn delete_all(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// Removes a namespace with all that is in it, through an election if need be.
+/// Removes a playground's namespace with what it made there, through an election if need be.
 pub(super) async fn clean(client: &Client, namespace: &str) {
     let client = client.with_namespace(namespace);
     for _ in 0..TRIES {
-        let cleaned = async {
-            delete_all(&client).await?;
-            client.delete_namespace(namespace).await.map(drop)
-        };
-        match cleaned.await {
+        match clean_once(&client).await {
             Ok(()) => return,
             Err(error) if error.is(Reason::NamespaceNotFound) => return,
             Err(error) => tracing::debug!(%error, namespace, "cleaning up once more"),
@@ -47,31 +63,48 @@ pub(super) async fn clean(client: &Client, namespace: &str) {
     }
 }
 
-/// Removes what killed consoles left: their queues have ended by themselves.
-pub(super) async fn sweep(client: &Client) {
+async fn clean_once(client: &Client) -> Result<()> {
+    let name = client.namespace();
+    if !is_played(name, &client.get_namespace(name).await?.labels) {
+        return Ok(());
+    }
+    delete_all(client).await?;
+    match client.delete_namespace(name).await {
+        Err(error) if error.is(Reason::NamespaceNotEmpty) && !has_played_queues(client).await? => {
+            // Somebody made something of their own in it: it is theirs from now on.
+            let ours = labels_of(name).into_keys().collect();
+            let given = client.update_labels(Labelled::Namespace, Labels::new(), ours);
+            given.await.map(drop)
+        }
+        deleted => deleted.map(drop),
+    }
+}
+
+async fn has_played_queues(client: &Client) -> Result<bool> {
+    let queues = client.list_queues().await?;
+    Ok(queues
+        .iter()
+        .any(|queue| is_played(client.namespace(), &queue.labels)))
+}
+
+/// Removes what killed consoles left: their queues have ended by themselves. `own` is the namespace of the session that begins.
+pub(super) async fn sweep(client: &Client, own: &Namespace) {
     let Ok(namespaces) = client.list_namespaces().await else {
         return;
     };
-    let now = SystemTime::now();
-    let now = prost_types::Timestamp::from(now).seconds;
-    for namespace in namespaces {
-        let created = namespace.created_at.map_or(now, |created| created.seconds);
-        if !may_be_left_behind(&namespace.name, now - created) {
-            continue;
-        }
+    for namespace in namespaces.iter().filter(|one| may_be_left_behind(one, own)) {
         let left = client.with_namespace(&namespace.name);
-        if left
-            .list_queues()
-            .await
-            .is_ok_and(|queues| queues.is_empty())
-        {
+        if has_played_queues(&left).await.is_ok_and(|has| !has) {
             clean(client, &namespace.name).await;
         }
     }
 }
 
-fn may_be_left_behind(namespace: &str, age_s: i64) -> bool {
-    is_of_a_session(namespace) && age_s >= LEFT_BEHIND_S
+/// Both times are the cluster's: the clock of this machine may be wrong.
+fn may_be_left_behind(namespace: &Namespace, own: &Namespace) -> bool {
+    let times = namespace.created_at.zip(own.created_at);
+    is_played(&namespace.name, &namespace.labels)
+        && times.is_some_and(|(then, now)| now.seconds - then.seconds >= LEFT_BEHIND_S)
 }
 
 #[cfg(test)]
@@ -79,22 +112,26 @@ mod tests {
     use super::*;
     use crate::playground::names::namespace_of;
 
-    #[test]
-    fn only_old_namespaces_of_sessions_are_swept() {
-        for id in [1, u64::from(u32::MAX)] {
-            assert!(may_be_left_behind(&namespace_of(id), 180));
-            assert!(!may_be_left_behind(&namespace_of(id), 179));
+    fn made(id: u64, seconds: i64, labels: Labels) -> Namespace {
+        Namespace {
+            name: namespace_of(id),
+            created_at: Some(prost_types::Timestamp { seconds, nanos: 0 }),
+            labels,
         }
-        for of_somebody in [
-            "default",
-            "playground",
-            "playground-1",
-            "playground-payments",
-            "playground-0000002A",
-            "playground-0000002a0",
-            "my-playground-0000002a",
-        ] {
-            assert!(!may_be_left_behind(of_somebody, 86_400), "{of_somebody}");
+    }
+
+    #[test]
+    fn only_what_has_the_label_and_is_old_by_the_clusters_clock_is_swept() {
+        let played = |id, seconds| made(id, seconds, labels_of(&namespace_of(id)));
+        // One cluster is decades behind this machine, and one is ahead.
+        for now in [1_000, 1 << 40] {
+            let own = played(1, now);
+            assert!(may_be_left_behind(&played(2, now - 180), &own));
+            assert!(!may_be_left_behind(&played(2, now - 179), &own));
+            assert!(!may_be_left_behind(&own, &own));
+            for of_somebody in [Labels::new(), labels_of(&namespace_of(3))] {
+                assert!(!may_be_left_behind(&made(2, 0, of_somebody), &own));
+            }
         }
     }
 }

@@ -29,6 +29,7 @@ use ticketrail_client::Client;
 
 use crate::Shared;
 use crate::api::{Answer, Refused};
+pub(crate) use names::is_played;
 use session::Session;
 use settings::Settings;
 

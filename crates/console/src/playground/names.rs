@@ -1,6 +1,10 @@
 //! What things are called in a playground.
 
-/// Namespaces of playgrounds begin so.
+use ticketrail_client::Labels;
+
+/// By this label alone a playground knows what is its own.
+const LABEL: &str = "tr.playground";
+/// Namespaces of playgrounds begin so. Those of people may, too.
 const NAMESPACE: &str = "playground-";
 /// Where messages go that nobody could work on.
 pub(super) const DEAD: &str = "dead";
@@ -13,8 +17,13 @@ pub(super) fn namespace_of(id: u64) -> String {
     format!("{NAMESPACE}{id:08x}")
 }
 
-/// Whether a session would have this namespace: people may begin the names of theirs alike.
-pub(super) fn is_of_a_session(namespace: &str) -> bool {
-    let digits = namespace.strip_prefix(NAMESPACE).unwrap_or_default();
-    u32::from_str_radix(digits, 16).is_ok_and(|id| namespace_of(id.into()) == namespace)
+/// The labels of all that the session of this namespace makes.
+pub(super) fn labels_of(namespace: &str) -> Labels {
+    Labels::from([(LABEL.to_owned(), namespace.to_owned())])
+}
+
+/// Whether a playground made the namespace, or the queue or exchange in it, that has these labels. The label names its namespace, so that
+/// what somebody exports from a playground and applies elsewhere is theirs.
+pub(crate) fn is_played(namespace: &str, labels: &Labels) -> bool {
+    labels.get(LABEL).is_some_and(|text| text == namespace)
 }

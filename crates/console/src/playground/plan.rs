@@ -6,7 +6,7 @@ use ticketrail_client::{
     RetryBackoff, Target,
 };
 
-use super::names::DEAD;
+use super::names::{DEAD, labels_of};
 use super::settings::{Exchange, Overflow, Settings};
 
 /// Failures until a message is given up.
@@ -130,10 +130,11 @@ impl Plan {
     }
 
     /// All that must be there.
-    pub(super) fn topology(&self, settings: &Settings) -> Topology {
+    pub(super) fn topology(&self, namespace: &str, settings: &Settings) -> Topology {
         let queue = |name: &str, settings| DeclaredQueue {
             name: name.to_owned(),
             settings: Some(settings),
+            labels: labels_of(namespace),
         };
         let mut queues = vec![queue(DEAD, dead())];
         queues.extend(self.queues.iter().map(|name| queue(name, work(settings))));
@@ -143,6 +144,7 @@ impl Plan {
                 r#type: self.kind.into(),
                 ..ExchangeSettings::default()
             }),
+            labels: labels_of(namespace),
         });
         let bindings = self.bindings.iter().map(|rule| {
             let binding = Binding::to_queue(self.exchange.unwrap_or_default(), rule.queue);
@@ -155,6 +157,7 @@ impl Plan {
             queues,
             exchanges: exchanges.into_iter().collect(),
             bindings: bindings.map(Into::into).collect(),
+            ..Topology::default()
         }
     }
 

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
 
 use super::actors::{look, send, work};
-use super::cleaning::{clean, delete_all, sweep};
+use super::cleaning::{claim, clean, delete_all, sweep};
 use super::names::namespace_of;
 use super::plan::Plan;
 use super::settings::Settings;
@@ -129,8 +129,13 @@ async fn play(
         .timeout(Duration::from_secs(5))
         .namespace(namespace)
         .connect_lazy(client.endpoints())?;
-    sweep(&client).await;
-    client.create_namespace(namespace).await?;
+    let Some(own) = claim(&client).await? else {
+        tally.trouble(&format!(
+            "the namespace `{namespace}` is somebody else's: load the page again"
+        ));
+        return Ok(());
+    };
+    sweep(&client, &own).await;
     let mut turned = turned.clone();
     let (mut senders, mut workers) = (JoinSet::new(), JoinSet::new());
     let mut before: Option<Settings> = None;
@@ -191,7 +196,7 @@ async fn play(
 
 async fn declare(client: &Client, plan: &Plan, settings: &Settings) -> Result<()> {
     let request = ApplyTopologyRequest {
-        topology: Some(plan.topology(settings)),
+        topology: Some(plan.topology(client.namespace(), settings)),
         ..ApplyTopologyRequest::default()
     };
     client.apply_topology(request).await.map(drop)

@@ -7,7 +7,7 @@ use crate::command::DeleteExchange;
 use crate::id::ExchangeId;
 use crate::limits::IN_USE_TOLD_MAX;
 use crate::outcome::{Outcome, Rejection};
-use crate::row::RowKey;
+use crate::row::{LabelsOf, RowKey};
 use crate::state::State;
 
 impl State {
@@ -35,7 +35,9 @@ impl State {
         self.arrows.remove_alternate(id, exchange.row.alternate);
         for (number, binding) in exchange.bindings.iter() {
             self.arrows.remove(id, *number, binding.to);
+            self.labels.remove(&LabelsOf::Binding(id, *number));
         }
+        self.labels.remove(&LabelsOf::Exchange(id));
         self.binding_count = self
             .binding_count
             .saturating_sub(exchange.bindings.len() as u64);

@@ -7,6 +7,7 @@ use crate::command::DeleteNamespace;
 use crate::id::JobId;
 use crate::limits;
 use crate::outcome::{Outcome, Rejection};
+use crate::row::LabelsOf;
 use crate::state::State;
 
 impl State {
@@ -33,6 +34,7 @@ impl State {
         for producer in self.namespaces.remove(name).unwrap_or_default().producers {
             self.forget_producer(producer);
         }
+        self.labels.remove(&LabelsOf::Namespace(name.clone()));
         let jobs = self.jobs.iter();
         let jobs = jobs.filter(|(_, job)| job.namespace == *name);
         for job in jobs.map(|(id, _)| *id).collect::<Vec<JobId>>() {

@@ -9,7 +9,7 @@ use crate::event::{Event, SessionEnd};
 use crate::id::{ExchangeId, QueueId, SessionId};
 use crate::outcome::{Outcome, Rejection};
 use crate::queue::Queue;
-use crate::row::RouteTarget;
+use crate::row::{LabelsOf, RouteTarget};
 use crate::state::State;
 
 impl State {
@@ -73,6 +73,7 @@ impl State {
 
     fn remove_queue(&mut self, queue: Queue) {
         queue.dismantle(&mut self.context);
+        self.labels.remove(&LabelsOf::Queue(queue.id));
         if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
             namespace.queues.remove(&*queue.name);
         }

@@ -10,6 +10,7 @@ mod cancel_delayed;
 mod change_job;
 mod create_binding;
 mod create_exchange;
+mod create_labelled;
 mod create_namespace;
 mod create_queue;
 mod delete_binding;
@@ -33,6 +34,7 @@ mod set_version;
 mod settle;
 mod start_job;
 mod update_exchange;
+mod update_labels;
 mod update_queue;
 
 use crate::command::Command;
@@ -78,6 +80,8 @@ impl State {
             Command::DeleteExchange(command) => self.delete_exchange(command),
             Command::CreateBinding(command) => self.create_binding(command),
             Command::DeleteBinding(command) => self.delete_binding(command),
+            Command::CreateLabelled(command) => self.create_labelled(command),
+            Command::UpdateLabels(command) => self.update_labels(command),
             Command::OpenProducer(command) => self.open_producer(command),
             Command::DeleteProducer(command) => self.delete_producer(command),
             Command::Publish(command) => self.publish(at, command, headers),

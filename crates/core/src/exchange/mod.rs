@@ -49,7 +49,7 @@ pub struct ExchangeSettings {
 }
 
 /// A rule by which an exchange sends messages on.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Binding {
     /// Name of the exchange.
     pub exchange: String,
@@ -60,7 +60,7 @@ pub struct Binding {
 }
 
 /// Where a binding leads to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Destination {
     /// To the queue of this name.
     Queue(String),

@@ -194,3 +194,41 @@ fn that_copy_many_publishes() {
     bench.look("q0");
     bench.report();
 }
+
+/// Each change packs all labels of its binding anew, and a deletion frees those of thousands.
+#[test]
+fn with_many_labels() {
+    let mut bench = Bench::new("bindings with many labels");
+    bench.apply(
+        "declare",
+        [
+            create_exchange("x", ExchangeType::Topic),
+            create_queue("q", |_| {}),
+        ],
+    );
+    let keys: Vec<String> = (0..limits::LABELS_MAX).map(|n| format!("{n:04}")).collect();
+    let labels: Labels = keys
+        .iter()
+        .map(|key| (key.as_str(), "some twenty letters"))
+        .collect();
+    let bound = |n| {
+        let Command::CreateBinding(binding) = bind("x", Destination::Queue("q".into()), by_key(n))
+        else {
+            unreachable!("that is what `bind` makes");
+        };
+        Command::CreateLabelled(CreateLabelled {
+            creation: Creation::Binding(binding),
+            labels: labels.clone(),
+        })
+    };
+    bench.apply("bind", (0..size().min(1_000_000) / 200).map(bound));
+    bench.checkpoint();
+    let delete = Command::DeleteExchange(DeleteExchange {
+        namespace: NAMESPACE.into(),
+        exchange: "x".into(),
+        with_bindings: true,
+    });
+    bench.repeat("delete", &delete);
+    assert!(!bench.state.has_labels());
+    report_unbound(bench);
+}

@@ -1,5 +1,6 @@
 //! Random commands from a seed: mostly sensible, sometimes wild.
 
+mod labels;
 mod letters;
 mod programs;
 pub(crate) mod routing;
@@ -158,7 +159,7 @@ impl Generator {
     }
 
     pub(crate) fn command(&mut self, state: &State) -> Command {
-        match self.random.below(124) {
+        match self.random.below(127) {
             0..=24 => self.publish(state),
             25..=34 => self.receive(),
             35..=64 => self.settle(),
@@ -196,6 +197,7 @@ impl Generator {
             }),
             99 => self.rare(),
             100..=111 => self.routing(),
+            112..=114 => self.labels(),
             _ => self.letters(state),
         }
     }

@@ -116,6 +116,8 @@ reasons! {
     TooManyExchanges = "TOO_MANY_EXCHANGES" => ResourceExhausted,
     /// The cluster has as many bindings as it may.
     TooManyBindings = "TOO_MANY_BINDINGS" => ResourceExhausted,
+    /// The labels of the cluster take as many bytes as they may.
+    TooManyLabels = "TOO_MANY_LABELS" => ResourceExhausted,
     /// The cluster has as many producers as it may.
     TooManyProducers = "TOO_MANY_PRODUCERS" => ResourceExhausted,
     /// The cluster has as many attached consumers as it may.

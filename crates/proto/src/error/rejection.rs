@@ -191,6 +191,7 @@ fn too_many(what: &str, limit: u64) -> Problem {
         "queues" => Reason::TooManyQueues,
         "exchanges" => Reason::TooManyExchanges,
         "bindings" => Reason::TooManyBindings,
+        "bytes of labels" => Reason::TooManyLabels,
         "producers" | "producer names" => Reason::TooManyProducers,
         "nodes" => Reason::TooManyNodes,
         "jobs" => Reason::TooManyJobs,

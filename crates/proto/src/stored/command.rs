@@ -3,24 +3,23 @@
 mod letters;
 mod publish;
 mod settle;
+mod topology;
 
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
-    AdmitNode, AttachConsumer, Bootstrap, CreateBinding, CreateExchange, CreateNamespace,
-    CreateQueue, DeleteBinding, DeleteExchange, DeleteNamespace, DeleteProducer, DeleteQueue,
-    DetachConsumer, NodeBooted, OpenProducer, ProducerPast, PurgeQueue, PurgeRest, Receive,
-    RetireNode, SessionsLost, SetPrefetch, SetVersion, Settle, UpdateExchange, UpdateQueue,
+    AdmitNode, AttachConsumer, Bootstrap, DeleteBinding, DeleteExchange, DeleteNamespace,
+    DeleteProducer, DeleteQueue, DetachConsumer, NodeBooted, OpenProducer, ProducerPast,
+    PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch, SetVersion, Settle,
+    UpdateExchange, UpdateQueue,
 };
-use ticketrail_core::{
-    BootId, Command, DiskId, ExchangeSettings, NodeId, Offset, ProducerId, QueueId, SessionId,
-};
+use ticketrail_core::{BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId};
 
 use self::publish::{publish, publish_from};
 use self::settle::{settle_range, settle_range_from};
 use super::bodies::run_routes;
 use super::error::{DecodeError, required};
-use super::exchange::{binding, binding_from, exchange_type, exchange_type_from};
+use super::exchange::{binding, binding_from};
 use super::parts::{client, client_from, id128, id128_from, owner, owner_from};
 use crate::store;
 use crate::store::command::Kind;
@@ -107,17 +106,11 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             hash_seed: c.hash_seed,
         }),
         Command::SetVersion(c) => Kind::SetVersion(store::SetVersion { version: c.version }),
-        Command::CreateNamespace(c) => Kind::CreateNamespace(store::CreateNamespace {
-            namespace: c.namespace.clone(),
-        }),
+        Command::CreateNamespace(c) => Kind::CreateNamespace(topology::create_namespace(c)),
         Command::DeleteNamespace(c) => Kind::DeleteNamespace(store::DeleteNamespace {
             namespace: c.namespace.clone(),
         }),
-        Command::CreateQueue(c) => Kind::CreateQueue(store::CreateQueue {
-            namespace: c.namespace.clone(),
-            queue: c.queue.clone(),
-            settings: Some((&c.settings).into()),
-        }),
+        Command::CreateQueue(c) => Kind::CreateQueue(topology::create_queue(c)),
         Command::UpdateQueue(c) => Kind::UpdateQueue(store::UpdateQueue {
             namespace: c.namespace.clone(),
             queue: c.queue.clone(),
@@ -145,12 +138,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::ChangeJob(c) => Kind::ChangeJob(letters::change_job(c)),
         Command::CancelDelayed(c) => Kind::CancelDelayed(letters::cancel_delayed(c)),
         Command::EndLeases(c) => Kind::EndLeases(letters::end_leases(c)),
-        Command::CreateExchange(c) => Kind::CreateExchange(store::CreateExchange {
-            namespace: c.namespace.clone(),
-            exchange: c.exchange.clone(),
-            r#type: exchange_type(c.settings.kind) as i32,
-            alternate_exchange: c.settings.alternate_exchange.clone(),
-        }),
+        Command::CreateExchange(c) => Kind::CreateExchange(topology::create_exchange(c)),
         Command::UpdateExchange(c) => Kind::UpdateExchange(store::UpdateExchange {
             namespace: c.namespace.clone(),
             exchange: c.exchange.clone(),
@@ -161,14 +149,13 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             exchange: c.exchange.clone(),
             with_bindings: c.with_bindings,
         }),
-        Command::CreateBinding(c) => Kind::CreateBinding(store::CreateBinding {
-            namespace: c.namespace.clone(),
-            binding: Some(binding(&c.binding)),
-        }),
+        Command::CreateBinding(c) => Kind::CreateBinding(topology::create_binding(c)),
         Command::DeleteBinding(c) => Kind::DeleteBinding(store::DeleteBinding {
             namespace: c.namespace.clone(),
             binding: Some(binding(&c.binding)),
         }),
+        Command::CreateLabelled(c) => Kind::CreateLabelled(topology::create_labelled(c)),
+        Command::UpdateLabels(c) => Kind::UpdateLabels(topology::update_labels(c)),
         Command::OpenProducer(c) => Kind::OpenProducer(store::OpenProducer {
             namespace: c.namespace.clone(),
             name: c.name.clone(),
@@ -244,17 +231,11 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             hash_seed: c.hash_seed,
         }),
         Kind::SetVersion(c) => Command::SetVersion(SetVersion { version: c.version }),
-        Kind::CreateNamespace(c) => Command::CreateNamespace(CreateNamespace {
-            namespace: c.namespace,
-        }),
+        Kind::CreateNamespace(c) => Command::CreateNamespace(topology::create_namespace_from(c)),
         Kind::DeleteNamespace(c) => Command::DeleteNamespace(DeleteNamespace {
             namespace: c.namespace,
         }),
-        Kind::CreateQueue(c) => Command::CreateQueue(CreateQueue {
-            namespace: c.namespace,
-            queue: c.queue,
-            settings: required(c.settings, "CreateQueue.settings")?.try_into()?,
-        }),
+        Kind::CreateQueue(c) => Command::CreateQueue(topology::create_queue_from(c)?),
         Kind::UpdateQueue(c) => Command::UpdateQueue(UpdateQueue {
             namespace: c.namespace,
             queue: c.queue,
@@ -282,14 +263,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
         Kind::ChangeJob(c) => Command::ChangeJob(letters::change_job_from(c)?),
         Kind::CancelDelayed(c) => Command::CancelDelayed(letters::cancel_delayed_from(c)),
         Kind::EndLeases(c) => Command::EndLeases(letters::end_leases_from(c)),
-        Kind::CreateExchange(c) => Command::CreateExchange(CreateExchange {
-            namespace: c.namespace,
-            exchange: c.exchange,
-            settings: ExchangeSettings {
-                kind: exchange_type_from(c.r#type)?,
-                alternate_exchange: c.alternate_exchange,
-            },
-        }),
+        Kind::CreateExchange(c) => Command::CreateExchange(topology::create_exchange_from(c)?),
         Kind::UpdateExchange(c) => Command::UpdateExchange(UpdateExchange {
             namespace: c.namespace,
             exchange: c.exchange,
@@ -300,14 +274,13 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             exchange: c.exchange,
             with_bindings: c.with_bindings,
         }),
-        Kind::CreateBinding(c) => Command::CreateBinding(CreateBinding {
-            namespace: c.namespace,
-            binding: binding_from(required(c.binding, "CreateBinding.binding")?)?,
-        }),
+        Kind::CreateBinding(c) => Command::CreateBinding(topology::create_binding_from(c)?),
         Kind::DeleteBinding(c) => Command::DeleteBinding(DeleteBinding {
             namespace: c.namespace,
             binding: binding_from(required(c.binding, "DeleteBinding.binding")?)?,
         }),
+        Kind::CreateLabelled(c) => Command::CreateLabelled(topology::create_labelled_from(c)?),
+        Kind::UpdateLabels(c) => Command::UpdateLabels(topology::update_labels_from(c)?),
         Kind::OpenProducer(c) => Command::OpenProducer(OpenProducer {
             namespace: c.namespace,
             name: c.name,

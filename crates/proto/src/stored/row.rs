@@ -13,6 +13,7 @@ use ticketrail_core::{
 use super::error::{DecodeError, required};
 use super::exchange::{exchange_type, exchange_type_from, rule, rule_from};
 use super::job::{job, job_from};
+use super::labels::{labels, labels_from};
 use super::parts::{id128, id128_from};
 use super::row_columns::{runs, runs_from, spans, spans_from};
 use super::row_consumers::{attempt, attempt_from, lease, lease_from, session, session_from};
@@ -62,6 +63,9 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Binding(row) => Kind::Binding(binding(row)),
         Row::Job(row) => Kind::Job(job(row)),
         Row::Requests(all) => Kind::Requests(requests(all)),
+        Row::Labels(all) => Kind::Labels(store::LabelsRow {
+            labels: labels(all),
+        }),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -204,6 +208,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Attempt(row) => Row::Attempt(attempt_from(row)?),
         Kind::Runs(row) => Row::Runs(runs_from(&row)?),
         Kind::Spans(row) => Row::Spans(spans_from(&row)?),
+        Kind::Labels(row) => Row::Labels(labels_from(&row.labels)),
         Kind::Exchange(row) => Row::Exchange(ExchangeRow {
             namespace: row.namespace,
             name: row.name,

@@ -1,7 +1,7 @@
 //! Keys of rows: bytes that sort as [`RowKey`] does. The kinds' numbers are the field numbers of
 //! `store.v1.Row`, which says what the missing ones are reserved for.
 
-use ticketrail_core::row::RowKey;
+use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, SessionId};
 
 use super::DecodeError;
@@ -32,6 +32,7 @@ const SCHEDULED_SPANS: u8 = 28;
 const EXPIRY_SPANS: u8 = 29;
 const JOB: u8 = 30;
 const REQUESTS: u8 = 31;
+const LABELS: u8 = 32;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -69,6 +70,15 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::ExpirySpans(queue, offset) => numbers(EXPIRY_SPANS, &[queue.0, offset.0]),
         RowKey::Job(job) => numbers(JOB, &[job.0]),
         RowKey::Requests(chunk) => numbers(REQUESTS, &[*chunk]),
+        RowKey::Labels(of) => {
+            let its_own = match of {
+                LabelsOf::Namespace(name) => RowKey::Namespace(name.clone()),
+                LabelsOf::Queue(queue) => RowKey::Queue(*queue),
+                LabelsOf::Exchange(exchange) => RowKey::Exchange(*exchange),
+                LabelsOf::Binding(exchange, number) => RowKey::Binding(*exchange, *number),
+            };
+            joined(LABELS, &[&encode_row_key(&its_own)])
+        }
     }
 }
 
@@ -104,6 +114,16 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         NODE => RowKey::Node(NodeId(number(rest)?)),
         JOB => RowKey::Job(JobId(number(rest)?)),
         REQUESTS => RowKey::Requests(number(rest)?),
+        // Labels have no labels, however many such bytes follow each other.
+        LABELS if rest.first() != Some(&LABELS) => {
+            RowKey::Labels(match decode_row_key(std::mem::take(rest))? {
+                RowKey::Namespace(name) => LabelsOf::Namespace(name),
+                RowKey::Queue(queue) => LabelsOf::Queue(queue),
+                RowKey::Exchange(exchange) => LabelsOf::Exchange(exchange),
+                RowKey::Binding(exchange, number) => LabelsOf::Binding(exchange, number),
+                _ => return Err(BAD),
+            })
+        }
         kind => {
             let of_offset = by_offset(kind).ok_or(BAD)?;
             of_offset(QueueId(number(rest)?), Offset(number(rest)?))

@@ -1,5 +1,6 @@
 //! Any value that the core's types can hold, sensible or not: conversions must not care.
 
+mod labels;
 mod letters;
 mod rows;
 mod settings;
@@ -125,6 +126,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         topology().boxed(),
         routing().boxed(),
         letters::command().boxed(),
+        labels::command().boxed(),
         consuming().boxed(),
         cluster().boxed(),
     ]

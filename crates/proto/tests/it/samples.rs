@@ -1,6 +1,7 @@
 //! One example of each thing that is stored or sent, every field set.
 
 mod holders;
+mod labels;
 mod letters;
 mod producers;
 mod released;
@@ -146,6 +147,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(letters::commands());
     all.extend(holders::commands());
     all.extend(producers::commands());
+    all.extend(labels::commands());
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

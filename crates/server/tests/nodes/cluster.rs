@@ -244,7 +244,10 @@ async fn a_namespace_is_new_once_whichever_node_is_asked_next() {
         let mut existed = Vec::new();
         for place in 0..3 {
             let name = format!("shop-{round}");
-            let request = v1::CreateNamespaceRequest { name };
+            let request = v1::CreateNamespaceRequest {
+                name,
+                ..Default::default()
+            };
             let created = cluster.topology(place).create_namespace(request).await;
             existed.push(created.unwrap().into_inner().already_existed);
         }

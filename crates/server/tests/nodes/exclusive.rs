@@ -44,6 +44,7 @@ async fn it_is_not_exported_and_stays_where_all_else_is_deleted() {
         queues: vec![v1::DeclaredQueue {
             name: opened.queue.clone(),
             settings: None,
+            ..Default::default()
         }],
         ..Default::default()
     };

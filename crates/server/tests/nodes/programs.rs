@@ -516,6 +516,7 @@ async fn a_queue_that_is_polled_or_declared_again_is_not_unused() {
     let declared = v1::DeclaredQueue {
         name: "declared".to_owned(),
         settings: Some(settings),
+        ..Default::default()
     };
     let declared = v1::ApplyTopologyRequest {
         topology: Some(v1::Topology {

@@ -292,7 +292,10 @@ async fn a_topology_is_exported_and_applied_to_another_namespace() {
     let exported = exported.into_inner().topology.unwrap();
     assert_eq!(exported.queues[0].settings, None, "all defaults");
     let name = "shop".to_owned();
-    let shop = v1::CreateNamespaceRequest { name };
+    let shop = v1::CreateNamespaceRequest {
+        name,
+        ..Default::default()
+    };
     topology.create_namespace(shop).await.unwrap();
     let apply = |validate_only| v1::ApplyTopologyRequest {
         namespace: "shop".to_owned(),

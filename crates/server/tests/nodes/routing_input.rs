@@ -124,6 +124,7 @@ async fn a_wrong_declaration_changes_nothing() {
     let queue = |name: &str| v1::DeclaredQueue {
         name: name.to_owned(),
         settings: None,
+        ..Default::default()
     };
     let apply = |bindings, delete_others| v1::ApplyTopologyRequest {
         topology: Some(v1::Topology {
@@ -131,8 +132,10 @@ async fn a_wrong_declaration_changes_nothing() {
             exchanges: vec![v1::DeclaredExchange {
                 name: "x".to_owned(),
                 settings: exchange("x", ExchangeType::Topic).settings,
+                ..Default::default()
             }],
             bindings,
+            ..Default::default()
         }),
         delete_others,
         ..Default::default()

@@ -132,6 +132,7 @@ impl Pair {
         self.compare_producers()?;
         self.compare_exchanges()?;
         self.compare_routes()?;
+        self.compare_labels()?;
         for queue in self.model.queues.values() {
             let all: Vec<Peeked> = {
                 let messages = queue.messages.iter();

@@ -13,7 +13,7 @@ use ticketrail_core::{
 };
 
 use super::super::dice::Dice;
-use super::{wild_letters, wild_routing};
+use super::{wild_labels, wild_letters, wild_routing};
 
 /// An entry in which every field is drawn for itself.
 pub fn entry(dice: &mut Dice, version: u32) -> Entry {
@@ -24,6 +24,10 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
     };
     let mut commands: Vec<Command> = (0..dice.below(4)).map(|_| command(dice)).collect();
     commands.retain(|command| version >= 2 || !wild_letters::is_new(command));
+    if version >= ticketrail_core::version::LABELS {
+        let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
+        commands = labelled.collect();
+    }
     Entry { stamps, commands }
 }
 

@@ -117,6 +117,7 @@ mod tests {
             queues: vec![("q".to_owned(), QueueSettings::default())],
             exchanges: vec![exchange("a", Some("b")), exchange("b", None)],
             bindings: vec![binding(queue()), binding(other_exchange())],
+            ..Default::default()
         };
         whole(&all).unwrap();
         let mut without_queue = all.clone();

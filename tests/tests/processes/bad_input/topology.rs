@@ -29,6 +29,7 @@ pub(super) async fn topology(cluster: &Cluster) {
         watched.refused(what, answer, invalid("name")).await;
         let request = CreateNamespaceRequest {
             name: name.to_owned(),
+            ..Default::default()
         };
         let answer = node.topology.create_namespace(soon(request)).await;
         watched.refused(what, answer, invalid("name")).await;

@@ -319,6 +319,7 @@ async fn a_topology_is_planned_again_and_not_applied_again(scene: &Scene<'_>) {
         let queues = vec![DeclaredQueue {
             name: "applied".to_owned(),
             settings: None,
+            ..Default::default()
         }];
         let topology = Some(Topology {
             queues,

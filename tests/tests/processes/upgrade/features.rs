@@ -1,6 +1,8 @@
 //! Each command and setting that came after the first release, as a client asks for it. A cluster that is being upgraded refuses by name
 //! what its oldest node does not know, and takes all the rest.
 
+use std::collections::BTreeMap;
+
 use prost_types::{FieldMask, Timestamp};
 use ticketrail_proto::v1::*;
 use ticketrail_tests::cluster::consumer::{open, receive, settle_items};
@@ -18,6 +20,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
         version,
     };
     asking.exchanges().await;
+    asking.labels().await;
     asking.overflows().await;
     asking.messages().await;
     asking.consumers().await;
@@ -73,6 +76,7 @@ impl Asking {
             let exchanges = [DeclaredExchange {
                 name: name + " declared",
                 settings: Some(settings),
+                ..DeclaredExchange::default()
             }];
             let apply = with!(ApplyTopologyRequest {
                 topology: with!(Topology {
@@ -101,6 +105,51 @@ impl Asking {
         self.expect(2, "a binding", topology.delete_binding(delete).await);
         let delete = with!(DeleteExchangeRequest { name: exchange });
         self.expect(2, "an exchange", topology.delete_exchange(delete).await);
+    }
+
+    async fn labels(&mut self) {
+        let mut topology = self.clients.topology.clone();
+        let labels = BTreeMap::from([("team".to_owned(), "billing".to_owned())]);
+        let name = format!("{} labelled", self.name);
+        let update = with!(UpdateLabelsRequest {
+            subject: update_labels_request::Subject::Queue(self.name.clone()),
+            set: labels.clone()
+        });
+        self.expect(3, "labels", topology.update_labels(update).await);
+        let create = CreateNamespaceRequest {
+            name: name.clone(),
+            labels: labels.clone(),
+        };
+        self.expect(3, "labels", topology.create_namespace(create).await);
+        let create = with!(CreateQueueRequest {
+            name: &name,
+            labels: labels.clone()
+        });
+        self.expect(3, "labels", topology.create_queue(create).await);
+        let fanout = with!(ExchangeSettings {
+            r#type: ExchangeType::Fanout
+        });
+        let create = with!(CreateExchangeRequest {
+            name: &name,
+            settings: fanout,
+            labels: labels.clone()
+        });
+        self.expect(3, "labels", topology.create_exchange(create).await);
+        let binding = with!(Binding {
+            exchange: &name,
+            destination: binding::Destination::Queue(name.clone()),
+            labels: labels.clone()
+        });
+        let create = with!(CreateBindingRequest { binding: binding });
+        self.expect(3, "labels", topology.create_binding(create).await);
+        let queues = [with!(DeclaredQueue {
+            name: name + " declared",
+            labels: labels
+        })];
+        let apply = with!(ApplyTopologyRequest {
+            topology: with!(Topology { queues: queues })
+        });
+        self.expect(3, "labels", topology.apply_topology(apply).await);
     }
 
     async fn overflows(&mut self) {

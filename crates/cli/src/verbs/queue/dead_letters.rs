@@ -168,6 +168,7 @@ mod tests {
         DeclaredQueue {
             name: name.to_owned(),
             settings: Some(settings),
+            ..Default::default()
         }
     }
 
@@ -202,6 +203,7 @@ mod tests {
             exchanges: vec![DeclaredExchange {
                 name: "declared".to_owned(),
                 settings: None,
+                ..Default::default()
             }],
             ..Default::default()
         };

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
-use ticketrail_client::QueueStats;
 use ticketrail_client::proto::Queue as QueueInfo;
+use ticketrail_client::{Labelled, Labels, QueueStats};
 
 use super::suggest::quoted;
 use super::target::Target;
-use super::{Context, parked};
+use super::{Context, labels, parked};
 use crate::args::{Queue, QueueChanges, QueueOptions};
 use crate::failure::{Failure, Result};
 use crate::show;
@@ -29,10 +29,17 @@ const STATS_AT_ONCE: usize = 16;
 
 pub(super) async fn run(context: &Context, verb: Queue) -> Result {
     match verb {
-        Queue::Create { name, settings } => create(context, name, settings).await,
+        Queue::Create {
+            name,
+            settings,
+            labels,
+        } => create(context, name, settings, labels::given(&labels.labels)?).await,
         Queue::List => list(context).await,
         Queue::Show { name } => show(context, name).await,
         Queue::Update { name, changes } => update(context, name, changes).await,
+        Queue::Label { name, changes } => {
+            labels::run(context, &context.client, Labelled::Queue(name), &changes).await
+        }
         Queue::Delete { name, force } => delete(context, name, force).await,
         Queue::Purge {
             name,
@@ -44,9 +51,13 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
     }
 }
 
-async fn create(context: &Context, name: String, options: QueueOptions) -> Result {
+async fn create(context: &Context, name: String, options: QueueOptions, labels: Labels) -> Result {
     let settings = settings::declared(&options)?;
-    let created = context.client.create_queue(&name, settings).await;
+    let also = labels::also_set(&labels);
+    let created = context
+        .client
+        .create_queue_with_labels(&name, settings, labels)
+        .await;
     let response = match created {
         Ok(response) => response,
         Err(error) if error.reason() == "ALREADY_EXISTS" => {
@@ -58,7 +69,7 @@ async fn create(context: &Context, name: String, options: QueueOptions) -> Resul
     };
     let queue = response.queue.unwrap_or_default();
     let sentence = match response.already_existed {
-        true => format!("queue `{name}` exists already, with these settings"),
+        true => format!("queue `{name}` exists already, with these settings{also}"),
         false => format!("queue `{name}` created"),
     };
     let mut object = show::queue::json(&queue, None);

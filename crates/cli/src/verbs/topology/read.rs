@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use ticketrail_client::{Binding, QueueSettings, proto};
+use ticketrail_client::{Binding, Labels, QueueSettings, proto};
 use toml::{Spanned, Value};
 
 use super::header::Wanted;
@@ -23,6 +23,7 @@ use crate::verbs::{exchange, queue};
 
 const TARGET_MUST: &str = "this must be the name of a queue in quotes, or { exchange = \"NAME\", routing_key = \"KEY\" }, where the key may \
                            be left out";
+const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with points: { team = \"billing\", \"app.tier\" = \"1\" }";
 
 /// What a file declares, and where.
 #[derive(Debug)]
@@ -30,6 +31,8 @@ pub(super) struct Declared {
     pub(super) topology: proto::Topology,
     /// The lines of queues, exchanges and bindings, in their order.
     lines: [Vec<usize>; 3],
+    /// The line of the namespace's own labels.
+    labels_line: Option<usize>,
 }
 
 /// The file as it is written.
@@ -39,6 +42,8 @@ struct Written {
     queues: BTreeMap<String, Spanned<WrittenQueue>>,
     exchanges: BTreeMap<String, Spanned<WrittenExchange>>,
     bindings: Vec<Spanned<WrittenBinding>>,
+    /// Those of the namespace.
+    labels: Option<Spanned<WrittenLabels>>,
 }
 
 /// The settings of a queue: the options of `queue create`, with the same values and mostly by the same names.
@@ -70,6 +75,17 @@ struct WrittenQueue {
     retry_backoff_max: Option<Duration>,
     retry_backoff_jitter: Option<u32>,
     retry_backoff_first_at_once: Option<bool>,
+    labels: WrittenLabels,
+}
+
+#[derive(Debug, Default)]
+struct WrittenLabels(Labels);
+
+impl<'de> Deserialize<'de> for WrittenLabels {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let labels = Value::deserialize(from)?.try_into();
+        labels.map(Self).map_err(|_| D::Error::custom(LABELS_MUST))
+    }
 }
 
 /// Where dead letters go.
@@ -113,6 +129,8 @@ struct WrittenExchange {
     kind: ExchangeType,
     #[serde(default)]
     alternate: Option<String>,
+    #[serde(default)]
+    labels: WrittenLabels,
 }
 
 #[derive(Debug, Deserialize)]
@@ -129,6 +147,8 @@ struct WrittenBinding {
     headers: BTreeMap<String, Wanted>,
     #[serde(default, rename = "match")]
     headers_match: Option<HeadersMatch>,
+    #[serde(default)]
+    labels: WrittenLabels,
 }
 
 impl Declared {
@@ -140,13 +160,24 @@ impl Declared {
         let mut declared = Self {
             topology: proto::Topology::default(),
             lines: Default::default(),
+            labels_line: None,
         };
+        if let Some(labels) = written.labels {
+            declared.labels_line = Some(lines.number(labels.span().start));
+            declared.topology.labels = labels.into_inner().0;
+        }
         for (name, written) in written.queues {
             let line = lines.number(written.span().start);
-            match written.into_inner().settings() {
+            let mut written = written.into_inner();
+            let labels = std::mem::take(&mut written.labels.0);
+            match written.settings() {
                 Ok(settings) => {
                     let settings = Some(settings);
-                    let queue = proto::DeclaredQueue { name, settings };
+                    let queue = proto::DeclaredQueue {
+                        name,
+                        settings,
+                        labels,
+                    };
                     declared.topology.queues.push(queue);
                     declared.lines[0].push(line);
                 }
@@ -155,9 +186,17 @@ impl Declared {
         }
         for (name, written) in written.exchanges {
             declared.lines[1].push(lines.number(written.span().start));
-            let WrittenExchange { kind, alternate } = written.into_inner();
+            let WrittenExchange {
+                kind,
+                alternate,
+                labels,
+            } = written.into_inner();
             let settings = Some(exchange::settings(kind, alternate));
-            let exchange = proto::DeclaredExchange { name, settings };
+            let exchange = proto::DeclaredExchange {
+                name,
+                settings,
+                labels: labels.0,
+            };
             declared.topology.exchanges.push(exchange);
         }
         for written in written.bindings {
@@ -176,7 +215,7 @@ impl Declared {
         }
     }
 
-    /// It names nothing.
+    /// It names no queue, exchange or binding.
     pub(super) fn is_empty(&self) -> bool {
         self.lines.iter().all(Vec::is_empty)
     }
@@ -209,6 +248,9 @@ impl Declared {
 
     /// The line of what a refusal is about, by the field that it names: `topology.bindings[3].routing_key`, say.
     pub(super) fn line(&self, field: &str) -> Option<usize> {
+        if field == "topology.labels" {
+            return self.labels_line;
+        }
         let parts = ["queues[", "exchanges[", "bindings["];
         parts.iter().zip(&self.lines).find_map(|(part, lines)| {
             let (_, rest) = field.split_once(*part)?;
@@ -220,6 +262,9 @@ impl Declared {
 
 /// A field such as `topology.bindings[3].routing_key`, as the file calls it; none where all of the binding is meant.
 fn setting(field: &str) -> Option<&str> {
+    if field == "topology.labels" {
+        return Some("labels");
+    }
     let (_, name) = field.split_once("].")?;
     let name = name.strip_prefix("settings.").unwrap_or(name);
     Some(match name {
@@ -281,6 +326,9 @@ impl WrittenBinding {
             ));
         }
         binding = binding.key(self.key);
+        for (key, text) in self.labels.0 {
+            binding = binding.label(key, text);
+        }
         for (key, Wanted(value)) in self.headers {
             binding = match value {
                 Some(value) => binding.header(key, value),

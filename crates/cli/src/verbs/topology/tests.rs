@@ -17,6 +17,7 @@ fn queue(name: &str, settings: QueueSettings) -> DeclaredQueue {
     DeclaredQueue {
         name: name.to_owned(),
         settings: Some(settings),
+        ..Default::default()
     }
 }
 
@@ -27,6 +28,7 @@ fn exchange(name: &str, kind: ExchangeType, alternate: &str) -> DeclaredExchange
             r#type: kind.into(),
             alternate_exchange: alternate.to_owned(),
         }),
+        ..Default::default()
     }
 }
 
@@ -77,6 +79,7 @@ fn shop() -> Topology {
             NewBinding::to_exchange("logs", "unrouted").key("#").into(),
             NewBinding::to_queue("unrouted", "dead").into(),
         ],
+        ..Default::default()
     }
 }
 
@@ -244,7 +247,7 @@ fn a_queue_has_the_settings_of_the_command_line() {
         "rate" => Some("messages_per_second".to_owned()),
         same => Some(same.replace('-', "_")),
     });
-    let mut options: Vec<String> = options.collect();
+    let mut options: Vec<String> = options.chain(["labels".to_owned()]).collect();
     options.sort_unstable();
     assert_eq!(known, options);
 }

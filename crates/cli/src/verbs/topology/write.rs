@@ -2,7 +2,7 @@
 
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{Binding, ExchangeSettings, HeadersMatch, Topology};
-use ticketrail_client::{DeadLetterTarget, QueueSettings, RejectPolicy};
+use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RejectPolicy};
 use toml::{Table, Value};
 
 use super::header;
@@ -22,6 +22,8 @@ pub(super) struct Document {
     queues: Vec<(String, Settings)>,
     exchanges: Vec<(String, Settings)>,
     bindings: Vec<Settings>,
+    /// The labels of the namespace, if it has any.
+    own: Settings,
 }
 
 impl Document {
@@ -29,18 +31,26 @@ impl Document {
         let queues = topology.queues.into_iter();
         let queues = queues.map(|queue| {
             let settings = queue.settings.unwrap_or_default();
-            (queue.name, queue_settings(&settings))
+            (
+                queue.name,
+                labelled(queue_settings(&settings), queue.labels),
+            )
         });
         let exchanges = topology.exchanges.into_iter();
         let exchanges = exchanges.map(|exchange| {
             let settings = exchange.settings.unwrap_or_default();
-            (exchange.name, exchange_settings(settings))
+            (
+                exchange.name,
+                labelled(exchange_settings(settings), exchange.labels),
+            )
         });
-        let bindings = topology.bindings.iter().map(binding_settings);
+        let bindings = topology.bindings.into_iter();
+        let bindings = bindings.map(|binding| labelled(binding_settings(&binding), binding.labels));
         let mut document = Self {
             queues: queues.collect(),
             exchanges: exchanges.collect(),
             bindings: bindings.collect(),
+            own: labelled(Settings::new(), topology.labels),
         };
         document.queues.sort_by(|(a, _), (b, _)| a.cmp(b));
         document.exchanges.sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -49,7 +59,10 @@ impl Document {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.queues.is_empty() && self.exchanges.is_empty() && self.bindings.is_empty()
+        self.queues.is_empty()
+            && self.exchanges.is_empty()
+            && self.bindings.is_empty()
+            && self.own.is_empty()
     }
 
     /// The file.
@@ -59,7 +72,8 @@ impl Document {
             all.map(|(name, settings)| format!("[{group}.{}]\n{}", key(name), lines(settings)))
                 .collect()
         };
-        let mut parts = named("queues", &self.queues);
+        let mut parts = Vec::from_iter((!self.own.is_empty()).then(|| lines(&self.own)));
+        parts.extend(named("queues", &self.queues));
         parts.extend(named("exchanges", &self.exchanges));
         let bindings = self.bindings.iter();
         parts.extend(bindings.map(|binding| format!("[[bindings]]\n{}", lines(binding))));
@@ -73,12 +87,23 @@ impl Document {
             all.map(|(name, settings)| (name.clone(), object(settings)))
                 .collect()
         };
-        serde_json::json!({
-            "queues": named(&self.queues),
-            "exchanges": named(&self.exchanges),
-            "bindings": self.bindings.iter().map(object).collect::<Vec<_>>(),
-        })
+        let mut all = object(&self.own);
+        all["queues"] = named(&self.queues).into();
+        all["exchanges"] = named(&self.exchanges).into();
+        all["bindings"] = self.bindings.iter().map(object).collect();
+        all
     }
+}
+
+/// Labels come last, where there are any.
+fn labelled(mut settings: Settings, labels: Labels) -> Settings {
+    if !labels.is_empty() {
+        let labels = labels
+            .into_iter()
+            .map(|(key, text)| (key, Value::String(text)));
+        settings.push(("labels", Value::Table(labels.collect())));
+    }
+    settings
 }
 
 fn lines(settings: &Settings) -> String {

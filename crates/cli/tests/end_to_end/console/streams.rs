@@ -13,6 +13,7 @@ const MANY: usize = 510;
 
 pub(super) async fn all(shop: &Shop) {
     playgrounds_take_away_what_they_made_and_nothing_else(shop).await;
+    what_people_made_is_neither_hidden_nor_deleted(shop).await;
     a_playground_has_bounds(shop);
     lists_go_on_behind_their_first_page(shop).await;
     queues_of_one_name_are_told_apart_as_they_change(shop).await;
@@ -31,7 +32,7 @@ fn began(page: &mut Answer) -> Value {
 }
 
 async fn playgrounds_take_away_what_they_made_and_nothing_else(shop: &Shop) {
-    // Another console has just begun this one.
+    // Somebody has named this one so.
     shop.client
         .create_namespace("playground-00000000")
         .await
@@ -78,6 +79,44 @@ async fn playgrounds_take_away_what_they_made_and_nothing_else(shop: &Shop) {
     assert_eq!(shop.client.export_topology().await.unwrap(), before.1);
 }
 
+async fn what_people_made_is_neither_hidden_nor_deleted(shop: &Shop) {
+    let console = Served::start(&shop.client, "127.0.0.1:0", None).await;
+    let mut page = console.get("playground", &json!({ "settings": settings("topic") }));
+    let playground = began(&mut page);
+    let name = playground["namespace"].as_str().unwrap();
+    let (inside, alike) = (
+        shop.client.with_namespace(name),
+        shop.client.with_namespace("playground-00000000"),
+    );
+    inside
+        .create_queue("mine", QueueSettings::default())
+        .await
+        .unwrap();
+    // A copy has the labels of the playground.
+    let copy = ApplyTopologyRequest {
+        topology: Some(inside.export_topology().await.unwrap()),
+        ..ApplyTopologyRequest::default()
+    };
+    alike.apply_topology(copy).await.unwrap();
+    let played = console.get("live", &json!({})).event(|look| {
+        let played = |namespace, queue| Some(queue_in(&look, namespace, queue)?["played"].clone());
+        Some([
+            played(name, "errors")?,
+            played(name, "mine")?,
+            played("playground-00000000", "errors")?,
+        ])
+    });
+    assert_eq!(played, [true, false, false]);
+
+    drop(page);
+    let is_given_up = async || inside.get_namespace(name).await.unwrap().labels.is_empty();
+    until("the end of the playground", is_given_up).await;
+    let left = inside.export_topology().await.unwrap();
+    assert_eq!((left.queues.len(), &*left.queues[0].name), (1, "mine"));
+    assert_eq!(left.exchanges, []);
+    console.stop().await;
+}
+
 fn a_playground_has_bounds(shop: &Shop) {
     let worker = json!({ "ms": 1, "fails": 0 });
     for (field, value) in [
@@ -109,11 +148,12 @@ async fn lists_go_on_behind_their_first_page(shop: &Shop) {
     for name in &names {
         topology.queues.push(DeclaredQueue {
             name: name.clone(),
-            settings: None,
+            ..DeclaredQueue::default()
         });
         topology.exchanges.push(DeclaredExchange {
             name: name.clone(),
             settings: Some(direct.clone()),
+            ..DeclaredExchange::default()
         });
         let binding = Binding::to_queue("n000", "n000").key(name);
         topology.bindings.push(binding.into());

@@ -84,7 +84,7 @@ impl Generator {
         ])
     }
 
-    fn binding(&mut self) -> Binding {
+    pub(super) fn binding(&mut self) -> Binding {
         let to = match self.random.one_in(4) {
             true => Destination::Exchange(self.exchange()),
             false => Destination::Queue(self.queue()),

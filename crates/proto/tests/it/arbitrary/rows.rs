@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use ticketrail_core::row::*;
 use ticketrail_core::*;
 
-use super::{client, exchange_type, letters, name, owner, rule, settings};
+use super::{client, exchange_type, labels, letters, name, owner, rule, settings};
 
 /// Any key of a row.
 pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
@@ -41,6 +41,11 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         at().prop_map(|(queue, offset)| RowKey::ExpirySpans(queue, offset)),
         number().prop_map(|job| RowKey::Job(JobId(job))),
         number().prop_map(RowKey::Requests),
+        name().prop_map(|name| RowKey::Labels(LabelsOf::Namespace(name))),
+        number().prop_map(|id| RowKey::Labels(LabelsOf::Queue(QueueId(id)))),
+        number().prop_map(|id| RowKey::Labels(LabelsOf::Exchange(ExchangeId(id)))),
+        (number(), number())
+            .prop_map(|(id, n)| RowKey::Labels(LabelsOf::Binding(ExchangeId(id), n))),
     ]
     .boxed()
 }
@@ -64,6 +69,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         message_row().boxed(),
         job.boxed(),
         requests().boxed(),
+        labels::labels().prop_map(Row::Labels).boxed(),
     ]
     .boxed()
 }

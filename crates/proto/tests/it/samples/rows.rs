@@ -4,7 +4,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::routing::rule;
-use super::{ID, holders, letters, owner, producers, settings, times};
+use super::{ID, holders, labels, letters, owner, producers, settings, times};
 
 /// A publish, and then fifty that are alike.
 fn series() -> Vec<RunSeries> {
@@ -257,6 +257,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(letters::rows());
     all.extend(holders::rows());
     all.extend(producers::rows());
+    all.extend(labels::rows());
     all
 }
 

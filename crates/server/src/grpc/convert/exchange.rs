@@ -10,7 +10,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::{header_value_bytes, header_value_of};
 use ticketrail_proto::v1;
 
-use super::{Checked, timestamp};
+use super::{Checked, WireLabels, timestamp};
 
 /// Tag and length of a header's value where it is text or bytes.
 const VALUE_HEAD_BYTES: usize = 3;
@@ -69,7 +69,7 @@ fn alternate_exchange(wire: String) -> Checked<Option<String>> {
     Ok(Some(wire))
 }
 
-/// An exchange as a client sees it.
+/// An exchange as a client sees it, but for its labels.
 pub(crate) fn exchange_to_proto(namespace: &str, view: ExchangeView<'_>) -> v1::Exchange {
     v1::Exchange {
         namespace: namespace.to_owned(),
@@ -81,6 +81,7 @@ pub(crate) fn exchange_to_proto(namespace: &str, view: ExchangeView<'_>) -> v1::
         bindings: view.bindings,
         unroutable: view.unroutable,
         created_at: view.created_at.map(timestamp),
+        labels: WireLabels::new(),
     }
 }
 
@@ -100,7 +101,7 @@ pub(super) fn exchange_settings_to_proto(
     }
 }
 
-/// A binding, with its headers in the order of their names. Paths begin at it.
+/// A binding, with its headers in the order of their names. Paths begin at it. Its labels are no part of it.
 pub(crate) fn binding(wire: v1::Binding) -> Checked<Binding> {
     if wire.exchange.is_empty() {
         let must = "given: the default exchange has no bindings, it sends each message to the queue that its key names";
@@ -184,7 +185,7 @@ fn header_matches(wire: Vec<v1::HeaderMatch>) -> Checked<Vec<HeaderMatch>> {
     Ok(matches)
 }
 
-/// A binding as a client sees it.
+/// A binding as a client sees it, but for its labels.
 pub(crate) fn binding_to_proto(binding: &Binding) -> v1::Binding {
     let rule = &binding.rule;
     let header = |header: &HeaderMatch| v1::HeaderMatch {
@@ -205,6 +206,7 @@ pub(crate) fn binding_to_proto(binding: &Binding) -> v1::Binding {
         routing_key: rule.key.clone(),
         headers: rule.headers.iter().map(header).collect(),
         r#match: matched as i32,
+        labels: WireLabels::new(),
     }
 }
 
@@ -261,6 +263,7 @@ mod tests {
                 header("type", Some(Value::Text("x".repeat(4_096)))),
             ],
             r#match: v1::HeadersMatch::Any as i32,
+            ..Default::default()
         }
     }
 

@@ -7,6 +7,7 @@
 mod delivery;
 mod exchange;
 mod job;
+mod labels;
 mod names;
 mod publish;
 mod queue;
@@ -24,6 +25,7 @@ pub(crate) use exchange::{
     route_step,
 };
 pub(crate) use job::job;
+pub(crate) use labels::{WireLabels, labels, labels_to_proto, removed_labels};
 pub(crate) use names::{
     bad_token, filter_tag, id_to_proto, next_page_token, page_size, page_tag, page_token,
     producer_id, session_id,

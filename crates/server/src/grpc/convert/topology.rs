@@ -1,12 +1,15 @@
 use prost::Message as _;
 use ticketrail_broker::check::new_name;
 use ticketrail_broker::{ChangeKind, DeclaredTopology, Subject, TopologyChange};
-use ticketrail_core::QueueSettings;
+use ticketrail_core::{Labels, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1;
 
 use super::exchange::exchange_settings_to_proto;
-use super::{Checked, binding, binding_to_proto, exchange_settings, settings, settings_to_proto};
+use super::{
+    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, settings,
+    settings_to_proto,
+};
 use crate::limits;
 
 /// What a client declares. Paths begin with `topology`; all that is wrong is told.
@@ -20,26 +23,41 @@ pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> 
     let at = |list: &str, place: usize| format!("topology.{list}[{place}]");
     let mut problems = Problems::default();
     let mut declared = DeclaredTopology::default();
+    let mut labelled = |subject, labels: Labels| {
+        if !labels.is_empty() {
+            declared.labels.insert(subject, labels);
+        }
+    };
+    let own = problems.checked(labels(&wire.labels, "topology.labels"));
+    labelled(Subject::Namespace, own.unwrap_or_default());
     for (place, queue) in wire.queues.into_iter().enumerate() {
         let checked = new_name(&queue.name, "name");
         let checked = checked.and_then(|()| settings(queue.settings.as_ref()));
+        let checked = checked.and_then(|it| Ok((it, labels(&queue.labels, "labels")?)));
         let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));
-        if let Some(settings) = problems.checked(checked) {
+        if let Some((settings, labels)) = problems.checked(checked) {
+            labelled(Subject::Queue(queue.name.clone()), labels);
             declared.queues.push((queue.name, settings));
         }
     }
     for (place, exchange) in wire.exchanges.into_iter().enumerate() {
         let checked = new_name(&exchange.name, "name");
         let checked = checked.and_then(|()| exchange_settings(exchange.settings.as_ref()));
+        let checked = checked.and_then(|it| Ok((it, labels(&exchange.labels, "labels")?)));
         let checked = checked.map_err(|problem| problem.inside(&at("exchanges", place)));
-        if let Some(settings) = problems.checked(checked) {
+        if let Some((settings, labels)) = problems.checked(checked) {
+            labelled(Subject::Exchange(exchange.name.clone()), labels);
             declared.exchanges.push((exchange.name, settings));
         }
     }
     for (place, wire) in wire.bindings.into_iter().enumerate() {
-        let checked = binding(wire);
+        let checked = labels(&wire.labels, "labels");
+        let checked = checked.and_then(|labels| Ok((binding(wire)?, labels)));
         let checked = checked.map_err(|problem| problem.inside(&at("bindings", place)));
-        declared.bindings.extend(problems.checked(checked));
+        if let Some((binding, labels)) = problems.checked(checked) {
+            labelled(Subject::Binding(binding.clone()), labels);
+            declared.bindings.push(binding);
+        }
     }
     problems.check()?;
     Ok(declared)
@@ -47,10 +65,24 @@ pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> 
 
 /// All that a namespace has, as [`topology`] takes it.
 pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topology> {
+    let max = limits::TOPOLOGY_BYTES_MAX;
+    // Before they are copied: they may be many times what an answer holds.
+    let bytes: usize = declared.labels.values().map(Labels::bytes).sum();
+    if bytes > max {
+        let what = format!("{bytes} bytes of labels, {max} may be");
+        return Err(Problem::topology_too_large(&what));
+    }
+    let labels = |subject: Subject| {
+        let labels = declared.labels.get(&subject);
+        labels
+            .map(|labels| labels_to_proto(labels, ""))
+            .unwrap_or_default()
+    };
     let queues = declared.queues.iter();
     let queues = queues.map(|(name, settings)| v1::DeclaredQueue {
         name: name.clone(),
         settings: chosen(settings),
+        labels: labels(Subject::Queue(name.clone())),
     });
     let exchanges = declared.exchanges.iter();
     let exchanges = exchanges.map(|(name, settings)| {
@@ -58,14 +90,20 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
         v1::DeclaredExchange {
             name: name.clone(),
             settings: Some(exchange_settings_to_proto(settings.kind, alternate)),
+            labels: labels(Subject::Exchange(name.clone())),
         }
+    });
+    let bindings = declared.bindings.iter().map(|binding| v1::Binding {
+        labels: labels(Subject::Binding(binding.clone())),
+        ..binding_to_proto(binding)
     });
     let wire = v1::Topology {
         queues: queues.collect(),
         exchanges: exchanges.collect(),
-        bindings: declared.bindings.iter().map(binding_to_proto).collect(),
+        bindings: bindings.collect(),
+        labels: labels(Subject::Namespace),
     };
-    let (max, bytes) = (limits::TOPOLOGY_BYTES_MAX, wire.encoded_len());
+    let bytes = wire.encoded_len();
     if bytes > max {
         let what = format!("{bytes} bytes of queues, exchanges and bindings, {max} may be");
         return Err(Problem::topology_too_large(&what));
@@ -104,6 +142,7 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         ChangeKind::Delete => v1::ChangeKind::Delete,
     };
     let subject = match change.subject {
+        Subject::Namespace => v1::topology_change::Subject::NamespaceItself(true),
         Subject::Queue(name) => v1::topology_change::Subject::Queue(name),
         Subject::Exchange(name) => v1::topology_change::Subject::Exchange(name),
         Subject::Binding(binding) => {
@@ -112,7 +151,7 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
     };
     let settings = change.settings.into_iter();
     let settings = settings.map(|setting| v1::SettingChange {
-        name: setting.name.to_owned(),
+        name: setting.name,
         before: setting.before,
         after: setting.after,
     });
@@ -133,7 +172,11 @@ mod tests {
 
     fn queue(name: &str, settings: Option<v1::QueueSettings>) -> v1::DeclaredQueue {
         let name = name.to_owned();
-        v1::DeclaredQueue { name, settings }
+        v1::DeclaredQueue {
+            name,
+            settings,
+            ..Default::default()
+        }
     }
 
     #[test]
@@ -174,9 +217,10 @@ mod tests {
             routing_key: "k".repeat(255),
             headers: (0..16).map(header).collect(),
             r#match: v1::HeadersMatch::Any as i32,
+            ..Default::default()
         };
         let setting = SettingChange {
-            name: "dead_letter",
+            name: "dead_letter".to_owned(),
             before: "b".repeat(255),
             after: "a".repeat(255),
         };
@@ -213,6 +257,7 @@ mod tests {
         exchange.exchanges.push(v1::DeclaredExchange {
             name: "x".to_owned(),
             settings: None,
+            ..Default::default()
         });
         binding.bindings.push(v1::Binding::default());
         for (wire, field) in [

@@ -3,8 +3,9 @@
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{check, namespace_or_default};
-use ticketrail_core::ExchangeId;
+use ticketrail_core::command::{CreateBinding, Creation};
 use ticketrail_core::view::{BindingFilter, BindingPlace};
+use ticketrail_core::{ExchangeId, Labelled, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::queue_tag;
 use ticketrail_proto::v1::{self, list_bindings_request::Filter};
@@ -24,17 +25,25 @@ pub(super) async fn create(
     let (request, deadline) = topology.taken(request, |request| request)?;
     let v1::CreateBindingRequest { namespace, binding } = request;
     check::namespace(&namespace)?;
-    let binding = given(binding)?;
-    let written = topology
-        .broker
-        .create_binding(&namespace, binding, deadline)
-        .await?;
-    let index = |state: &ticketrail_core::State| state.applied_index();
-    let index = topology.broker.replica().with_state(index);
+    let labels = binding
+        .as_ref()
+        .map(|binding| convert::labels(&binding.labels, "binding.labels"));
+    let (binding, labels) = (given(binding)?, labels.transpose()?.unwrap_or_default());
+    let subject = Labelled::Binding(binding.clone());
+    let creation = Creation::Binding(CreateBinding {
+        namespace: namespace.clone(),
+        binding,
+    });
+    let written = topology.broker.declare(creation, labels, deadline).await?;
+    let (index, labels) = topology.broker.replica().with_state(|state: &State| {
+        let labels = state.labels_by_name(namespace_or_default(&namespace), &subject);
+        (state.applied_index(), labels.unwrap_or_default())
+    });
     let at = v1::CommitPosition { index, place: 0 };
     Ok(v1::CreateBindingResponse {
         already_existed: !written.value,
         position: Some(written.position.map_or(at, convert::commit_position)),
+        labels: convert::labels_to_proto(&labels, ""),
     })
 }
 
@@ -54,7 +63,7 @@ pub(super) async fn delete(
     Ok(v1::DeleteBindingResponse { position })
 }
 
-fn given(binding: Option<v1::Binding>) -> Checked<ticketrail_core::Binding> {
+pub(super) fn given(binding: Option<v1::Binding>) -> Checked<ticketrail_core::Binding> {
     let binding = binding.ok_or_else(|| Problem::invalid_field("binding", "given"))?;
     convert::binding(binding).map_err(|problem| problem.inside("binding"))
 }
@@ -74,8 +83,11 @@ pub(super) async fn list(
         .await?;
     let mut page = v1::ListBindingsResponse::default();
     let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
-    for (place, binding) in found {
-        let binding = convert::binding_to_proto(&binding);
+    for (place, binding, labels) in found {
+        let binding = v1::Binding {
+            labels: convert::labels_to_proto(&labels, ""),
+            ..convert::binding_to_proto(&binding)
+        };
         let left = room.checked_sub(binding.encoded_len() + limits::FIELD_BYTES);
         let is_full = page.bindings.len() == size || left.is_none();
         if is_full && !page.bindings.is_empty() {

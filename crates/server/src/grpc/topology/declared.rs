@@ -47,6 +47,8 @@ fn deleted(changes: &[TopologyChange]) -> Option<String> {
     let (mut names, mut others, mut bindings) = (Vec::new(), 0, 0);
     for change in changes.iter().filter(|one| one.kind == ChangeKind::Delete) {
         match &change.subject {
+            // Only its labels change.
+            Subject::Namespace => {}
             Subject::Binding(_) => bindings += 1,
             _ if names.len() == DELETED_NAMED_MAX => others += 1,
             Subject::Queue(name) => names.push(format!("queue {name}")),

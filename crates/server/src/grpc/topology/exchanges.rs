@@ -1,11 +1,16 @@
 //! Exchanges.
 
 use ticketrail_broker::{check, namespace_or_default};
+use ticketrail_core::State;
+use ticketrail_core::command::{CreateExchange, Creation};
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::view::ExchangeView;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tonic::Request;
 
-use super::{Topology, page};
+use super::Topology;
+use super::labels::{Found, page};
 use crate::grpc::convert::{self, Checked};
 use crate::limits;
 
@@ -18,14 +23,18 @@ pub(super) async fn create(
         namespace,
         name,
         settings,
+        labels,
     } = request;
     check::namespace(&namespace)?;
     check::new_name(&name, "name")?;
     let settings = convert::exchange_settings(settings.as_ref())?;
-    let written = topology
-        .broker
-        .create_exchange(&namespace, &name, settings, deadline)
-        .await?;
+    let labels = convert::labels(&labels, "labels")?;
+    let creation = Creation::Exchange(CreateExchange {
+        namespace: namespace.clone(),
+        exchange: name.clone(),
+        settings,
+    });
+    let written = topology.broker.declare(creation, labels, deadline).await?;
     let (exchange, at) = look(topology, &namespace, &name)?;
     Ok(v1::CreateExchangeResponse {
         exchange: Some(exchange),
@@ -44,10 +53,11 @@ pub(super) async fn get(
     let named = namespace_or_default(&namespace);
     let exchange = topology
         .broker
-        .read_exchange(&namespace, &name, deadline, |view| {
-            convert::exchange_to_proto(named, view)
+        .read_exchange(&namespace, &name, deadline, |state, view| {
+            exchange(state, named, view)
         })
-        .await?;
+        .await?
+        .whole();
     Ok(v1::GetExchangeResponse {
         exchange: Some(exchange),
     })
@@ -65,13 +75,13 @@ pub(super) async fn list(
     let read = topology.broker.read(deadline, |state| {
         state.has_namespace(namespace).then(|| {
             let rest = state.exchanges(namespace, after);
-            let rest = rest.map(|view| convert::exchange_to_proto(namespace, view));
-            page(rest, size, |exchange| exchange.name.as_str())
+            let rest = rest.map(|view| exchange(state, namespace, view));
+            rest.take(size + 1).collect()
         })
     });
     let found = read.await?;
-    let (exchanges, next_page_token) =
-        found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
+    let found = found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
+    let (exchanges, next_page_token) = page(found, size, "");
     Ok(v1::ListExchangesResponse {
         exchanges,
         next_page_token,
@@ -133,9 +143,15 @@ fn look(
     let found = topology.broker.replica().with_state(|state| {
         let index = state.applied_index();
         let view = state.exchange(named, name)?;
-        let exchange = convert::exchange_to_proto(named, view);
+        let exchange = exchange(state, named, view);
         Some((exchange, v1::CommitPosition { index, place: 0 }))
     });
     // Deleted by another call in between.
-    found.ok_or_else(|| Problem::exchange_not_found(named, name, None))
+    let (exchange, at) = found.ok_or_else(|| Problem::exchange_not_found(named, name, None))?;
+    Ok((exchange.whole(), at))
+}
+
+fn exchange(state: &State, namespace: &str, view: ExchangeView<'_>) -> Found<v1::Exchange> {
+    let labels = state.labels(&LabelsOf::Exchange(view.id));
+    Found(convert::exchange_to_proto(namespace, view), labels)
 }

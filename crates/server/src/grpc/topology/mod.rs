@@ -3,10 +3,13 @@
 mod bindings;
 mod declared;
 mod exchanges;
+mod labels;
 
 use std::ops::Deref;
 
 use ticketrail_broker::{check, namespace_or_default};
+use ticketrail_core::command::{CreateNamespace, CreateQueue, Creation};
+use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{QueueSettings, State};
 use ticketrail_proto::error::Problem;
@@ -15,7 +18,8 @@ use ticketrail_proto::v1::topology_service_server::TopologyService;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
-use super::convert::{self, Checked};
+use self::labels::Found;
+use super::convert::{self, Checked, WireLabels};
 use super::queue_admin::stats;
 use super::removal::Removal;
 use crate::limits;
@@ -40,15 +44,20 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::CreateNamespaceRequest>,
     ) -> Answer<v1::CreateNamespaceResponse> {
-        let (name, deadline) = self.taken(request, |request| request.name)?;
+        let (request, deadline) = self.taken(request, |request| request)?;
+        let v1::CreateNamespaceRequest { name, labels } = request;
         check::new_name(&name, "name")?;
+        let labels = convert::labels(&labels, "labels")?;
         let exists = |state: &State| state.has_namespace(&name);
         // Not as this node knows it, which may be behind.
         let already_existed = self.broker.read(deadline, exists).await?;
-        let written = self.broker.create_namespace(&name, deadline).await?;
+        let creation = Creation::Namespace(CreateNamespace {
+            namespace: name.clone(),
+        });
+        let written = self.broker.declare(creation, labels, deadline).await?;
         let namespace = |state: &State| namespace(state, &name);
         Ok(Response::new(v1::CreateNamespaceResponse {
-            namespace: Some(self.broker.replica().with_state(namespace)),
+            namespace: Some(self.broker.replica().with_state(namespace).whole()),
             already_existed,
             position: written.position.map(convert::commit_position),
         }))
@@ -62,7 +71,7 @@ impl TopologyService for Topology {
         check::namespace(&name)?;
         let name = namespace_or_default(&name);
         let found = |state: &State| state.has_namespace(name).then(|| namespace(state, name));
-        let namespace = self.broker.read(deadline, found).await?;
+        let namespace = self.broker.read(deadline, found).await?.map(Found::whole);
         if namespace.is_none() {
             return Err(Problem::namespace_not_found(name).into());
         }
@@ -82,9 +91,9 @@ impl TopologyService for Topology {
                 .namespaces()
                 .filter(|name| after.is_none_or(|after| *name > after));
             let rest = rest.map(|name| namespace(state, name));
-            page(rest, size, |namespace| &namespace.name)
+            rest.take(size + 1).collect()
         });
-        let (namespaces, next_page_token) = read.await?;
+        let (namespaces, next_page_token) = labels::page(read.await?, size, "");
         Ok(Response::new(v1::ListNamespacesResponse {
             namespaces,
             next_page_token,
@@ -115,18 +124,22 @@ impl TopologyService for Topology {
             namespace,
             name,
             settings,
+            labels,
         } = request;
         check::namespace(&namespace)?;
         check::new_name(&name, "name")?;
         let settings = convert::settings(settings.as_ref())?;
-        let written = self
-            .broker
-            .create_queue(&namespace, &name, settings, deadline)
-            .await?;
+        let labels = convert::labels(&labels, "labels")?;
+        let creation = Creation::Queue(CreateQueue {
+            namespace: namespace.clone(),
+            queue: name.clone(),
+            settings,
+        });
+        let written = self.broker.declare(creation, labels, deadline).await?;
         let (queue, at) = self.look(&namespace, &name)?;
         Ok(Response::new(v1::CreateQueueResponse {
             queue: Some(queue),
-            already_existed: !written.value.created,
+            already_existed: !written.value,
             position: Some(written.position.map_or(at, convert::commit_position)),
         }))
     }
@@ -140,11 +153,13 @@ impl TopologyService for Topology {
         check::queue(&namespace, &name, "name")?;
         let queue = self
             .broker
-            .read_queue(&namespace, &name, deadline, |state, view| v1::Queue {
-                active_consumer: active_consumer(state, view),
-                ..queue(view)
+            .read_queue(&namespace, &name, deadline, |state, view| {
+                let mut found = queue(state, view);
+                found.0.active_consumer = active_consumer(state, view);
+                found
             })
-            .await?;
+            .await?
+            .whole();
         Ok(Response::new(v1::GetQueueResponse { queue: Some(queue) }))
     }
 
@@ -159,20 +174,20 @@ impl TopologyService for Topology {
         let after = convert::page_token(&request.page_token)?;
         let namespace = namespace_or_default(&request.namespace);
         let read = self.broker.read(deadline, |state| {
-            let told = |view: QueueView<'_>| v1::Queue {
-                stats: request.with_stats.then(|| stats(state, view, &self.broker)),
-                active_consumer: active_consumer(state, view),
-                ..queue(view)
+            let told = |view: QueueView<'_>| {
+                let mut found = queue(state, view);
+                found.0.stats = request.with_stats.then(|| stats(state, view, &self.broker));
+                found.0.active_consumer = active_consumer(state, view);
+                found
             };
-            state.has_namespace(namespace).then(|| {
-                page(state.queues(namespace, after).map(told), size, |queue| {
-                    queue.name.as_str()
-                })
-            })
+            let rest = state.queues(namespace, after).take(size + 1);
+            state
+                .has_namespace(namespace)
+                .then(|| rest.map(told).collect())
         });
         let found = read.await?;
-        let (queues, next_page_token) =
-            found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
+        let found = found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
+        let (queues, next_page_token) = labels::page(found, size, &request.label_prefix);
         Ok(Response::new(v1::ListQueuesResponse {
             queues,
             next_page_token,
@@ -291,6 +306,13 @@ impl TopologyService for Topology {
         answer(bindings::delete(self, request).await)
     }
 
+    async fn update_labels(
+        &self,
+        request: Request<v1::UpdateLabelsRequest>,
+    ) -> Answer<v1::UpdateLabelsResponse> {
+        answer(labels::update(self, request).await)
+    }
+
     async fn explain_route(
         &self,
         request: Request<v1::ExplainRouteRequest>,
@@ -331,22 +353,28 @@ impl Topology {
             let index = state.applied_index();
             state
                 .queue(named, name)
-                .map(|view| (queue(view), v1::CommitPosition { index, place: 0 }))
+                .map(|view| (queue(state, view), v1::CommitPosition { index, place: 0 }))
         });
         // Deleted by another call in between.
-        found.ok_or_else(|| Problem::queue_not_found(named, name))
+        let (queue, at) = found.ok_or_else(|| Problem::queue_not_found(named, name))?;
+        Ok((queue.whole(), at))
     }
 }
 
-fn namespace(state: &State, name: &str) -> v1::Namespace {
-    v1::Namespace {
+fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
+    let namespace = v1::Namespace {
         name: name.to_owned(),
         created_at: state.namespace_created_at(name).map(convert::timestamp),
-    }
+        labels: WireLabels::new(),
+    };
+    Found(
+        namespace,
+        state.labels(&LabelsOf::Namespace(name.to_owned())),
+    )
 }
 
-fn queue(view: QueueView<'_>) -> v1::Queue {
-    v1::Queue {
+fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
+    let queue = v1::Queue {
         namespace: view.namespace.to_owned(),
         name: view.name.to_owned(),
         settings: Some(convert::settings_to_proto(view.settings)),
@@ -358,7 +386,9 @@ fn queue(view: QueueView<'_>) -> v1::Queue {
         exclusive: view.exclusive,
         stats: None,
         active_consumer: None,
-    }
+        labels: WireLabels::new(),
+    };
+    Found(queue, state.labels(&LabelsOf::Queue(view.id)))
 }
 
 fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {

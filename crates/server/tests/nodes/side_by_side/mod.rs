@@ -55,6 +55,7 @@ impl<'a> Side<'a> {
     async fn new(cluster: &'a Cluster, namespace: &'static str) -> Self {
         let request = v1::CreateNamespaceRequest {
             name: namespace.into(),
+            ..Default::default()
         };
         cluster.topology(0).create_namespace(request).await.unwrap();
         let side = Self { cluster, namespace };

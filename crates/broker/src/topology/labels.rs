@@ -1,0 +1,88 @@
+//! The labels of a declaration: those that it names are set. Others stay, since they may be somebody else's.
+
+use std::collections::BTreeMap;
+
+use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
+use ticketrail_core::{Command, Labels};
+use ticketrail_proto::error::{Problem, Problems};
+
+use super::changes::{SettingChange, Subject};
+use super::declared::DeclaredTopology;
+use super::known::Known;
+use super::plan::{binding_at, exchange_at, queue_at};
+use super::step::Step;
+use super::words;
+
+/// Gives labels to the steps that create or change something, and adds steps where nothing but labels changes.
+pub(super) fn add_labels(
+    namespace: &str,
+    declared: &DeclaredTopology,
+    known: &Known,
+    steps: &mut Vec<Step>,
+    problems: &mut Problems,
+) {
+    if declared.labels.is_empty() {
+        return;
+    }
+    let planned = steps.iter().map(|step| step.change.subject.clone());
+    let planned: BTreeMap<Subject, usize> = planned.zip(0..).collect();
+    for (place, subject) in declared.subjects() {
+        let Some(wanted) = declared.labels.get(&subject) else {
+            continue;
+        };
+        let at = match subject {
+            Subject::Namespace => "topology".to_owned(),
+            Subject::Queue(_) => queue_at(place),
+            Subject::Exchange(_) => exchange_at(place),
+            Subject::Binding(_) => binding_at(place),
+        };
+        let there = known.labels.get(&subject).cloned().unwrap_or_default();
+        if let Some(must) = there.changed(wanted, &[]).wrong() {
+            problems.add(Problem::field_must(format!("{at}.labels"), must));
+            continue;
+        }
+        let mut step = planned.get(&subject).and_then(|at| steps.get_mut(*at));
+        if let Some(step) = &mut step
+            && let Some(creation) = creation(&step.command)
+        {
+            let labels = wanted.clone();
+            step.command = Command::CreateLabelled(CreateLabelled { creation, labels });
+            continue;
+        }
+        let told = differences(&there, wanted);
+        if told.is_empty() {
+            continue;
+        }
+        let command = Command::UpdateLabels(UpdateLabels {
+            namespace: namespace.to_owned(),
+            subject: subject.clone(),
+            set: wanted.clone(),
+            remove: Vec::new(),
+        });
+        match step {
+            Some(step) => {
+                step.change.settings.extend(told);
+                step.then = Some(command);
+            }
+            None => steps.push(Step::update(subject, told, command, at)),
+        }
+    }
+}
+
+fn creation(command: &Command) -> Option<Creation> {
+    match command {
+        Command::CreateQueue(c) => Some(Creation::Queue(c.clone())),
+        Command::CreateExchange(c) => Some(Creation::Exchange(c.clone())),
+        Command::CreateBinding(c) => Some(Creation::Binding(c.clone())),
+        _ => None,
+    }
+}
+
+fn differences(there: &Labels, wanted: &Labels) -> Vec<SettingChange> {
+    let there: BTreeMap<&str, &str> = there.iter().collect();
+    let differing = wanted.iter().filter_map(|(key, text)| {
+        let before = there.get(key).copied();
+        (before != Some(text)).then(|| words::label_change(key, before, text))
+    });
+    differing.collect()
+}

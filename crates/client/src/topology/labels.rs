@@ -1,0 +1,89 @@
+//! Labels: keys and texts that the cluster keeps with a namespace, queue, exchange or binding.
+
+use std::collections::BTreeMap;
+
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1::{self, update_labels_request::Subject};
+use tonic::{Code, Status};
+
+use crate::call::Repeat;
+use crate::client::Client;
+use crate::error::Result;
+
+/// Keys and their texts. One thing has up to 1,024 labels, with 32 KiB of keys and texts together. A key has 1 to 255 bytes and no control
+/// characters.
+pub type Labels = BTreeMap<String, String>;
+
+/// What has labels.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Labelled {
+    /// The namespace of the client.
+    Namespace,
+    /// The queue of this name.
+    Queue(String),
+    /// The exchange of this name.
+    Exchange(String),
+    /// The binding that is equal to this one, whatever their labels.
+    Binding(v1::Binding),
+}
+
+impl Client {
+    /// Sets some labels and removes others, all at once. Keys that are not named stay as they are. The answer has all labels that there
+    /// are then; with nothing to set or remove, this only reads them.
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Labelled, Labels};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let orders = Labelled::Queue("orders".to_owned());
+    /// let team = Labels::from([("team".to_owned(), "billing".to_owned())]);
+    /// client.update_labels(orders, team, vec!["on-call".to_owned()]).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// `NAMESPACE_NOT_FOUND`, `QUEUE_NOT_FOUND`, `EXCHANGE_NOT_FOUND`, `BINDING_NOT_FOUND`, `INVALID_FIELD`, `TOO_MANY_LABELS`; `NOT_YET` while
+    /// the cluster has a node of a release before 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn update_labels(
+        &self,
+        of: Labelled,
+        set: Labels,
+        remove: Vec<String>,
+    ) -> Result<v1::UpdateLabelsResponse> {
+        let request = v1::UpdateLabelsRequest {
+            namespace: self.namespace.clone(),
+            subject: Some(match of {
+                Labelled::Namespace => Subject::NamespaceItself(true),
+                Labelled::Queue(name) => Subject::Queue(name),
+                Labelled::Exchange(name) => Subject::Exchange(name),
+                Labelled::Binding(binding) => Subject::Binding(binding),
+            }),
+            set,
+            remove,
+        };
+        self.call(Repeat::Always, request, async |channel, request| {
+            let answer = Self::topology(channel).update_labels(request).await;
+            answer.map_err(|status| match status.code() {
+                // An older node does not know the call, and cannot say why.
+                Code::Unimplemented => Status::from(Problem::being_upgraded("`labels`")),
+                _ => status,
+            })
+        })
+        .await
+    }
+
+    /// Refuses labels while a node of an older release may get them: that one would create the thing and overlook its labels.
+    pub(super) async fn check_labels<'a>(
+        &self,
+        all: impl IntoIterator<Item = &'a Labels>,
+    ) -> Result<()> {
+        if all.into_iter().all(Labels::is_empty) {
+            return Ok(());
+        }
+        let always_there = self.with_namespace("default");
+        let read = always_there.update_labels(Labelled::Namespace, Labels::new(), Vec::new());
+        read.await.map(drop)
+    }
+}

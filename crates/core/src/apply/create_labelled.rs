@@ -1,0 +1,25 @@
+//! `CreateLabelled`.
+
+use super::Answer;
+use crate::command::{CreateLabelled, Creation};
+use crate::state::State;
+
+impl State {
+    pub(super) fn create_labelled(&mut self, command: &CreateLabelled) -> Answer {
+        let (namespace, subject) = command.creation.subject();
+        let before = self.labels_by_name(namespace, &subject).unwrap_or_default();
+        let after = before.changed(&command.labels, &[]);
+        self.check_labels("labels", &before, &after)?;
+        let outcome = match &command.creation {
+            Creation::Namespace(creation) => self.create_namespace(creation),
+            Creation::Queue(creation) => self.create_queue(creation),
+            Creation::Exchange(creation) => self.create_exchange(creation),
+            Creation::Binding(creation) => self.create_binding(creation),
+        }?;
+        match self.find_labelled(namespace, &subject) {
+            Ok(of) => self.labels.set(of, after),
+            Err(_) => self.context.halt("what was made with labels is not there"),
+        }
+        Ok(outcome)
+    }
+}

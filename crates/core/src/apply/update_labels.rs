@@ -1,0 +1,38 @@
+//! `UpdateLabels`.
+
+use super::Answer;
+use crate::command::UpdateLabels;
+use crate::labels::Labels;
+use crate::limits::ALL_LABELS_BYTES_MAX;
+use crate::outcome::{Outcome, Rejection};
+use crate::state::State;
+
+impl State {
+    pub(super) fn update_labels(&mut self, command: &UpdateLabels) -> Answer {
+        let of = self.find_labelled(&command.namespace, &command.subject)?;
+        let before = self.labels(&of);
+        let after = before.changed(&command.set, &command.remove);
+        self.check_labels("set", &before, &after)?;
+        self.labels.set(of, after);
+        Ok(Outcome::Done)
+    }
+
+    /// Whether something may have the labels `after` in the place of those `before`.
+    pub(super) fn check_labels(
+        &self,
+        field: &'static str,
+        before: &Labels,
+        after: &Labels,
+    ) -> Result<(), Rejection> {
+        if let Some(must) = after.wrong() {
+            return Err(Rejection::InvalidField { field, must });
+        }
+        if self.labels.weight() + after.weight() > ALL_LABELS_BYTES_MAX + before.weight() {
+            return Err(Rejection::TooMany {
+                what: "bytes of labels",
+                limit: ALL_LABELS_BYTES_MAX as u64,
+            });
+        }
+        Ok(())
+    }
+}

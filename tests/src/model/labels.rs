@@ -1,0 +1,107 @@
+//! Labels: maps by the name of what has them, and forgotten as soon as nothing has that name.
+
+use std::collections::BTreeMap;
+
+use ticketrail_core::command::{CreateLabelled, UpdateLabels};
+use ticketrail_core::outcome::{Outcome, Rejection};
+use ticketrail_core::{Labelled, Labels, Position, limits};
+
+use super::bindings::sorted;
+use super::state::Model;
+use super::{Answer, normal::invalid};
+
+type Name = (String, Labelled);
+type Texts = BTreeMap<String, String>;
+
+impl Model {
+    pub(super) fn create_labelled(&mut self, position: Position, c: &CreateLabelled) -> Answer {
+        let (namespace, subject) = c.creation.subject();
+        let name = name(namespace, &subject);
+        let labels = self.labels_after(&name, &c.labels, &[], "labels")?;
+        let outcome = self.command(position, &c.creation.clone().into())?;
+        self.labels.insert(name, labels);
+        Ok(outcome)
+    }
+
+    pub(super) fn update_labels(&mut self, c: &UpdateLabels) -> Answer {
+        let name = name(&c.namespace, &c.subject);
+        self.need_labelled(&name)?;
+        let labels = self.labels_after(&name, &c.set, &c.remove, "set")?;
+        self.labels.insert(name, labels);
+        Ok(Outcome::Done)
+    }
+
+    /// Labels end with what has them.
+    pub(super) fn forget_labels(&mut self) {
+        let mut all = std::mem::take(&mut self.labels);
+        all.retain(|_, labels| !labels.is_empty());
+        let before = all.len();
+        all.retain(|name, _| self.need_labelled(name).is_ok());
+        if all.len() < before {
+            self.reached("labels gone with what had them");
+        }
+        self.labels = all;
+    }
+
+    fn need_labelled(&self, (namespace, subject): &Name) -> Result<(), Rejection> {
+        match subject {
+            Labelled::Namespace => self.need_namespace(namespace),
+            Labelled::Queue(name) => self.need_queue(namespace, name).map(drop),
+            Labelled::Exchange(name) => self.need_exchange(namespace, name).map(drop),
+            Labelled::Binding(binding) => {
+                let exchange = self.need_exchange(namespace, &binding.exchange)?;
+                self.need_destination(namespace, &binding.to)?;
+                let is_there = exchange.bindings.contains(binding);
+                is_there.then_some(()).ok_or(Rejection::BindingNotFound)
+            }
+        }
+    }
+
+    fn labels_after(
+        &self,
+        name: &Name,
+        set: &Labels,
+        remove: &[String],
+        field: &'static str,
+    ) -> Result<Texts, Rejection> {
+        let mut labels = self.labels.get(name).cloned().unwrap_or_default();
+        labels.retain(|key, _| !remove.contains(key));
+        labels.extend(set.iter().map(|(key, text)| (key.into(), text.into())));
+        let is_wrong = |key: &String| {
+            key.is_empty()
+                || key.len() > limits::LABEL_KEY_BYTES_MAX
+                || key.chars().any(char::is_control)
+        };
+        if labels.len() > limits::LABELS_MAX
+            || bytes(&labels, 0) > limits::LABELS_BYTES_MAX
+            || labels.keys().any(is_wrong)
+        {
+            return Err(invalid(field));
+        }
+        let others = self.labels.iter().filter(|(other, _)| *other != name);
+        let all = others.map(|(_, labels)| labels).chain([&labels]);
+        let all: usize = all
+            .map(|labels| bytes(labels, limits::LABEL_OVERHEAD_BYTES))
+            .sum();
+        if all > limits::ALL_LABELS_BYTES_MAX {
+            let (what, limit) = ("bytes of labels", limits::ALL_LABELS_BYTES_MAX as u64);
+            return Err(Rejection::TooMany { what, limit });
+        }
+        Ok(labels)
+    }
+}
+
+fn name(namespace: &str, subject: &Labelled) -> Name {
+    let subject = match subject {
+        Labelled::Binding(binding) => Labelled::Binding(sorted(binding)),
+        other => other.clone(),
+    };
+    (namespace.to_owned(), subject)
+}
+
+fn bytes(labels: &Texts, besides: usize) -> usize {
+    let each = labels
+        .iter()
+        .map(|(key, text)| key.len() + text.len() + besides);
+    each.sum()
+}
