@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use ticketrail_client::{
-    Client, ClientOptions, DeadLetterTarget, Leased, Message, QueueSettings, Result, RetryBackoff,
+    Client, ClientOptions, DeadLetterTarget, Labels, Leased, Message, QueueSettings, Result,
+    RetryBackoff,
 };
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -13,6 +14,8 @@ use super::say;
 const ORDERS: &str = "demo.orders";
 const TASKS: &str = "demo.tasks";
 const DEAD: &str = "demo.orders.dead";
+/// By this label the demo knows its queues: it acknowledges all that is in them, and people may have queues of these names.
+const LABEL: (&str, &str) = ("tr.demo", "yes");
 /// Between two orders; a task comes with every second one.
 const ORDER_EVERY: Duration = Duration::from_millis(350);
 /// The demo outlives any outage that its user makes.
@@ -27,25 +30,52 @@ const REJECT_ONE_IN: u32 = 60;
 pub(super) fn start(endpoints: Vec<String>) -> JoinHandle<()> {
     tokio::spawn(async move {
         loop {
-            if let Err(error) = traffic(&endpoints).await {
-                // The terminal may be gone; the traffic goes on.
-                let _ = say(&format!("the demo pauses: {error}"));
+            // The terminal may be gone; the traffic goes on.
+            match traffic(&endpoints).await {
+                Ok(Ended::ForNow) => {}
+                Ok(Ended::NotItsQueue(name)) => {
+                    let (key, text) = LABEL;
+                    let _ = say(&format!(
+                        "the demo does not run: it would take all messages of `{name}`, and that queue is not known as the demo's. To give \
+                         it to the demo, run `ticketrail queue label {name} {key}={text}` and start again"
+                    ));
+                    return;
+                }
+                Err(error) => drop(say(&format!("the demo pauses: {error}"))),
             }
             tokio::time::sleep(TRY_AGAIN).await;
         }
     })
 }
 
-async fn traffic(endpoints: &[String]) -> Result<()> {
+/// Why the traffic ended without an error.
+enum Ended {
+    ForNow,
+    /// Somebody else has a queue of this name.
+    NotItsQueue(&'static str),
+}
+
+async fn traffic(endpoints: &[String]) -> Result<Ended> {
     let client = ClientOptions::new()
         .timeout(Duration::from_secs(10))
         .connect_lazy(endpoints)?;
+    let mut missing = Vec::new();
     for (name, settings) in queues() {
-        match client.create_queue(name, settings).await {
-            // Its user has changed it, which is his right.
-            Err(error) if error.reason() == "ALREADY_EXISTS" => {}
-            other => drop(other?),
+        match client.get_queue(name).await {
+            // Its user may have changed it, which is his right.
+            Ok(there) if there.labels.contains_key(LABEL.0) => {}
+            // Nothing is taken from this one.
+            Ok(_) if name == DEAD => {}
+            Ok(_) => return Ok(Ended::NotItsQueue(name)),
+            Err(error) if error.reason() == "QUEUE_NOT_FOUND" => missing.push((name, settings)),
+            Err(error) => return Err(error),
         }
+    }
+    for (name, settings) in missing {
+        let labels = Labels::from([(LABEL.0.to_owned(), LABEL.1.to_owned())]);
+        client
+            .create_queue_with_labels(name, settings, labels)
+            .await?;
     }
     let _ = say(&format!(
         "the demo publishes to {ORDERS} and {TASKS}; rejected orders go to {DEAD}"
@@ -57,8 +87,8 @@ async fn traffic(endpoints: &[String]) -> Result<()> {
     }
     // The first that ends, ends all: they start again together.
     match work.join_next().await {
-        Some(Ok(result)) => result,
-        _ => Ok(()),
+        Some(Ok(Err(error))) => Err(error),
+        _ => Ok(Ended::ForNow),
     }
 }
 

@@ -22,8 +22,8 @@ const DELETE_PAUSE: Duration = Duration::from_millis(500);
 pub(super) struct Queues {
     client: Client,
     names: Vec<String>,
-    /// What this run made, and nothing else.
-    made: Vec<String>,
+    /// What this run made, and nothing else: names and incarnations.
+    made: Vec<(String, u64)>,
     /// The counts before the run, of queues that existed.
     before: Vec<QueueStats>,
 }
@@ -115,7 +115,9 @@ impl Queues {
                     failed.get_or_insert(exists(&name));
                 }
                 Ok(answer) if answer.already_existed => {}
-                Ok(_) => self.made.push(name),
+                Ok(answer) => self
+                    .made
+                    .push((name, answer.queue.unwrap_or_default().incarnation)),
                 Err(error) => {
                     failed.get_or_insert(error.into());
                 }
@@ -144,22 +146,31 @@ impl Queues {
     /// Deletes what it made, if it shall not be kept.
     pub(super) async fn remove(&self, keep: bool) -> Result {
         let made = if keep { &[][..] } else { &self.made };
-        for name in made {
-            delete(&self.client, name).await.map_err(|error| {
-                let hint =
-                    format!("its queues may be left: ticketrail queue delete --force {name}");
-                Failure::from(error).hint(hint)
-            })?;
+        for (name, incarnation) in made {
+            delete(&self.client, name, *incarnation)
+                .await
+                .map_err(|error| {
+                    let hint =
+                        format!("its queues may be left: ticketrail queue delete --force {name}");
+                    Failure::from(error).hint(hint)
+                })?;
         }
         Ok(())
     }
 }
 
-async fn delete(client: &Client, name: &str) -> Result<(), Error> {
+async fn delete(client: &Client, name: &str, incarnation: u64) -> Result<(), Error> {
     let begun = Instant::now();
     loop {
-        match client.delete_queue(name).await {
-            Ok(_) => return Ok(()),
+        let deleted = async {
+            // In a long run somebody may have deleted it, and made a queue of their own by its name.
+            if client.get_queue(name).await?.incarnation == incarnation {
+                client.delete_queue(name).await?;
+            }
+            Ok::<(), Error>(())
+        };
+        match deleted.await {
+            Ok(()) => return Ok(()),
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => return Ok(()),
             Err(error) if begun.elapsed() >= patience(&error) => return Err(error),
             // A deletion of many messages that was cut off goes on where it was.
