@@ -15,6 +15,7 @@ fn what_was_mended_stays_so() {
     one_raw_message_is_its_bytes_and_nothing_else(&dev);
     under_nohup_the_end_of_a_terminal_stops_nothing(&dev);
     a_backoff_that_would_shrink_is_told_what_goes_together(&dev);
+    a_single_active_consumer_is_told_who_keeps_it_waiting(&dev);
 }
 
 fn a_topology_deletes_only_what_was_agreed_to(dev: &Dev, folder: &Path) {
@@ -87,4 +88,18 @@ fn a_backoff_that_would_shrink_is_told_what_goes_together(dev: &Dev) {
     let (_, told) = dev.refused(&["queue", "update", "patient", "--retry-backoff-max", "2s"]);
     let advice = "--retry-backoff and --retry-backoff-max together";
     assert!(told.contains(advice), "{told}");
+}
+
+fn a_single_active_consumer_is_told_who_keeps_it_waiting(dev: &Dev) {
+    says(dev, "queue create ordered --single-active-consumer");
+    says(dev, "publish ordered first");
+    says(dev, "publish ordered second");
+    says(dev, "receive ordered --lease 12h");
+    let waited = dev.run(&["consume", "ordered", "--ack", "--idle", "200ms"]);
+    assert!(waited.stdout.is_empty());
+    let told = String::from_utf8(waited.stderr).unwrap();
+    let (_, advice) = told.split_once("works on that: ticketrail ").expect(&told);
+    says(dev, &advice.lines().next().unwrap().replace('\'', ""));
+    let bodies = dev.ok(&["consume", "ordered", "--ack", "--raw", "-n", "2"]);
+    assert_eq!(bodies, "first\nsecond\n");
 }

@@ -80,6 +80,7 @@ async fn consume(
     if queue.paused {
         remark(&super::queue::paused(&args.queue));
     }
+    super::queue::tell_blocked(context, &queue).await;
     match (&args.exec, args.ack) {
         (Some(command), _) => {
             let settings = queue.settings.unwrap_or_default();

@@ -4,6 +4,7 @@ mod dead_letters;
 mod needed;
 mod peek;
 mod settings;
+mod single_active;
 
 use std::collections::BTreeSet;
 
@@ -23,6 +24,7 @@ pub(super) use dead_letters::look_at_declared;
 pub(super) use peek::each_message;
 use settings::Update;
 pub(super) use settings::{declared, retry_options};
+pub(super) use single_active::tell_blocked;
 
 /// How many queues are asked for their counts at a time, where the list has none.
 const STATS_AT_ONCE: usize = 16;
@@ -156,6 +158,9 @@ async fn show(context: &Context, name: String) -> Result {
     let pairs = show::queue::pairs(&queue, &stats, until.as_deref());
     context.show.line(&show::pairs(&pairs))?;
     parked::tell(context, &queue, stats.parked).await;
+    if stats.consumers > 0 {
+        tell_blocked(context, &queue).await;
+    }
     Ok(())
 }
 

@@ -1,0 +1,37 @@
+//! Why the single active consumer of a queue gets nothing.
+
+use ticketrail_client::proto::Queue;
+
+use crate::show::{self, about};
+use crate::units::{plural, show_count};
+use crate::verbs::Context;
+use crate::verbs::suggest::{in_namespace, quoted};
+
+/// Says so where somebody who received messages keeps the consumers waiting. That lease is not cut short: its holder may be at work, and nobody
+/// else may be meanwhile.
+pub(in crate::verbs) async fn tell_blocked(context: &Context, queue: &Queue) {
+    let settings = queue.settings.as_ref();
+    if !settings.is_some_and(|settings| settings.single_active_consumer) {
+        return;
+    }
+    // What was asked for is done, whatever comes of this.
+    let leases = context.client.lease_holders(&queue.name).await;
+    let holders = leases.unwrap_or_default().holders;
+    let Some(holder) = holders.iter().find(|holder| holder.session_id.is_empty()) else {
+        return;
+    };
+    let whose = match show::lease::id(holder) {
+        Some(id) => format!("--holder={}", quoted(&id)),
+        None => "--all".to_owned(),
+    };
+    let text = format!(
+        "`{}` has a single active consumer, which gets nothing while a receive holds {} message{}, for up to {}; if nobody works on that: \
+         ticketrail lease end {} {whose}",
+        queue.name,
+        show_count(holder.messages),
+        plural(holder.messages),
+        about(holder.lease_remaining.as_ref()),
+        quoted(&queue.name),
+    );
+    show::remark(&in_namespace(&text, &context.global.namespace));
+}
