@@ -23,7 +23,8 @@ async fn main() -> anyhow::Result<()> {
     let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
     let nodes = nodes.into_iter().find_map(Result::ok);
     let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let client = Client::connect([nodes]).await?;
+    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
+    let client = Client::connect([nodes]).await?.with_namespace(namespace);
     let name = format!("numbers-{queue}");
     // Strict: a refused message ends it, and is the first that is sent when this is started again.
     let producer = client.producer().name(name).strict(true).start().await?;

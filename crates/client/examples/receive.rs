@@ -20,7 +20,8 @@ async fn main() -> anyhow::Result<()> {
     let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
     let nodes = nodes.into_iter().find_map(Result::ok);
     let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let client = Client::connect([nodes]).await?;
+    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
+    let client = Client::connect([nodes]).await?.with_namespace(namespace);
     loop {
         // Waits for the first message, and takes what else is there.
         let wanted = Wanted::up_to(100).wait(Duration::from_secs(10));

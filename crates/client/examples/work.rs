@@ -20,7 +20,8 @@ async fn main() -> anyhow::Result<()> {
     let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
     let nodes = nodes.into_iter().find_map(Result::ok);
     let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let client = Client::connect([nodes]).await?;
+    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
+    let client = Client::connect([nodes]).await?.with_namespace(namespace);
     // Watched before the first message is taken. SIGTERM is what Kubernetes, systemd and Docker send.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

@@ -42,7 +42,7 @@ func Cluster() *grpc.ClientConn {
 	known, err := newNodes(nodes)
 	Must(err)
 	connection, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known.resolver), grpc.WithInsecure(),
-		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithUnaryInterceptor(repeat),
+		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithUnaryInterceptor(repeat), grpc.WithStreamInterceptor(openInOurNamespace),
 		// Else HTTPS_PROXY gets the connections.
 		grpc.WithNoProxy(),
 		// A frozen node is left after both times together; 10 s are the least that the first one may be.
@@ -63,6 +63,7 @@ func Cluster() *grpc.ClientConn {
 // repeated only where a node says that nothing was done.
 func repeat(ctx context.Context, method string, request, answer interface{}, connection *grpc.ClientConn,
 	call grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	request = inOurNamespace(request)
 	// For one attempt: a node that has lost the others answers no sooner.
 	patience := 10 * time.Second
 	if receive, ok := request.(*ticketrail.ReceiveRequest); ok {

@@ -1,7 +1,9 @@
 """A channel that follows the nodes: gRPC takes a list of addresses, but no list of names, and keeps each connection."""
 
+import copy
 import ipaddress
 import logging
+import os
 import re
 import socket
 import threading
@@ -41,6 +43,16 @@ def target(addresses: set[Node]) -> str:
     if all(ip.version == 4 for ip, _ in ips):
         return "ipv4:" + ",".join(f"{ip}:{port}" for ip, port in ips)
     return "ipv6:" + ",".join(f"[{'::ffff:' if ip.version == 4 else ''}{ip}]:{port}" for ip, port in ips)
+
+
+def in_our_namespace(serialize: Callable[[Any], bytes], request: Any) -> bytes:
+    """A request that names no namespace is sent with TICKETRAIL_NAMESPACE, which `consume --exec` passes on."""
+    ours = os.environ.get("TICKETRAIL_NAMESPACE")
+    opens = "open" in request.DESCRIPTOR.fields_by_name and request.HasField("open")
+    if ours and getattr(request.open if opens else request, "namespace", None) == "":
+        request = copy.deepcopy(request)
+        (request.open if opens else request).namespace = ours
+    return serialize(request)
 
 
 class Nodes(grpc.Channel):
@@ -100,8 +112,9 @@ class Nodes(grpc.Channel):
         if call.code() is grpc.StatusCode.UNAVAILABLE:
             self.has_failed = True
 
-    def method(self, kind: str, *arguments: Any, **options: Any) -> "Method":
-        return Method(self, lambda: getattr(self.current(), kind)(*arguments, **options))
+    def method(self, kind: str, name: str, request_serializer: Any = None, *arguments: Any, **options: Any) -> "Method":
+        serialize = request_serializer and partial(in_our_namespace, request_serializer)
+        return Method(self, lambda: getattr(self.current(), kind)(name, serialize, *arguments, **options))
 
     unary_unary = partialmethod(method, "unary_unary")
     unary_stream = partialmethod(method, "unary_stream")

@@ -79,11 +79,14 @@ impl Copier {
     }
 
     fn start_at(&self, nodes: &str, name: &str, arguments: &[&str]) -> Example {
-        let command = match &self.language {
+        self.run(self.command(name), nodes, arguments)
+    }
+
+    fn command(&self, name: &str) -> Command {
+        match &self.language {
             Language::Python(python) => crate::python::example(python, name),
             Language::Go(programs) => Command::new(programs.join(name)),
-        };
-        self.run(command, nodes, arguments)
+        }
     }
 
     fn run(&self, mut command: Command, nodes: &str, arguments: &[&str]) -> Example {

@@ -6,12 +6,14 @@ use ticketrail_client::{Client, ExchangeType, Publication, Settlement, Wanted};
 use ticketrail_tests::cluster::Cluster;
 
 use super::{Copier, says};
+use crate::examples::addresses;
 
 pub(super) async fn all(copier: &Copier, cluster: &Cluster) {
     any_text_is_work(copier, cluster).await;
     two_letters_of_one_event_are_two(copier, cluster).await;
     long_lines_go_in_several_calls(copier, cluster).await;
     a_dropped_message_is_logged(copier, cluster).await;
+    the_namespace_is_that_of_the_environment(copier, cluster).await;
 }
 
 /// Creates a queue with these messages; their ids.
@@ -111,4 +113,23 @@ async fn a_dropped_message_is_logged(copier: &Copier, cluster: &Cluster) {
     assert!(ids.iter().all(|id| log.contains(&line(id))), "{log}");
     // A node that is slow to tell the settings makes that "dropped unless".
     assert!(!log.contains(&format!("{},", line(&kept[0]))), "{log}");
+}
+
+/// As below `consume --exec`, with a queue of the same name in `default`.
+async fn the_namespace_is_that_of_the_environment(copier: &Copier, cluster: &Cluster) {
+    let (namespace, queue) = (copier.own("shop"), copier.own("jobs"));
+    filled(cluster, &queue, &[b"of default"]).await;
+    cluster.ok(&["namespace", "create", &namespace]).await;
+    cluster
+        .ok(&["--namespace", &namespace, "queue", "create", &queue])
+        .await;
+    cluster
+        .ok(&["--namespace", &namespace, "publish", &queue, "of the shop"])
+        .await;
+    let mut command = copier.command("workers");
+    command.env("TICKETRAIL_NAMESPACE", &namespace);
+    let workers = copier.run(command, &addresses(cluster, 1), &[&queue, "1"]);
+    says(&workers, "done of the shop", 1).await;
+    let untouched = cluster.stats_when(&queue, "its message", |stats| stats.ready == 1);
+    assert_eq!(untouched.await.granted, 0);
 }
