@@ -255,8 +255,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and are gone: `ticketrail route explain` shows where a key
-            leads, and `mandatory` has the broker refuse them
+            {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and are gone: `ticketrail exchange list` shows through which
+            exchange, `ticketrail route explain` where a key leads, and `mandatory` has the broker refuse them
 
       - alert: TicketrailRefusing
         expr: sum by (job, instance, reason) (rate(ticketrail_refusals_total{reason="OVERLOADED"}[5m])) > 1
