@@ -7,6 +7,7 @@ mod bench;
 mod binding;
 mod cancel;
 mod cluster;
+mod command_line;
 mod completions;
 mod consent;
 mod console;

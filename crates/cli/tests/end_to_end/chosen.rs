@@ -65,7 +65,10 @@ async fn an_id_of_two_letters_is_not_enough_to_change_one(dev: &Dev, client: &Cl
         let (code, text) = dev.refused(&[&["dead"], verb, &["failed", "1"]].concat());
         assert_eq!(code, 1, "{text}");
         for (offset, service) in SERVICES.iter().enumerate() {
-            let way = format!("ticketrail dead {} failed 1 --offset {offset}", verb[0]);
+            let way = format!(
+                "{PROGRAM} dead {} failed 1 --offset {offset}",
+                verb.join(" ")
+            );
             assert!(text.contains(&format!("in `{service}`: {way}")), "{text}");
         }
     }

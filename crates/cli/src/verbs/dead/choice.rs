@@ -12,6 +12,7 @@ use crate::args::OneLetter;
 use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter::place;
 use crate::units::show_count;
+use crate::verbs::command_line::again;
 use crate::verbs::queue::each_message;
 use crate::verbs::suggest::quoted;
 
@@ -20,10 +21,9 @@ const OFFERED_MAX: u32 = 50;
 /// So many letters that ids name are looked at.
 const NAMED_MAX: u32 = 10_000;
 
-/// The one letter that `dead VERB` is for. Where several fit, the refusal lists them.
+/// The one letter that the command is for. Where several fit, the refusal has the whole command for each.
 pub(super) async fn one(
     context: &Context,
-    verb: &str,
     queue: &str,
     letter: &OneLetter,
 ) -> Result<PeekedMessage> {
@@ -39,8 +39,8 @@ pub(super) async fn one(
     if let [first, _, ..] = &found[..] {
         let id = first.message_id;
         let offered = found.iter().map(|letter| {
-            let (place, offset) = (place(letter), letter.offset);
-            format!("\n  {place}: ticketrail dead {verb} {name} {id} --offset {offset}")
+            let command = again(&[], &["--offset", &letter.offset.to_string()]);
+            format!("\n  {}: {command}", place(letter))
         });
         let offered: String = offered.collect();
         return Err(Failure::Refused(format!(

@@ -18,7 +18,7 @@ use crate::failure::{Failure, Result};
 use crate::records::{Records, Split};
 
 pub(super) async fn run(context: &Context, args: &Edit) -> Result {
-    let letter = choice::one(context, "edit", &args.queue, &args.letter).await?;
+    let letter = choice::one(context, &args.queue, &args.letter).await?;
     let old = letter.message.clone().unwrap_or_default();
     let mut draft = None;
     let body = match (&args.body, &args.body_file) {

@@ -70,7 +70,7 @@ pub(super) async fn list(
 }
 
 pub(super) async fn show(context: &Context, queue: &str, which: &OneLetter) -> Result {
-    let letter = choice::one(context, "show", queue, which).await?;
+    let letter = choice::one(context, queue, which).await?;
     let text = dead_letter::whole(&letter, queue);
     context.show.done(&text, &dead_letter::json(&letter))?;
     if !context.show.is_json() {

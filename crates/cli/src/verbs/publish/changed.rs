@@ -8,12 +8,12 @@ use ticketrail_client::proto::Refusal;
 use ticketrail_client::{Code, Error, Reason};
 
 use super::before::{Before, Changed};
-use super::command_line::again;
 use super::correction::shortened;
 use super::{is_standard_input, source, split};
 use crate::failure::Failure;
 use crate::records::Split;
 use crate::units::{plural, show_count};
+use crate::verbs::command_line::again;
 
 /// The cluster keeps only a digest of a message, so each beginning of a line is tried: up to this length, which are 8 MiB in all.
 const PART_BYTES_MAX: usize = 4_096;

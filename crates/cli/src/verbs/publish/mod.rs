@@ -2,7 +2,6 @@
 
 mod before;
 mod changed;
-mod command_line;
 mod correction;
 mod delayed;
 mod go_on;
