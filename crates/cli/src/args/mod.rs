@@ -83,7 +83,7 @@ pub(crate) struct Global {
         global = true,
         env = "TICKETRAIL_ENDPOINTS",
         value_name = "LIST",
-        default_value = "http://127.0.0.1:7400,7401,7402"
+        default_value = ENDPOINTS_DEFAULT
     )]
     pub(crate) endpoints: String,
     /// The namespace of the queues
@@ -102,6 +102,9 @@ pub(crate) struct Global {
           value_parser = parse_duration)]
     pub(crate) timeout: Duration,
 }
+
+/// The nodes of `ticketrail dev`.
+pub(crate) const ENDPOINTS_DEFAULT: &str = "http://127.0.0.1:7400,7401,7402";
 
 /// What the output is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

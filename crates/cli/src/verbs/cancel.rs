@@ -52,7 +52,15 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     context.show.done(&sentence, &object)?;
     match missing.is_empty() {
         true => Ok(()),
-        false => Err(Failure::Refused(too_late(&missing))),
+        false => {
+            let place =
+                queue.map_or_else(String::new, |queue| format!("queue `{}` of ", name(queue)));
+            let namespace = name(&context.global.namespace);
+            Err(Failure::Refused(format!(
+                "{}\n  only {place}namespace `{namespace}` was looked at: what waits elsewhere is not cancelled",
+                too_late(&missing)
+            )))
+        }
     }
 }
 

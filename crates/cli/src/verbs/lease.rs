@@ -6,7 +6,7 @@ use serde_json::json;
 use ticketrail_client::proto::LeaseHolder;
 use ticketrail_client::{Error, LeasesOf, Reason};
 
-use super::suggest::{in_namespace, quoted};
+use super::suggest::{in_same_place, quoted};
 use super::{Context, queue};
 use crate::args::{Lease, Whose};
 use crate::failure::{Failure, Result};
@@ -44,7 +44,7 @@ async fn list(context: &Context, queue: Option<&str>) -> Result {
             .line(&lease::table(&rows.collect::<Vec<_>>()))?;
     }
     let text = in_words(&held, others, queue);
-    show::remark(&in_namespace(&text, &context.global.namespace));
+    show::remark(&in_same_place(&text, &context.global));
     Ok(())
 }
 

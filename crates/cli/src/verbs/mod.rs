@@ -82,12 +82,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     let Err(failure) = dispatch(arguments).await else {
         return Ok(());
     };
-    let namespace = global.namespace.clone();
-    let failure = match Context::new(global) {
+    let failure = match Context::new(global.clone()) {
         Ok(context) => suggest::explained(&context, failure, of_verb).await,
         Err(_) => failure,
     };
-    let failure = failure.with_advice(|text| suggest::in_namespace(text, &namespace));
+    let failure = failure.with_advice(|text| suggest::in_same_place(text, &global));
     // What the verb itself said of it holds: that a job is followed no more, say, does not end it.
     let says_nothing = matches!(
         &failure,

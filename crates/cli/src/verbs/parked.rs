@@ -4,7 +4,7 @@ use ticketrail_client::proto::Queue;
 
 use super::Context;
 use super::fate::parked;
-use super::suggest::{in_namespace, quoted};
+use super::suggest::{in_same_place, quoted};
 use super::target::{Target, obstacle};
 use crate::failure::{Effect, Failure, Result};
 use crate::show;
@@ -28,7 +28,7 @@ pub(super) async fn tell(context: &Context, queue: &Queue, count: u64) {
         _ => parked(&queue.name, until.as_deref()),
     };
     let text = format!("{} {place}", messages(count));
-    show::remark(&in_namespace(&text, &context.global.namespace));
+    show::remark(&in_same_place(&text, &context.global));
 }
 
 /// What the dead letters of a queue wait for, where their target does not take them.

@@ -4,6 +4,7 @@ use ticketrail_client::Error;
 
 use super::Context;
 use super::consume::variables::is_in_a_command;
+use crate::args::{ENDPOINTS_DEFAULT, Global};
 use crate::failure::{Failure, for_people};
 use crate::show;
 
@@ -11,6 +12,9 @@ use crate::show;
 const IN_A_NAMESPACE: [&str; 9] = [
     "binding", "cancel", "dead", "exchange", "lease", "producer", "publish", "queue", "route",
 ];
+
+/// So many namespaces are asked for a queue that is missing.
+const NAMESPACES_ASKED_MAX: usize = 20;
 
 /// What of a verb matters where something is not there.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +64,33 @@ async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Opt
     if is_elsewhere(context) && default.get_queue(wanted).await.is_ok() {
         return Some(in_default("a queue", wanted));
     }
-    missing_queue(context, wanted, for_people(error), verb.may_create).await
+    if wanted.is_empty() {
+        return None;
+    }
+    let here = missing_queue(context, wanted, for_people(error), verb.may_create).await;
+    let hints = [in_other_namespace(context, wanted).await, here];
+    hints
+        .into_iter()
+        .flatten()
+        .reduce(|one, other| format!("{one}\n  {other}"))
+}
+
+/// Who names no namespace may have forgotten it.
+async fn in_other_namespace(context: &Context, wanted: &str) -> Option<String> {
+    if is_elsewhere(context) {
+        return None;
+    }
+    let namespaces = context.client.list_namespaces().await.ok()?;
+    for namespace in namespaces.iter().take(NAMESPACES_ASKED_MAX) {
+        let there = context.client.with_namespace(&namespace.name);
+        if namespace.name != "default" && there.get_queue(wanted).await.is_ok() {
+            let (shown, typed) = (show::name(&namespace.name), quoted(&namespace.name));
+            return Some(format!(
+                "namespace `{shown}` has a queue of this name: for that one give --namespace {typed}"
+            ));
+        }
+    }
+    None
 }
 
 /// Whether the command works in another namespace than `default`.
@@ -161,18 +191,33 @@ fn hint(what: &str, wanted: &str, nearest: Option<&str>, may_create: bool) -> Op
 }
 
 /// A text with the commands that it advises, made so that they act where the one did that failed.
-pub(super) fn in_namespace(text: &str, namespace: &str) -> String {
-    let mut text = text.to_owned();
-    if namespace != "default" {
-        let program = format!("ticketrail --namespace {}", quoted(namespace));
-        for verb in IN_A_NAMESPACE {
-            text = text.replace(
-                &format!("ticketrail {verb} "),
-                &format!("{program} {verb} "),
-            );
-        }
-    }
-    text
+pub(super) fn in_same_place(text: &str, global: &Global) -> String {
+    let variable = |name| std::env::var(name).ok();
+    let usual_endpoints = variable("TICKETRAIL_ENDPOINTS").unwrap_or(ENDPOINTS_DEFAULT.to_owned());
+    let endpoints = Some(global.endpoints.as_str()).filter(|these| *these != usual_endpoints);
+    // The variable may be set for this command alone, so it does not spare the option.
+    let is_usual = global.namespace == "default"
+        && variable("TICKETRAIL_NAMESPACE").is_none_or(|name| name == "default");
+    let namespace = (!is_usual).then_some(global.namespace.as_str());
+    with_options(text, endpoints, namespace)
+}
+
+fn with_options(text: &str, endpoints: Option<&str>, namespace: Option<&str>) -> String {
+    let option = |name: &str, value: Option<&str>| {
+        value.map_or_else(String::new, |value| format!(" --{name} {}", quoted(value)))
+    };
+    let (endpoints, namespace) = (
+        option("endpoints", endpoints),
+        option("namespace", namespace),
+    );
+    let in_one = IN_A_NAMESPACE.map(|verb| (verb, namespace.as_str()));
+    let verbs = in_one.into_iter().chain([("namespace", "")]);
+    verbs.fold(text.to_owned(), |text, (verb, namespace)| {
+        text.replace(
+            &format!("ticketrail {verb} "),
+            &format!("ticketrail{endpoints}{namespace} {verb} "),
+        )
+    })
 }
 
 /// As the shell wants it.
@@ -261,11 +306,14 @@ mod tests {
     #[test]
     fn advised_commands_act_in_the_same_namespace() {
         let text = "create it: ticketrail queue create oders";
-        assert_eq!(in_namespace(text, "default"), text);
+        assert_eq!(with_options(text, None, None), text);
         let there = "create it: ticketrail --namespace 'my shop' queue create oders";
-        assert_eq!(in_namespace(text, "my shop"), there);
+        assert_eq!(with_options(text, None, Some("my shop")), there);
+        let there =
+            "create it: ticketrail --endpoints far:7400 --namespace default queue create oders";
+        assert_eq!(with_options(text, Some("far:7400"), Some("default")), there);
         let text = "create it: ticketrail namespace create shop";
-        assert_eq!(in_namespace(text, "shop"), text);
+        assert_eq!(with_options(text, None, Some("shop")), text);
     }
 
     #[test]

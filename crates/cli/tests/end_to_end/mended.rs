@@ -16,6 +16,7 @@ fn what_was_mended_stays_so() {
     under_nohup_the_end_of_a_terminal_stops_nothing(&dev);
     a_backoff_that_would_shrink_is_told_what_goes_together(&dev);
     a_single_active_consumer_is_told_who_keeps_it_waiting(&dev);
+    who_looks_in_the_wrong_place_is_told_so(&dev);
 }
 
 fn a_topology_deletes_only_what_was_agreed_to(dev: &Dev, folder: &Path) {
@@ -102,4 +103,46 @@ fn a_single_active_consumer_is_told_who_keeps_it_waiting(dev: &Dev) {
     says(dev, &advice.lines().next().unwrap().replace('\'', ""));
     let bodies = dev.ok(&["consume", "ordered", "--ack", "--raw", "-n", "2"]);
     assert_eq!(bodies, "first\nsecond\n");
+}
+
+fn who_looks_in_the_wrong_place_is_told_so(dev: &Dev) {
+    says(dev, "namespace create far");
+    says(dev, "--namespace far queue create reminders");
+    let later = dev.json(&[
+        "--namespace",
+        "far",
+        "publish",
+        "reminders",
+        "tea",
+        "--delay",
+        "1h",
+    ]);
+    let (_, told) = dev.refused(&["cancel", &later[0]["message_id"].to_string()]);
+    assert!(
+        told.contains("only namespace `default` was looked at"),
+        "{told}"
+    );
+    let (_, told) = dev.refused(&["dead", "list", "reminders"]);
+    assert!(told.contains("for that one give --namespace far"), "{told}");
+
+    let mut elsewhere = dev.command(&[
+        "--endpoints",
+        &dev.endpoints,
+        "--namespace",
+        "default",
+        "queue",
+        "show",
+        "missing",
+    ]);
+    elsewhere
+        .env_remove("TICKETRAIL_ENDPOINTS")
+        .env("TICKETRAIL_NAMESPACE", "far");
+    let told = String::from_utf8(elsewhere.output().unwrap().stderr)
+        .unwrap()
+        .replace('\'', "");
+    let advice = format!(
+        "ticketrail --endpoints {} --namespace default queue create missing",
+        dev.endpoints
+    );
+    assert!(told.contains(&advice), "{told}");
 }

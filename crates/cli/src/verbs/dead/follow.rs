@@ -11,7 +11,7 @@ use crate::failure::{Effect, Failure, Result};
 use crate::show::{dead_letter, job, name};
 use crate::signals;
 use crate::units::{show_count, show_duration};
-use crate::verbs::suggest::{in_namespace, quoted};
+use crate::verbs::suggest::{in_same_place, quoted};
 
 /// Waits until a job has ended, or has itself waited for as long as --timeout says. Whoever stops waiting leaves it running.
 pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
@@ -39,7 +39,7 @@ pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
             return Err(failure.hint(goes_on));
         }
         Err(Some(by)) => {
-            let text = in_namespace(&goes_on(job_id), &context.global.namespace);
+            let text = in_same_place(&goes_on(job_id), &context.global);
             return Err(Failure::Stopped { by, text });
         }
         Err(None) => {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::suggest::in_namespace;
+use super::suggest::in_same_place;
 use super::{Context, consent};
 use crate::args::Dead;
 use crate::failure::Result;
@@ -48,7 +48,7 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
 
 /// Says something to people, with commands that act where this one does.
 fn remark(context: &Context, text: &str) {
-    show::remark(&in_namespace(text, &context.global.namespace));
+    show::remark(&in_same_place(text, &context.global));
 }
 
 /// A line that changes, for people who wait.

@@ -9,7 +9,7 @@ use crate::failure::Result;
 use crate::show;
 use crate::times::show_local;
 use crate::units::{show_about, show_duration};
-use crate::verbs::suggest::in_namespace;
+use crate::verbs::suggest::in_same_place;
 
 /// So many ranges of ids stand in a remark.
 const TOLD_MAX: usize = 20;
@@ -92,7 +92,7 @@ pub(super) fn tell(context: &Context, args: &Publish, ids: &Waiting) {
         "until then {them} can be cancelled: ticketrail cancel {}",
         ids.in_words()
     );
-    show::remark(&in_namespace(&text, &context.global.namespace));
+    show::remark(&in_same_place(&text, &context.global));
 }
 
 #[cfg(test)]

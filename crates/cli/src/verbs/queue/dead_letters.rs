@@ -8,7 +8,7 @@ use ticketrail_client::{Reason, RejectPolicy};
 use crate::show;
 use crate::units::show_count;
 use crate::verbs::Context;
-use crate::verbs::suggest::{in_namespace, nearest, quoted};
+use crate::verbs::suggest::{in_same_place, nearest, quoted};
 use crate::verbs::target::Target;
 
 /// So many queues of a file are told one by one.
@@ -147,7 +147,7 @@ fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>)
 }
 
 fn remark(context: &Context, text: &str) {
-    show::remark(&in_namespace(text, &context.global.namespace));
+    show::remark(&in_same_place(text, &context.global));
 }
 
 #[cfg(test)]

@@ -63,8 +63,10 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     let response = match created {
         Ok(response) => response,
         Err(error) if error.reason() == "ALREADY_EXISTS" => {
-            let hint =
-                "see it with `ticketrail queue show`, change it with `ticketrail queue update`";
+            let name = quoted(&name);
+            let hint = format!(
+                "see it with `ticketrail queue show {name}`, change it with `ticketrail queue update {name}`"
+            );
             return Err(Failure::from(error).hint(hint));
         }
         Err(error) => return Err(error.into()),

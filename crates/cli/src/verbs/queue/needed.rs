@@ -8,7 +8,7 @@ use ticketrail_client::proto::{Exchange, Queue};
 use crate::show;
 use crate::units::show_count;
 use crate::verbs::Context;
-use crate::verbs::suggest::{in_namespace, quoted};
+use crate::verbs::suggest::{in_same_place, quoted};
 use crate::verbs::target::Target;
 
 /// So many pages of queues are looked at, 500 on each: to look should not take longer than to delete.
@@ -41,7 +41,7 @@ pub(super) async fn look_at(context: &Context, queue: &str, exchanges: &BTreeSet
         remarks.extend(empty_alternates(&all, exchanges));
     }
     for remark in remarks {
-        show::remark(&in_namespace(&remark, &context.global.namespace));
+        show::remark(&in_same_place(&remark, &context.global));
     }
 }
 

@@ -5,7 +5,7 @@ use ticketrail_client::proto::Queue;
 use crate::show::{self, about};
 use crate::units::{plural, show_count};
 use crate::verbs::Context;
-use crate::verbs::suggest::{in_namespace, quoted};
+use crate::verbs::suggest::{in_same_place, quoted};
 
 /// Says so where somebody who received messages keeps the consumers waiting. That lease is not cut short: its holder may be at work, and nobody
 /// else may be meanwhile.
@@ -20,18 +20,17 @@ pub(in crate::verbs) async fn tell_blocked(context: &Context, queue: &Queue) {
     let Some(holder) = holders.iter().find(|holder| holder.session_id.is_empty()) else {
         return;
     };
-    let whose = match show::lease::id(holder) {
-        Some(id) => format!("--holder={}", quoted(&id)),
-        None => "--all".to_owned(),
+    let name = quoted(&queue.name);
+    let end = match show::lease::id(holder).as_deref().map(quoted) {
+        Some(id) => format!("ticketrail lease end {name} --holder={id}"),
+        None => format!("ticketrail lease end {name} --all"),
     };
     let text = format!(
-        "`{}` has a single active consumer, which gets nothing while a receive holds {} message{}, for up to {}; if nobody works on that: \
-         ticketrail lease end {} {whose}",
+        "`{}` has a single active consumer, which gets nothing while a receive holds {} message{}, for up to {}; if nobody works on that: {end}",
         queue.name,
         show_count(holder.messages),
         plural(holder.messages),
         about(holder.lease_remaining.as_ref()),
-        quoted(&queue.name),
     );
-    show::remark(&in_namespace(&text, &context.global.namespace));
+    show::remark(&in_same_place(&text, &context.global));
 }
