@@ -8,7 +8,12 @@ use clap::{Command, Error};
 use crate::failure::Failure;
 
 /// Options that people of other systems look for: what they are called here, or that no release has them yet.
-const ELSEWHERE: [(&str, &str); 11] = [
+const ELSEWHERE: [(&str, &str); 13] = [
+    ("--json", "write --output json"),
+    (
+        "--key",
+        "publish takes the key behind the exchange: ticketrail publish --exchange NAME KEY BODY",
+    ),
     ("--dlq", "write --dead-letter QUEUE"),
     ("--dead-letter-queue", "write --dead-letter QUEUE"),
     (
@@ -46,6 +51,14 @@ const VERBS: [(&str, &str, &str); 7] = [
     ("queue", "info", "show"),
     ("queue", "stats", "show"),
     ("queue", "status", "show"),
+];
+
+/// First words that people try, and what does that here.
+const FIRST_WORDS: [(&str, &str); 4] = [
+    ("send", "publish"),
+    ("purge", "queue purge"),
+    ("dlq", "dead"),
+    ("list", "queue list"),
 ];
 
 /// The mistake in these words, which `command` could not read.
@@ -108,7 +121,14 @@ fn elsewhere(mut error: Error) -> Error {
 
 fn option(error: &Error) -> Option<String> {
     let wrong = error.get(ContextKind::InvalidArg)?.to_string();
-    let mut known = ELSEWHERE.iter();
+    let usage = error.get(ContextKind::Usage).map(ToString::to_string);
+    let is_of = |verb: &str| usage.as_ref().is_some_and(|usage| usage.contains(verb));
+    if wrong.parse::<u64>().is_ok() && (is_of(" dead delete ") || is_of(" dead redrive ")) {
+        return Some(format!("write --id {wrong}, or --offset {wrong}"));
+    }
+    let mut known = ELSEWHERE
+        .iter()
+        .filter(|(name, _)| *name != "--key" || is_of(" publish "));
     let (_, text) = known.find(|(name, _)| *name == wrong)?;
     Some((*text).to_owned())
 }
@@ -117,6 +137,11 @@ fn verb(error: &Error) -> Option<String> {
     let wrong = error.get(ContextKind::InvalidSubcommand)?.to_string();
     let usage = error.get(ContextKind::Usage)?.to_string();
     let is_of = |noun: &str| usage.contains(&format!(" {noun} "));
+    if let Some((_, verb)) = FIRST_WORDS.iter().find(|(name, _)| *name == wrong)
+        && usage.contains("ticketrail [OPTIONS] <COMMAND>")
+    {
+        return Some(format!("write ticketrail {verb}"));
+    }
     let mut known = VERBS.iter();
     let (noun, _, verb) = known.find(|(noun, name, _)| *name == wrong && is_of(noun))?;
     Some(format!("write ticketrail {noun} {verb}"))

@@ -63,6 +63,9 @@ pub(crate) enum Queue {
         /// Remove delayed messages, too
         #[arg(long)]
         include_delayed: bool,
+        /// Taken as other verbs take it; a purge never asks, so that no script waits
+        #[arg(long)]
+        yes: bool,
     },
     Peek(Peek),
     /// Stop granting messages; publishing goes on

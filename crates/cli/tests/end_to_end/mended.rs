@@ -17,6 +17,7 @@ fn what_was_mended_stays_so() {
     a_backoff_that_would_shrink_is_told_what_goes_together(&dev);
     a_single_active_consumer_is_told_who_keeps_it_waiting(&dev);
     who_looks_in_the_wrong_place_is_told_so(&dev);
+    what_people_guess_is_answered_with_what_to_type(&dev);
 }
 
 fn a_topology_deletes_only_what_was_agreed_to(dev: &Dev, folder: &Path) {
@@ -145,4 +146,17 @@ fn who_looks_in_the_wrong_place_is_told_so(dev: &Dev) {
         dev.endpoints
     );
     assert!(told.contains(&advice), "{told}");
+}
+
+fn what_people_guess_is_answered_with_what_to_type(dev: &Dev) {
+    for (typed, tip) in [
+        ("dead delete raw 10", "write --id 10"),
+        ("send raw x", "write ticketrail publish"),
+        ("queue list --json", "write --output json"),
+        ("publish --exchange events --key a x", "NAME KEY BODY"),
+    ] {
+        let (code, told) = dev.refused(&typed.split(' ').collect::<Vec<_>>());
+        assert!(code == 2 && told.contains(tip), "{typed}: {told}");
+    }
+    says(dev, "queue purge raw --yes");
 }

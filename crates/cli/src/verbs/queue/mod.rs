@@ -46,6 +46,7 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
         Queue::Purge {
             name,
             include_delayed,
+            yes: _,
         } => purge(context, name, include_delayed).await,
         Queue::Peek(args) => peek::run(context, args).await,
         Queue::Pause { name } => pause(context, name).await,
