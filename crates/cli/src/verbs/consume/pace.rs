@@ -10,13 +10,15 @@ use crate::units::show_duration;
 
 /// So many messages in a row that failed are no accident. One that always does is no outage.
 const MESSAGES: usize = 3;
-/// How long the next message waits then; twice as long after each further failure.
+/// How long the next message waits then; twice as long after each further message that fails.
 const WAIT: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(60);
+/// More messages than it takes to reach the longest wait.
+const REMEMBERED_MAX: usize = 100;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
-    /// The ids of the messages that failed since the last one that did not, up to [`MESSAGES`].
+    /// The ids of the messages that failed since the last one that did not, up to [`REMEMBERED_MAX`].
     failed: BTreeSet<u64>,
     slow: Option<Slow>,
 }
@@ -48,16 +50,19 @@ impl Pace {
 
     /// A command that began then has failed with this message; true where that slows down what was fast.
     pub(super) fn failed(&mut self, message_id: u64, began: Instant, now: Instant) -> bool {
+        let is_new = self.failed.len() < REMEMBERED_MAX && self.failed.insert(message_id);
         match &mut self.slow {
             // It is one of many that failed for the same reason at the same time.
             Some(slow) if began < slow.since => false,
             Some(slow) => {
-                slow.wait = (slow.wait * 2).min(WAIT_MAX);
+                // Else a few that always fail would be ready again at the end of each wait, and keep all others waiting.
+                if is_new {
+                    slow.wait = (slow.wait * 2).min(WAIT_MAX);
+                }
                 slow.next = now + slow.wait;
                 false
             }
             None => {
-                self.failed.insert(message_id);
                 let is_slow = self.failed.len() >= MESSAGES;
                 self.slow = is_slow.then(|| Slow {
                     since: now,
@@ -113,6 +118,17 @@ mod tests {
             assert!(!pace.failed(7, now, now));
         }
         assert_eq!(pace.next(now), None);
+    }
+
+    #[test]
+    fn the_same_messages_that_fail_again_make_the_wait_no_longer() {
+        let mut now = Instant::now();
+        let mut pace = Pace::default();
+        for message_id in [1, 2, 3].repeat(10) {
+            now += SECOND;
+            pace.failed(message_id, now, now);
+        }
+        assert_eq!(pace.next(now), Some(now + SECOND));
     }
 
     #[test]
