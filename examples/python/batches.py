@@ -4,6 +4,7 @@ A message that is delivered again finds its row, so each has one, whatever dies.
 refuses is set aside. Ends with Ctrl-C.
 """
 
+import contextlib
 import sqlite3
 import sys
 from datetime import timedelta
@@ -58,4 +59,5 @@ def main(queue: str, path: str) -> None:
 if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    main(*sys.argv[1:])
+    with contextlib.suppress(KeyboardInterrupt):
+        main(*sys.argv[1:])

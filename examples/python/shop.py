@@ -4,6 +4,7 @@ Start it again whenever there are more, or when it was killed: it goes on where 
 name is refused. The name is FILE as you type it: `./orders.txt` is another list than `orders.txt`.
 """
 
+import codecs
 import sys
 
 import grpc
@@ -14,7 +15,8 @@ SENT_AGAIN = 50
 
 def main(file, queue):
     with open(file, "rb") as opened:
-        lines = opened.read().split(b"\n")[:-1]  # what is behind the last newline is still being written
+        text = opened.read().removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n")  # as Windows saves it
+    lines = text.split(b"\n")[:-1]  # what is behind the last newline is still being written
     publisher = tr.Cluster().publisher
     producer = publisher.OpenProducer(tr.OpenProducerRequest(name=file))
     sent = producer.last_sequence

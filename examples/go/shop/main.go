@@ -25,7 +25,8 @@ func main() {
 	file, queue := os.Args[1], os.Args[2]
 	text, err := os.ReadFile(file)
 	connect.Must(err)
-	orders := strings.SplitAfter(string(text), "\n")
+	plain := strings.ReplaceAll(strings.TrimPrefix(string(text), "\uFEFF"), "\r\n", "\n") // as Windows saves it
+	orders := strings.SplitAfter(plain, "\n")
 	orders = orders[:len(orders)-1] // what has no end yet is still being written
 
 	publisher := ticketrail.NewPublisherServiceClient(connect.Cluster())
