@@ -84,7 +84,8 @@ def pages_and_programs_have_the_same_options() -> None:
         assert isinstance(value, str) or f"`{name}` {value}" in in_python, name
     dial = (ROOT / "examples/go/connect/connect.go").read_text().split("grpc.Dial(")[1].split("Must(")[0]
     options = r"grpc\.(?:With|Max)\w+"
-    assert set(re.findall(options, in_go)) == set(re.findall(options, dial)) - {"grpc.WithUnaryInterceptor"}
+    interceptors = {"grpc.WithUnaryInterceptor", "grpc.WithStreamInterceptor"}
+    assert set(re.findall(options, in_go)) == set(re.findall(options, dial)) - interceptors
 
 
 def names(cluster: tr.Cluster) -> None:
