@@ -346,7 +346,7 @@ async fn a_node_dies_and_nothing_is_missing(browser: &Browser, dev: &mut Dev) {
 
 async fn the_playground_shows_what_a_control_does(browser: &Browser, client: &Client) {
     browser
-        .go("/playground?exchange=topic&rate=20&workers=100:0,150:0,100:50&prefetch=5")
+        .go("/playground?exchange=topic&rate=20&workers=100:0,150:0,100:90&prefetch=5")
         .await;
     let dead = "Number(document.querySelector('.actor.dead .held')?.textContent || 0)";
     browser.is(&format!("{dead} > 3")).await;
