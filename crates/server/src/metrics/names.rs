@@ -1,4 +1,4 @@
-//! Every metric: its name, kind, labels and meaning. `docs/operations.md` has the same table, which a
+//! Every metric: its name, kind, labels and meaning. `docs/metrics.md` has the same table, which a
 //! test compares. Names are in base units (seconds, bytes), counters end in `_total`.
 
 /// What a metric's values mean.
@@ -311,7 +311,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::fs;
 
-    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operations.md");
+    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
     const BEGIN: &str = "<!-- metrics: begin -->\n";
     const END: &str = "<!-- metrics: end -->";
 
