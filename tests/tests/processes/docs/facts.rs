@@ -8,7 +8,9 @@ use ticketrail_proto::error::Reason;
 
 use super::root;
 
+const ERRORS: &str = "docs/errors.md";
 const GUARANTEES: &str = "docs/guarantees.md";
+const LIMITS_PAGE: &str = "docs/limits.md";
 const OPERATIONS: &str = "docs/operations.md";
 /// Where the limits are.
 const LIMITS: [&str; 3] = [
@@ -38,7 +40,7 @@ fn table(path: &str, name: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn every_reason_is_in_the_table_of_errors_with_its_code() {
-    let told = table(GUARANTEES, "errors");
+    let told = table(ERRORS, "errors");
     let told: Vec<_> = told
         .iter()
         .map(|cells| (cells[1].as_str(), cells[2].as_str()))
@@ -50,7 +52,7 @@ fn every_reason_is_in_the_table_of_errors_with_its_code() {
     let real: Vec<_> = real.collect();
     let real: Vec<_> = real.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();
     assert_eq!(told, real);
-    for (cells, reason) in table(GUARANTEES, "errors").iter().zip(Reason::ALL) {
+    for (cells, reason) in table(ERRORS, "errors").iter().zip(Reason::ALL) {
         if reason.invites_retry() {
             assert!(cells[3].starts_with("yes"), "{reason} invites a retry");
         }
@@ -61,7 +63,7 @@ fn every_reason_is_in_the_table_of_errors_with_its_code() {
 fn the_limits_in_the_page_are_those_of_the_sources() {
     let sources: String = LIMITS.iter().map(|path| text(path)).collect();
     let constants = constants(&sources);
-    let rows = table(GUARANTEES, "limits");
+    let rows = table(LIMITS_PAGE, "limits");
     for cells in &rows {
         let (shown, name) = cells[2]
             .split_once(" <!-- ")
