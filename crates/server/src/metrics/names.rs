@@ -48,83 +48,83 @@ macro_rules! metrics {
 metrics! {
     // The queues; the same on every node, to within its lag.
     QUEUE_READY = Gauge "ticketrail_queue_ready" ["namespace", "queue"]
-        "Messages that can be granted now.";
+        "Messages that can be delivered now.";
     QUEUE_IN_FLIGHT = Gauge "ticketrail_queue_in_flight" ["namespace", "queue"]
         "Messages that are leased.";
     QUEUE_DELAYED = Gauge "ticketrail_queue_delayed" ["namespace", "queue"]
-        "Messages that wait for their time.";
+        "Messages that wait for their delivery time or for a retry.";
     QUEUE_PARKED = Gauge "ticketrail_queue_parked" ["namespace", "queue"]
-        "Messages that were given up and stay in their queue, granted to nobody, until somebody decides or their dead-letter target takes them.";
+        "Messages that were given up and stay in their queue, undelivered, until an operator or their dead-letter target takes them.";
     QUEUE_WAITING_DEAD_LETTERS = Gauge "ticketrail_queue_waiting_dead_letters" ["namespace", "queue"]
-        "Of these, messages that wait for their dead-letter target: it is not there, leads nowhere or has no room.";
+        "Parked messages that wait for their dead-letter target, which is missing, leads to no queue or is full.";
     QUEUE_BYTES = Gauge "ticketrail_queue_bytes" ["namespace", "queue"]
         "Bytes of the messages in any state.";
     QUEUE_OLDEST_READY_AGE = Gauge "ticketrail_queue_oldest_ready_age_seconds" ["namespace", "queue"]
-        "Age of the first ready message, since it was published; 0 where none is ready.";
+        "Time since the first ready message was published; 0 if none is ready.";
     QUEUE_CONSUMERS = Gauge "ticketrail_queue_consumers" ["namespace", "queue"]
-        "Sessions that consume, those in their grace included.";
+        "Consumer sessions, including those whose stream broke less than 5 s ago.";
     QUEUE_OLDEST_LEASE_AGE = Gauge "ticketrail_queue_oldest_lease_age_seconds" ["namespace", "queue"]
-        "How long somebody has held a message without settling it, at the front of the queue; 0 where none is leased.";
+        "Age of the oldest lease at the front of the queue; 0 if no message is leased.";
     QUEUE_PAUSED = Gauge "ticketrail_queue_paused" ["namespace", "queue"]
-        "1 while the queue grants nothing because an operator paused it.";
+        "1 while the queue is paused and delivers nothing.";
     QUEUE_PUBLISHED = Counter "ticketrail_queue_published_total" ["namespace", "queue"]
         "Messages stored by publishes.";
     QUEUE_PUBLISHED_BYTES = Counter "ticketrail_queue_published_bytes_total" ["namespace", "queue"]
-        "Their bytes.";
+        "Bytes of the messages stored by publishes.";
     QUEUE_DELIVERED = Counter "ticketrail_queue_delivered_total" ["namespace", "queue"]
-        "Messages granted, each delivery counted.";
+        "Deliveries, including repeated ones.";
     QUEUE_REDELIVERED = Counter "ticketrail_queue_redelivered_total" ["namespace", "queue"]
-        "Of these, messages that had been granted before.";
+        "Deliveries of messages that had been delivered before.";
     QUEUE_ACKNOWLEDGED = Counter "ticketrail_queue_acknowledged_total" ["namespace", "queue"]
         "Messages acknowledged.";
     QUEUE_LEASES_EXPIRED = Counter "ticketrail_queue_leases_expired_total" ["namespace", "queue"]
-        "Leases that ended by their time or with their session.";
+        "Leases that expired, or ended with their session.";
     QUEUE_DEAD_LETTERED_IN = Counter "ticketrail_queue_dead_lettered_in_total" ["namespace", "queue"]
-        "Dead letters that came here; above 0 this is a dead-letter queue.";
+        "Dead letters that arrived in this queue; above 0 it is a dead-letter queue.";
     QUEUE_REDRIVEN_IN = Counter "ticketrail_queue_redriven_in_total" ["namespace", "queue"]
-        "Dead letters that somebody sent here.";
+        "Dead letters that were redriven to this queue; the command line calls them `moved in`.";
     QUEUE_DEAD_LETTERED_OUT = Counter "ticketrail_queue_dead_lettered_out_total" ["namespace", "queue"]
         "Messages given up and moved to the dead-letter target.";
     QUEUE_EXPIRED = Counter "ticketrail_queue_expired_total" ["namespace", "queue"]
-        "Messages whose time was over and that are gone, since no dead-letter target is set.";
+        "Messages that expired and were dropped, since no dead-letter target is set.";
     QUEUE_DROPPED = Counter "ticketrail_queue_dropped_total" ["namespace", "queue"]
-        "Messages that are gone because consumers rejected them and no dead-letter target is set, or because the queue held too much.";
+        "Messages that were dropped: rejected without a dead-letter target, or over the limit of the queue.";
     QUEUE_PURGED = Counter "ticketrail_queue_purged_total" ["namespace", "queue"]
         "Messages removed by purges.";
     QUEUE_MOVED = Counter "ticketrail_queue_moved_total" ["namespace", "queue"]
-        "Messages that somebody sent elsewhere, deleted or cancelled.";
+        "Messages that an operator or a program redrove from this queue, deleted or cancelled.";
     QUEUE_RECENT_LOSSES = Gauge "ticketrail_queue_recent_losses" ["namespace", "queue", "how"]
-        "Messages that were `dead_lettered`, `dropped` or `expired` in the last 15 minutes; absent where there were none.";
+        "Messages that were `dead_lettered`, `dropped` or `expired` in the last 15 minutes; absent if there were none.";
     RECENT_UNROUTABLE = Gauge "ticketrail_recent_unroutable" []
         "Messages that reached no queue in the last 15 minutes.";
     QUEUES = Gauge "ticketrail_queues" []
-        "Queues that there are.";
+        "Queues in the cluster.";
     QUEUES_SHOWN = Gauge "ticketrail_queues_shown" []
         "Queues with series of their own; all others are summed up as queue `tr.other`.";
     MESSAGES = Gauge "ticketrail_messages" ["state"]
         "Messages of all queues in this state.";
     DEAD_LETTER_JOBS = Gauge "ticketrail_dead_letter_jobs" ["state"]
-        "Work on dead letters that has not ended: it is running, waiting for room in a queue, or paused.";
+        "Jobs on dead letters that have not ended: running, waiting for a full queue, or paused.";
     EXCHANGES = Gauge "ticketrail_exchanges" []
-        "Exchanges that there are, beside the default one of each namespace.";
+        "Exchanges in the cluster, without the default exchange of each namespace.";
     BINDINGS = Gauge "ticketrail_bindings" []
         "Bindings of all exchanges.";
     UNROUTABLE = Counter "ticketrail_unroutable_total" []
-        "Messages accepted that reached no queue, and what producers put in the place of refused ones.";
+        "Accepted messages that reached no queue, including the empty ones with which producers replace refused messages.";
     EXCHANGE_UNROUTABLE = Counter "ticketrail_exchange_unroutable_total" ["namespace", "exchange"]
         "Messages published to this exchange that reached no queue and were dropped; for up to 1,000 exchanges that have any.";
     PRODUCERS = Gauge "ticketrail_producers" []
-        "Idempotent producers that are remembered.";
+        "Idempotent producers that the cluster remembers.";
     ATTACHED_SESSIONS = Gauge "ticketrail_attached_sessions" []
         "Consumer sessions of the whole cluster.";
 
     // What clients get from this node.
     CONFIRM_SECONDS = Histogram "ticketrail_confirm_seconds" []
-        "From a publish frame's arrival at this node to its confirm: on a majority's disks and applied.";
+        "Time from the arrival of a publish frame at this node to its confirm: on a majority's disks and applied.";
     SETTLE_SECONDS = Histogram "ticketrail_settle_seconds" []
-        "From a settlement's arrival at this node to its answer.";
+        "Time from the arrival of a settlement at this node to its answer.";
     COMMAND_SECONDS = Histogram "ticketrail_command_seconds" []
-        "The same of all other commands: receives, attaches, declarations.";
+        "Time from arrival to answer for all other commands: receives, attaches, declarations.";
     CALLS = Counter "ticketrail_calls_total" ["method", "code"]
         "Calls and streams that ended, by gRPC method and status.";
     CALLS_IN_FLIGHT = Gauge "ticketrail_calls_in_flight" ["method"]
@@ -146,37 +146,37 @@ metrics! {
     WAITING_COMMANDS = Gauge "ticketrail_waiting_commands" []
         "Commands that wait at this node for their outcome.";
     WAITING_BYTES = Gauge "ticketrail_waiting_bytes" []
-        "Bytes of these commands.";
+        "Bytes of the commands that wait at this node for their outcome.";
 
     // What this node lets in. One unit each: bytes, entries, streams or calls.
     BOUND_USED = Gauge "ticketrail_bound_used" ["bound"]
-        "What is taken of each bound of this node, in the unit of its setting; `disk` is all that is taken of the file system.";
+        "Use of each bound of this node, in the unit of its setting; for `disk`, the used bytes of the whole file system.";
     BOUND_MAX = Gauge "ticketrail_bound_max" ["bound"]
-        "The bound; for `disk` what may be taken before publishes are refused.";
+        "Value of each bound; for `disk`, the used bytes at which publishes are refused.";
     BOUND_REFUSALS = Counter "ticketrail_bound_refusals_total" ["bound"]
-        "Requests, streams and connections that a bound refused; `publish_bytes` and `reserved_bytes` are the two lanes.";
+        "Requests, streams and connections that a bound refused; `publish_bytes` is for publishes, `reserved_bytes` for all other requests.";
     SHORT = Gauge "ticketrail_short" ["bound"]
         "1 while this node is short of memory or disk, or behind with applying.";
     PUBLISHES_BLOCKED = Gauge "ticketrail_publishes_blocked" ["bound"]
-        "1 while this node refuses all publishes because it, or a node that it replicates to, is short of this.";
+        "1 while this node refuses all publishes because it, or a node that it replicates to, has reached this bound.";
 
     // Raft.
     LAST_BACKUP = Gauge "ticketrail_last_backup_timestamp_seconds" []
-        "When this node last gave a whole backup to a client, seconds since 1970; not there where it never did.";
+        "Time at which this node last sent a complete backup, in seconds since 1970; absent if it never did.";
     SERVING = Gauge "ticketrail_serving" []
         "1 while this node knows of a leader that a majority follows, reaches it, and is not stuck.";
     READY = Gauge "ticketrail_ready" []
-        "1 while it is well: it is serving, holds what was committed 3 s ago, and does not stop.";
+        "1 while this node is well: it is serving, has what was committed 3 s ago, and is not stopping.";
     UNWELL = Gauge "ticketrail_unwell" ["why"]
-        "1 while it is not well, with the reason in a word; absent while it is well.";
+        "1 while this node is not well, with the reason in a word; absent while it is well.";
     IS_LEADER = Gauge "ticketrail_raft_is_leader" []
         "1 on the leader, while a majority answers it.";
     LEADER_ID = Gauge "ticketrail_raft_leader_id" []
         "The leader as this node knows it; 0 for none.";
     TERM = Gauge "ticketrail_raft_term" []
-        "The term.";
+        "The Raft term.";
     LEADER_CHANGES = Counter "ticketrail_raft_leader_changes_total" []
-        "How often this node learned of another leader or term.";
+        "Changes of leader or term that this node has seen.";
     LAST_LOG_INDEX = Gauge "ticketrail_raft_last_log_index" []
         "The last entry of this node's log.";
     DURABLE_INDEX = Gauge "ticketrail_raft_durable_index" []
@@ -188,11 +188,11 @@ metrics! {
     SNAPSHOT_INDEX = Gauge "ticketrail_raft_snapshot_index" []
         "The last entry that the newest snapshot file covers.";
     PURGED_INDEX = Gauge "ticketrail_raft_purged_index" []
-        "The last entry that Raft needs no more.";
+        "The last entry that Raft no longer needs.";
     LEADER_CONTACT_AGE = Gauge "ticketrail_raft_leader_contact_age_seconds" []
-        "On a follower: since the leader was last heard.";
+        "On a follower: time since it last heard the leader.";
     QUORUM_ACK_AGE = Gauge "ticketrail_raft_quorum_ack_age_seconds" []
-        "On the leader: since a majority last answered.";
+        "On the leader: time since a majority last answered.";
     MEMBERS = Gauge "ticketrail_raft_members" ["voter"]
         "Members of the cluster, by whether they vote.";
     PEER_LAG = Gauge "ticketrail_raft_peer_lag_entries" ["peer"]
@@ -200,25 +200,25 @@ metrics! {
     PEER_OVERDUE = Gauge "ticketrail_raft_peer_overdue_entries" ["peer"]
         "On the leader: entries older than 3 s that a peer has not acknowledged.";
     PEER_ANSWER_AGE = Gauge "ticketrail_raft_peer_answer_age_seconds" ["peer"]
-        "On the leader: since a peer last answered, or since this node leads where it has not yet.";
+        "On the leader: time since a peer last answered, or since the election if it has not answered yet.";
     PEER_SILENCE = Gauge "ticketrail_peer_silence_seconds" ["peer"]
-        "Since a peer's process was last heard of: on the leader each, on a follower the leader.";
+        "Time since this node last heard a peer's process; the leader reports each peer, a follower the leader.";
     ENTRY_COMMANDS = Histogram "ticketrail_entry_commands" []
         "Commands of each entry that this node proposed as the leader; 0 is a tick of the clock.";
     ENTRY_BYTES = Histogram "ticketrail_entry_bytes" []
         "Bytes of each entry that this node proposed as the leader.";
     DIGESTS_AGREED = Counter "ticketrail_digests_agreed_total" []
-        "As the leader: entries at which a majority was found to have the same state.";
+        "As the leader: compared entries at which a majority had the same state.";
     DIGESTS_UNDECIDED = Counter "ticketrail_digests_undecided_total" []
-        "As the leader: entries at which the states of nodes differed before a majority was known.";
+        "As the leader: compared entries at which the states of nodes differed before a majority was known.";
     DIGESTS_DIFFER = Counter "ticketrail_digests_differ_total" []
-        "As the leader: other nodes whose state differed from a majority's; each is told, and stops.";
+        "As the leader: other nodes whose state differed from a majority's; the leader tells each to stop.";
     STATE_REPLACED = Gauge "ticketrail_state_replaced" ["why"]
-        "1 where this node took its state from another one when it started, because its own was proved wrong, or lost.";
+        "1 if this node copied its state from another node at its start, because its own was `wrong` or `lost`.";
     CLOCK_ALARM = Gauge "ticketrail_clock_alarm" []
         "On the leader: 1 while no majority of the nodes' wall clocks agrees within 5 s.";
     CLOCK_AHEAD = Gauge "ticketrail_clock_ahead_seconds" []
-        "This node's wall clock before the median of the nodes' clocks; below 0 it is behind.";
+        "Lead of this node's wall clock over the median of the nodes' clocks; below 0 it is behind.";
 
     // The disk.
     LOG_SYNC_SECONDS = Histogram "ticketrail_log_sync_seconds" []
@@ -232,9 +232,9 @@ metrics! {
     LOG_SEGMENTS = Gauge "ticketrail_log_segments" []
         "Segments of the log.";
     LOG_SEGMENT_BYTES = Gauge "ticketrail_log_segment_bytes" []
-        "Bytes of their files.";
+        "Bytes of the segment files.";
     LOG_ENTRY_BYTES = Gauge "ticketrail_log_entry_bytes" []
-        "Bytes of the entries in them.";
+        "Bytes of the entries in the segments.";
     LOG_SPARE_SEGMENTS = Gauge "ticketrail_log_spare_segments" []
         "Unused segment files that are kept for later.";
     LOG_QUEUED_BYTES = Gauge "ticketrail_log_queued_bytes" []
@@ -246,63 +246,63 @@ metrics! {
     CHECKPOINT_INDEX = Gauge "ticketrail_checkpoint_index" []
         "The last entry that the newest checkpoint of this process covers; 0 before the first.";
     CHECKPOINT_AGE = Gauge "ticketrail_checkpoint_age_seconds" []
-        "Since the newest checkpoint; an idle node writes none.";
+        "Time since the newest checkpoint; an idle node writes none.";
     SNAPSHOT_SECONDS = Histogram "ticketrail_snapshot_seconds" []
         "Duration of writing each snapshot file.";
     SNAPSHOTS_SENT = Counter "ticketrail_snapshots_sent_total" []
         "Snapshots that other nodes began to read here.";
     SNAPSHOT_SENT_BYTES = Counter "ticketrail_snapshot_sent_bytes_total" []
-        "Bytes of them that were read.";
+        "Bytes of snapshots that other nodes read here.";
     SNAPSHOTS_INSTALLED = Counter "ticketrail_snapshots_installed_total" []
         "Snapshots of other nodes that were installed here.";
     SNAPSHOT_RECEIVED_BYTES = Counter "ticketrail_snapshot_received_bytes_total" []
         "Bytes of snapshots that came from other nodes.";
     SNAPSHOT_PIECES_RETRIED = Counter "ticketrail_snapshot_pieces_retried_total" []
-        "Pieces that did not come and were asked for again; the rest of the snapshot was kept.";
+        "Pieces of snapshots that did not arrive and were requested again; the rest of the snapshot was kept.";
     SNAPSHOT_FAILURES = Counter "ticketrail_snapshot_failures_total" []
         "Snapshots of other nodes that could not be fetched or installed; the leader offers the next.";
     LOG_FOLDER_BYTES = Gauge "ticketrail_log_folder_bytes" ["use"]
-        "What the folder `log` is for: the log that Raft needs, bodies that are kept (live, and dead among them), spare segments.";
+        "Bytes of the folder `log`, by use: `log` that Raft needs, `live_bodies`, `dead_bodies` not yet compacted, `spare` segments.";
     BODIES_BYTES_MAX = Gauge "ticketrail_bodies_bytes_max" []
-        "What live and dead bodies together may take before the dead ones are compacted away.";
+        "Bytes that live and dead bodies together may take before compaction removes the dead ones.";
     COMPACTIONS = Counter "ticketrail_compactions_total" ["result"]
         "Compactions of bodies, done or given up; giving one up loses nothing.";
     COMPACTION_MOVED_BYTES = Counter "ticketrail_compaction_moved_bytes_total" []
-        "Bytes of live bodies that compaction wrote anew.";
+        "Bytes of live bodies that compaction rewrote.";
     COMPACTION_FREED_BYTES = Counter "ticketrail_compaction_freed_bytes_total" []
         "Bytes of files that compaction freed.";
     DISK_USED = Gauge "ticketrail_disk_used_bytes" ["folder"]
         "Bytes that the files of each folder in the data folder take.";
     DISK_NEWEST_AGE = Gauge "ticketrail_disk_newest_file_age_seconds" ["folder"]
-        "Since something in the folder was last written; for `snapshots` the age of the newest file.";
+        "Time since the last write in the folder; for `snapshots`, the age of the newest file.";
     DISK_FREE = Gauge "ticketrail_disk_free_bytes" []
         "Bytes that are free for this process on the file system of the data folder.";
     DISK_SIZE = Gauge "ticketrail_disk_size_bytes" []
-        "Bytes of that file system.";
+        "Size of the file system of the data folder.";
     DISK_SHARED = Gauge "ticketrail_disk_shared_bytes" []
-        "Bytes that the log has written ahead and shares with a snapshot or a copy: it needs as much fresh room.";
+        "Bytes that the log has preallocated and shares with a snapshot or a copy; it needs that much free space again.";
     DISK_RECOVERIES = Counter "ticketrail_disk_recoveries_total" []
-        "How often the disk was so full that publishes were refused, and then had room again.";
+        "Times that publishing resumed after a full disk.";
     LINES_LOST = Counter "ticketrail_log_lines_lost_total" []
-        "Lines for people that the standard error did not take.";
+        "Log lines that could not be written to the standard error.";
 
     // The process, in the words that all exporters use.
     BUILD_INFO = Gauge "ticketrail_build_info" ["version", "cluster", "node"]
-        "1; what runs here.";
+        "Always 1; the labels name the version, the cluster and the node.";
     PROCESS_CPU = Counter "process_cpu_seconds_total" []
         "CPU time of the process, user and system.";
     PROCESS_MEMORY = Gauge "process_resident_memory_bytes" []
         "Resident memory.";
     PROCESS_START = Gauge "process_start_time_seconds" []
-        "When the process started, seconds since 1970.";
+        "Start of the process, in seconds since 1970.";
     PROCESS_FDS = Gauge "process_open_fds" []
         "Open files and sockets.";
     PROCESS_FDS_MAX = Gauge "process_max_fds" []
-        "How many there may be.";
+        "Limit of open files and sockets.";
     SCRAPE_SECONDS = Gauge "ticketrail_scrape_seconds" []
-        "How long the numbers of this answer took to gather.";
+        "Time that this scrape took to gather its numbers.";
     SCRAPE_HELD_SECONDS = Gauge "ticketrail_scrape_held_seconds" []
-        "The longest that gathering them kept the state from being changed.";
+        "Longest time that this scrape locked the state.";
 }
 
 #[cfg(test)]
