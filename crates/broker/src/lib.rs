@@ -24,84 +24,56 @@
 //! Start reading at `hub`, then `submit`, then the calls: `publish`, `receive`, `consume`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-mod announce;
-mod batch;
 mod bodies;
 mod broker;
-pub mod check;
-mod clock;
-mod consume;
-mod counts;
+mod cluster;
+mod consuming;
+mod contents;
 mod dead_letters;
-mod delayed;
-mod deliver;
-pub mod delivery_ids;
-mod exchanges;
-mod explain_route;
-mod farewell;
-mod given_up_log;
-mod health;
 mod hub;
-mod in_flight;
-mod labels;
-mod lane;
-mod leases;
-pub mod limits;
-mod lost_nodes;
-mod members;
-mod message;
-mod nearest_binding;
+mod input;
+mod log;
 mod needed_version;
 mod overload;
-mod proposer;
-mod publish;
-mod publish_stream;
-mod receipts;
-mod receive;
-mod recent_losses;
-mod route;
-mod sessions;
-mod settle;
-mod submit;
-mod timing;
+mod publishing;
+mod runtime;
 mod topology;
-mod trace;
-mod unroutable;
-mod unseen;
-mod upgrade;
-mod view;
-mod waiters;
 
-pub use batch::{BatchPart, MessageLimits};
 pub use broker::{Broker, BrokerConfig, Enclose, Entropy, StartError, WallClockSource};
-pub use consume::{ConsumeRequest, Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle};
-pub use counts::BrokerFigures;
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, MessageFilter, Replacing};
-pub use deliver::{Deliveries, Delivery};
-pub use explain_route::ExplainedRoute;
-pub use health::{Health, Unwell, has_quorum};
-pub use leases::LeaseHolders;
-pub use lost_nodes::PeerProcess;
-pub use members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
-pub use message::{NewMessage, check_headers, read_message};
+pub use cluster::health::{Health, Unwell, has_quorum};
+pub use cluster::lost_nodes::PeerProcess;
+pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
+pub use consuming::consume::{
+    ConsumeRequest, Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle,
+};
+pub use consuming::deliver::{Deliveries, Delivery};
+pub use consuming::delivery_ids;
+pub use consuming::receipts::{Receipts, read_receipt};
+pub use consuming::receive::ReceiveRequest;
+pub use consuming::settle::{SETTLE_MESSAGES_MAX, Settled};
+pub use contents::filter::MessageFilter;
+pub use contents::leases::LeaseHolders;
+pub use contents::peek::{ClusterView, NodeView, PeekFilter, PeekedMessage, PeekedPart};
+pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, Replacing};
+pub use hub::counts::BrokerFigures;
+pub use hub::recent_losses::{Loss, Losses};
+pub use input::batch::{BatchPart, MessageLimits};
+pub use input::message::{NewMessage, check_headers, read_message};
+pub use input::trace::{Trace, is_traceparent, traceparent_of};
+pub use input::{check, limits};
+pub use log::proposer::ACKS_HELD_MAX;
+pub use log::route::{Forward, Link, LinkError, Urgency};
 pub use needed_version::needed_version;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,
 };
-pub use proposer::ACKS_HELD_MAX;
-pub use publish::{KnownBy, Producer, Published};
-pub use publish_stream::{Confirm, PublishStream, UNCONFIRMED_MAX};
-pub use receipts::{Receipts, read_receipt};
-pub use receive::ReceiveRequest;
-pub use recent_losses::{Loss, Losses};
-pub use route::{Forward, Link, LinkError, Urgency};
-pub use settle::{SETTLE_MESSAGES_MAX, Settled};
+pub use publishing::publish::{KnownBy, Producer, Published};
+pub use publishing::publish_stream::{Confirm, PublishStream, UNCONFIRMED_MAX};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
+pub use topology::explain_route::ExplainedRoute;
 pub use topology::{
     ApplyOptions, ChangeKind, DeclaredTopology, DeletedQueue, QueueInfo, SettingChange, Subject,
     TopologyChange, Written, namespace_or_default,
 };
-pub use trace::{Trace, is_traceparent, traceparent_of};
-pub use view::{ClusterView, NodeView, PeekFilter, PeekedMessage, PeekedPart};

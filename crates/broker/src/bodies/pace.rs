@@ -8,7 +8,7 @@ use std::time::Duration;
 use ticketrail_core::{Command, QueueId};
 use tokio::time::Instant;
 
-use crate::deliver::Delivery;
+use crate::consuming::deliver::Delivery;
 
 /// A message costs as much as so many bytes of its body do.
 const MESSAGE_BYTES: u64 = 512;

@@ -10,12 +10,12 @@ use futures::future::join_all;
 use ticketrail_core::{JobId, JobState, JobTask, QueueId, State};
 use tokio::time::{Instant, sleep_until};
 
-use super::filter::MessageFilter;
 use super::forwarding::Forwarding;
 use super::job::Job;
-use super::news::Told;
 use super::pace::Pace;
 use crate::broker::Inner;
+use crate::contents::filter::MessageFilter;
+use crate::hub::dead_letter_news::Told;
 
 /// Queues that have their turn together: each waits for the disks of the nodes.
 const QUEUES_TOGETHER: usize = 32;

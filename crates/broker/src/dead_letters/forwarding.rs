@@ -9,12 +9,12 @@ use ticketrail_core::limits::MOVED_PER_COMMAND_MAX;
 use ticketrail_core::{Command, DeadLetter, MessageState, Offset, Outcome, QueueId, State};
 use tokio::time::Instant;
 
-use super::filter::MessageFilter;
 use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
-use super::reader::{Asked, CALL_LOOKS, Found, Reader, TURN_WAIT_MAX};
 use super::tried::Tried;
 use crate::broker::Inner;
-use crate::view::PeekFilter;
+use crate::contents::filter::MessageFilter;
+use crate::contents::peek::PeekFilter;
+use crate::contents::reader::{Asked, CALL_LOOKS, Found, Reader, TURN_WAIT_MAX};
 
 /// What stays is tried again after so long, then after twice that, and so on.
 const AGAIN_MIN: Duration = Duration::from_secs(1);

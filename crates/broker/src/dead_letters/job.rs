@@ -14,11 +14,11 @@ use ticketrail_proto::error::Problem;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use super::filter::MessageFilter;
 use super::pace::Pace;
-use super::reader::{Asked, Found, LOOK_MESSAGES, Reader, TURN_WAIT_MAX, letter};
 use crate::broker::Inner;
-use crate::view::PeekFilter;
+use crate::contents::filter::MessageFilter;
+use crate::contents::peek::PeekFilter;
+use crate::contents::reader::{Asked, Found, LOOK_MESSAGES, Reader, TURN_WAIT_MAX, letter};
 
 /// Steps that are on their way to the log together, so that a job does not wait for the disks of the nodes after each.
 const STEPS_TOGETHER: usize = 4;

@@ -5,9 +5,9 @@ use ticketrail_core::{Command, JobId, JobRow, JobTask, Outcome, Rate, Rejection,
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::filter::MessageFilter;
 use crate::broker::Broker;
-use crate::limits::ANSWER_BYTES_MAX;
+use crate::contents::filter::MessageFilter;
+use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::topology::{Written, done, namespace_or_default};
 
 impl Broker {

@@ -5,20 +5,14 @@
 //! on: start at [`work`].
 
 mod desk;
-mod filter;
 mod forwarding;
 mod job;
 mod jobs;
-mod news;
 mod pace;
-mod reader;
 mod replace;
 mod summary;
 mod tried;
 
 pub(crate) use self::desk::work;
-pub use self::filter::MessageFilter;
-pub(crate) use self::news::News;
-pub(crate) use self::reader::{CALL_LOOKS, Found, Reader};
 pub use self::replace::Replacing;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary};

@@ -7,14 +7,14 @@ use ticketrail_proto::store::StoredCorrection;
 use ticketrail_proto::stored::encode_corrected;
 use tokio::time::Instant;
 
-use super::filter::MessageFilter;
-use super::reader::{CALL_LOOKS, Found, Reader};
 use crate::broker::Broker;
-use crate::message::{NewMessage, read_message};
-use crate::publish::{Publishing, command, unexpected};
-use crate::submit::not_proposed;
+use crate::contents::filter::MessageFilter;
+use crate::contents::peek::{PeekFilter, PeekedMessage};
+use crate::contents::reader::{CALL_LOOKS, Found, Reader};
+use crate::input::message::{NewMessage, read_message};
+use crate::log::submit::not_proposed;
+use crate::publishing::publish::{Publishing, command, unexpected};
 use crate::topology::Written;
-use crate::view::{PeekFilter, PeekedMessage};
 
 /// So many letters of one id are listed in a refusal.
 const LISTED_MAX: usize = 10;

@@ -6,11 +6,11 @@ use ticketrail_core::{Death, DeathReason, MessageState, Offset, QueueId, WallTim
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::filter::MessageFilter;
-use super::reader::{CALL_LOOKS, Found, Reader};
 use crate::broker::Broker;
-use crate::receive::half_way;
-use crate::view::PeekFilter;
+use crate::consuming::receive::half_way;
+use crate::contents::filter::MessageFilter;
+use crate::contents::peek::PeekFilter;
+use crate::contents::reader::{CALL_LOOKS, Found, Reader};
 
 /// Groups that one part has room for: any answer does for so many.
 const GROUPS_MAX: usize = 8_000;

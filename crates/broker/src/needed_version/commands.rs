@@ -32,7 +32,7 @@ pub(super) fn of_command(command: &Command) -> Needs {
         | Command::PurgeQueue(PurgeQueue { namespace: _, queue: _, include_delayed: _, include_parked: _, rest: _ })
         // Version 1 does not remember the `client`.
         | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _ })
-        // `crate::consume` sets `in_order` from version 2 on.
+        // `crate::consuming::consume` sets `in_order` from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })
@@ -56,7 +56,7 @@ pub(super) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
-        // `crate::settle` names the `session` from version 2 on.
+        // `crate::consuming::settle` names the `session` from version 2 on.
         Command::Settle(Settle { session: _, ranges }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue: _, holder }) => ENDING_LEASES.and(each(holder, kinds::holder)),
 

@@ -23,7 +23,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::limits::{ANSWER_BYTES_MAX, BODY_BYTES_DEFAULT};
+use crate::input::limits::{ANSWER_BYTES_MAX, BODY_BYTES_DEFAULT};
 
 pub use bound::{Bound, RefusalCounts};
 pub use budget::{Budget, Share};

@@ -12,11 +12,11 @@ use super::declared::{DeclaredTopology, labels_of};
 use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
-use super::step::Step;
+use super::planned_change::Step;
 use super::{namespace_or_default, trial};
 use crate::broker::Broker;
-use crate::limits::{ANSWER_BYTES_MAX, TOPOLOGY_PARTS_MAX};
-use crate::submit::RETRY_AFTER;
+use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_PARTS_MAX};
+use crate::log::submit::RETRY_AFTER;
 
 /// Steps that are on their way to the log together.
 const TOGETHER_MAX: usize = 64;
@@ -197,7 +197,7 @@ mod tests {
     use ticketrail_core::{Binding, BindingRule, Command, Destination, HeaderMatch};
 
     use super::*;
-    use crate::submit::not_proposed;
+    use crate::log::submit::not_proposed;
 
     #[test]
     fn what_no_answer_can_tell_is_not_done() {

@@ -10,10 +10,10 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::changes::Subject;
+use super::exchanges::has_room;
 use super::namespace_or_default;
 use crate::broker::Broker;
-use crate::exchanges::has_room;
-use crate::limits::{BINDINGS_ROOM, TOPOLOGY_PARTS_MAX};
+use crate::input::limits::{BINDINGS_ROOM, TOPOLOGY_PARTS_MAX};
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

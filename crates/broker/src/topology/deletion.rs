@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{DeletedQueue, Written};
 use crate::broker::Broker;
-use crate::submit::RETRY_AFTER;
+use crate::log::submit::RETRY_AFTER;
 
 impl Broker {
     /// Repeats a command for as long as it deletes only a part; what went in all. The position is that of the last.

@@ -10,8 +10,8 @@ use ticketrail_proto::error::Problem;
 
 use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
-use crate::exchanges::{bindings_between, has_room};
-use crate::limits::BINDINGS_ROOM;
+use super::exchanges::{bindings_between, has_room};
+use crate::input::limits::BINDINGS_ROOM;
 
 /// See the top of the file.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use super::changes::{SettingChange, Subject};
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};
-use super::step::Step;
+use super::planned_change::Step;
 use super::words;
 
 /// Gives labels to the steps that create or change something, and adds steps where nothing but labels changes.

@@ -4,13 +4,15 @@ mod apply;
 mod changes;
 mod declared;
 mod deletion;
+mod exchanges;
+pub(crate) mod explain_route;
 mod known;
+mod labelling;
 mod labels;
+mod nearest_binding;
 mod others;
 mod plan;
-mod step;
-#[cfg(test)]
-mod stories;
+mod planned_change;
 mod trial;
 mod words;
 
@@ -29,7 +31,7 @@ pub use self::apply::ApplyOptions;
 pub use self::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
 pub use self::declared::DeclaredTopology;
 use crate::broker::Broker;
-use crate::publish::{Producer, unexpected};
+use crate::publishing::publish::{Producer, unexpected};
 
 /// A queue after a declaration or change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::changes::{Subject, TopologyChange};
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{Key, behind_alternates, binding_at, exchange_at, key, queue_at};
-use super::step::Step;
+use super::planned_change::Step;
 
 /// The steps that delete all that is known and not declared: bindings, exchanges, queues, with messages or without. What is declared
 /// must not lead to these. A queue that a consumer has for itself stays, and what leads to it from an exchange that does.

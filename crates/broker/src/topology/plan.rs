@@ -16,7 +16,7 @@ use super::declared::DeclaredTopology;
 use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
 use super::others::delete_others;
-use super::step::Step;
+use super::planned_change::Step;
 use super::words;
 
 /// The steps from what is there to what is declared.
@@ -267,3 +267,6 @@ fn binding_steps(namespace: &str, declared: &[Binding], known: &Known) -> Vec<St
     }
     steps
 }
+
+#[cfg(test)]
+mod tests;

@@ -14,7 +14,7 @@ use ticketrail_proto::error::{Problem, Problems, Reason, nearest_name};
 
 use super::changes::Subject;
 use super::known::Known;
-use super::step::Step;
+use super::planned_change::Step;
 
 /// So many steps that are refused are told at most: for each all names are compared.
 const TOLD_MAX: usize = 20;

@@ -15,7 +15,7 @@ const OPERATIONS: &str = "docs/operations.md";
 /// Where the limits are.
 const LIMITS: [&str; 3] = [
     "crates/core/src/limits.rs",
-    "crates/broker/src/limits.rs",
+    "crates/broker/src/input/limits.rs",
     "crates/server/src/limits.rs",
 ];
 /// Where tests are.

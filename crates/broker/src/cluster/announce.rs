@@ -1,0 +1,82 @@
+//! How a process begins its work: it founds the cluster where there is none, and says that it is here.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::command::{Bootstrap, NodeBooted, SetVersion};
+use ticketrail_core::{Command, Owner};
+use ticketrail_proto::stored;
+use tokio::time::Instant;
+
+use crate::broker::Inner;
+use crate::log::lane::Lane;
+use crate::log::proposer::Proposal;
+use crate::log::route::{Forward, Urgency};
+
+/// How long one attempt of these commands may take before it is tried again.
+const START_ATTEMPT: Duration = Duration::from_secs(5);
+/// Whether there is a cluster is looked for so often.
+const FOUNDED_LOOK: Duration = Duration::from_millis(10);
+
+/// The first entry of a new cluster, from whoever leads; then the word that this boot is here.
+pub(crate) async fn announce(inner: Arc<Inner>) {
+    let mut leadership = inner.leadership.clone();
+    while !inner.is_founded() {
+        let lead = *leadership.borrow_and_update();
+        let founded = async {
+            if lead.is_leader {
+                inner.found(lead.term).await;
+            }
+            // Only in the first moments of a new cluster or an empty node.
+            while !inner.is_founded() {
+                tokio::time::sleep(FOUNDED_LOOK).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            changed = leadership.changed() => if changed.is_err() { return },
+            // In time or not, the state is looked at again.
+            _ = tokio::time::timeout(START_ATTEMPT, founded) => {}
+        }
+    }
+    while let Err(error) =
+        crate::cluster::members::admit_self(&inner, Instant::now() + START_ATTEMPT).await
+    {
+        tracing::debug!(%error, "this node's id is not taken yet");
+    }
+    let Owner { node, boot, .. } = inner.hub.owner();
+    let booted = Command::NodeBooted(NodeBooted { node, boot });
+    while let Err(error) = inner
+        .submit(&booted, &[], Instant::now() + START_ATTEMPT)
+        .await
+    {
+        tracing::debug!(%error, "boot not announced yet");
+    }
+    tracing::info!(%node, "serving");
+}
+
+impl Inner {
+    /// Proposes the first entry of a cluster, in a term that this node leads. The newest version of the state machine comes with it:
+    /// some of the first members may not be there for long, and what is made by an older one keeps what that decided.
+    async fn found(&self, term: u64) {
+        let bootstrap = Command::Bootstrap(Bootstrap {
+            cluster_id: self.config.cluster_id,
+            hash_seed: (self.config.entropy)() as u64,
+        });
+        let version = Command::SetVersion(SetVersion {
+            version: self.config.state_version,
+        });
+        let encoded = |command: &Command| stored::encode_command(command, None, &[]);
+        let forward = Forward {
+            term,
+            commands: vec![encoded(&bootstrap), encoded(&version)],
+            urgency: Urgency::Now,
+        };
+        let proposal = Proposal {
+            forward,
+            _share: None,
+        };
+        // An error: this node stops.
+        let _ = self.forwarder.of(Lane::Reserved).send(proposal).await;
+    }
+}

@@ -1,0 +1,170 @@
+//! Whether a node is well: it holds what was confirmed and goes on getting it, so that another node may stop now.
+//!
+//! [`Broker::health`] is the one place that decides it, and [`Unwell`] the one that words it. Hearing a leader is not enough: a node
+//! also compares how far it is with what was due a while ago (`progress`), and tries its way to the leader (`reach`).
+
+mod progress;
+mod reach;
+#[cfg(test)]
+mod tests;
+mod unwell;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ticketrail_core::NodeId;
+use ticketrail_raft::Status;
+
+use self::progress::Progress;
+use self::reach::Reach;
+pub(crate) use self::reach::try_the_leader;
+pub use self::unwell::Unwell;
+use crate::broker::{Broker, Inner};
+use crate::cluster::members::silence;
+
+/// A node looks at itself so often.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// What is wrong for so many looks is no election and no burst of load. A process that stands still makes none, and so blames nobody.
+const PATIENCE_LOOKS: usize = 30;
+/// The same as a time.
+const PATIENCE: Duration = LOOK_EVERY.saturating_mul(PATIENCE_LOOKS as u32);
+/// Without a sign of a quorum for so long, a node is not serving.
+const QUORUM_SILENCE_MAX: Duration = Duration::from_secs(1);
+/// Entries that a node may have to apply, however new they are.
+const UNAPPLIED_MAX: u64 = 10_000;
+
+/// What a node says of itself, whoever asks and on whatever protocol.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Health {
+    /// Calls are answered here, if perhaps late.
+    pub serving: bool,
+    /// Why it is not well; none where it is.
+    pub unwell: Option<Unwell>,
+}
+
+impl Broker {
+    /// How this node is. Asks nobody.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        let status = self.inner.replica.status();
+        self.inner.observed().health(&status)
+    }
+
+    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
+    #[must_use]
+    pub fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
+        self.inner.observed().progress.overdue_of(status, member)
+    }
+
+    /// As the leader: what it finds wrong with another member.
+    #[must_use]
+    pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
+        if !leads(status) || member == status.node_id {
+            return None;
+        }
+        if silence(status.members.get(&member)?, self.inner.led_for()) >= PATIENCE {
+            return Some(Unwell::Silent);
+        }
+        let entries = self.overdue_entries(status, member);
+        (entries > 0).then_some(Unwell::Unacknowledged { entries })
+    }
+}
+
+/// A leader that a majority answered lately, or contact with one.
+#[must_use]
+pub fn has_quorum(status: &Status) -> bool {
+    let voters = status.members.values().filter(|member| member.voter);
+    let heard = match leads(status) {
+        true if voters.count() == 1 => Some(0),
+        true => status.quorum_ack_ms_ago,
+        false => status.leader_contact_ms_ago,
+    };
+    let recent = heard.is_some_and(|ms| u128::from(ms) < QUORUM_SILENCE_MAX.as_millis());
+    status.leader.is_some() && recent
+}
+
+/// What a node has seen of itself lately.
+#[derive(Debug, Default)]
+pub(crate) struct Observed {
+    progress: Progress,
+    reach: Reach,
+}
+
+impl Observed {
+    fn health(&mut self, status: &Status) -> Health {
+        self.progress.note_first_commit(status);
+        let is_cut_off = self.reach.failure(status).is_some() || self.progress.is_stuck(status);
+        Health {
+            serving: has_quorum(status) && !is_cut_off,
+            unwell: self.unwell(status),
+        }
+    }
+
+    /// A cause comes before what follows from it.
+    fn unwell(&self, status: &Status) -> Option<Unwell> {
+        let Self { progress, reach } = self;
+        let entries = progress::missing(status);
+        let unreached = reach.failure(status);
+        Some(match () {
+            () if progress.disk_hangs(status) => Unwell::DiskHangs,
+            () if status.disk_doubt.is_some() => {
+                return status.disk_doubt.clone().map(Unwell::Unverified);
+            }
+            () if status.leader.is_none() => Unwell::NoLeader,
+            () if !has_quorum(status) => Unwell::NoMajority,
+            () if unreached.is_some() => return unreached,
+            () if status.fetching.is_some() => Unwell::Fetches,
+            () if progress.is_stuck(status) => Unwell::Stuck { entries },
+            () if progress.lags(status) => Unwell::Lags { entries },
+            () if progress.catches_up(status) || entries > UNAPPLIED_MAX => Unwell::CatchesUp,
+            () if progress.commits_nothing(status) => Unwell::CommitsNothing,
+            () => return reach.doubt(status),
+        })
+    }
+}
+
+impl Inner {
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The same status, in which members that answer and do not keep up count as away: no majority must wait for them.
+    pub(crate) fn without_laggards(&self, status: &Status) -> Status {
+        let (observed, mut left) = (self.observed(), status.clone());
+        for (node, member) in &mut left.members {
+            if observed.progress.overdue_of(status, *node) > 0 {
+                member.answered_ms_ago = None;
+            }
+        }
+        left
+    }
+}
+
+/// Notes how far this node is, again and again. The log tells once of each trouble that lasts, and of its end.
+pub(crate) async fn watch(inner: Arc<Inner>) {
+    let (mut told, mut unwell_looks) = (BTreeSet::new(), 0);
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let status = inner.replica.status();
+        inner.observed().progress.note(&status);
+        let Some(unwell) = inner.observed().health(&status).unwell else {
+            if !std::mem::take(&mut told).is_empty() {
+                tracing::info!("this node is well again");
+            }
+            unwell_looks = 0;
+            continue;
+        };
+        unwell_looks = match unwell.is_alarming() {
+            true => unwell_looks + 1,
+            false => 0,
+        };
+        if unwell_looks > PATIENCE_LOOKS && told.insert(unwell.word()) {
+            tracing::warn!(why = unwell.to_string(), "this node is not well");
+        }
+    }
+}
+
+fn leads(status: &Status) -> bool {
+    status.leader == Some(status.node_id)
+}

@@ -1,0 +1,121 @@
+//! The way to the leader. Raft uses only connections that the leader opens, so a node that nobody calls would never find out that its
+//! own way there is closed: it tries it, again and again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::NodeId;
+use ticketrail_raft::Status;
+use tokio::time::{Instant, timeout};
+
+use super::{LOOK_EVERY, PATIENCE, Unwell, has_quorum, leads};
+use crate::broker::Inner;
+use crate::log::route::Link;
+
+/// Pause between two tries.
+const TRY_EVERY: Duration = Duration::from_millis(500);
+/// So many tries in a row must say the same: during one this process may have stood still, or just have come back.
+const TRIES_MIN: u32 = 2;
+
+/// What became of the last tries.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    /// A leader was reached, and none was missed for long since. It outlasts an election.
+    is_open: bool,
+    failing: Option<Failing>,
+    /// Entries for whose acknowledgement the leader waits, and how often in a row it said that there are some.
+    overdue_entries: u64,
+    overdue_tries: u32,
+}
+
+/// Tries in a row that failed.
+#[derive(Debug)]
+struct Failing {
+    leader: NodeId,
+    since: Instant,
+    tries: u32,
+    why: String,
+}
+
+impl Reach {
+    /// That the leader cannot be reached, if so.
+    pub(super) fn failure(&self, status: &Status) -> Option<Unwell> {
+        let failing = self.failing.as_ref().filter(|_| !self.is_open)?;
+        let leader = status.leader.filter(|leader| *leader == failing.leader)?;
+        let known = status.members.get(&leader);
+        let address = known.map_or("its address", |member| &member.address.peer);
+        Some(Unwell::LeaderUnreachable {
+            leader,
+            address: address.to_owned(),
+            why: failing.why.clone(),
+        })
+    }
+
+    /// What else the tries have against a node that finds nothing wrong with itself.
+    pub(super) fn doubt(&self, status: &Status) -> Option<Unwell> {
+        let entries = self.overdue_entries;
+        match () {
+            () if leads(status) => None,
+            () if !self.is_open => Some(Unwell::LeaderUntried),
+            () => (self.overdue_tries >= TRIES_MIN).then_some(Unwell::Unacknowledged { entries }),
+        }
+    }
+
+    pub(super) fn reached(&mut self, overdue_entries: u64) {
+        (self.is_open, self.failing) = (true, None);
+        self.overdue_entries = overdue_entries;
+        self.overdue_tries = match overdue_entries {
+            0 => 0,
+            _ => self.overdue_tries.saturating_add(1),
+        };
+    }
+
+    pub(super) fn missed(&mut self, leader: NodeId, began: Instant, why: String) {
+        let before = self.failing.take().filter(|last| last.leader == leader);
+        let (since, tries) = before.map_or((began, 0), |last| (last.since, last.tries));
+        let tries = tries.saturating_add(1);
+        self.is_open &= tries < TRIES_MIN || since.elapsed() < PATIENCE;
+        self.failing = Some(Failing {
+            leader,
+            since,
+            tries,
+            why,
+        });
+    }
+
+    /// A node that starts is not kept waiting for its first success.
+    fn pause(&self) -> Duration {
+        let tries = self.failing.as_ref().map_or(0, |failing| failing.tries);
+        match self.is_open || tries > TRIES_MIN {
+            true => TRY_EVERY,
+            false => LOOK_EVERY,
+        }
+    }
+}
+
+/// Tries the way to whoever leads, until the node stops.
+pub(crate) async fn try_the_leader(inner: Arc<Inner>, link: Arc<dyn Link>) {
+    let mut leadership = inner.leadership.clone();
+    loop {
+        let leader = leadership.borrow_and_update().leader;
+        let is_heard = has_quorum(&inner.replica.status());
+        let is_open = inner.observed().reach.is_open;
+        match leader {
+            Some(leader) if leader == inner.config.node => inner.observed().reach.reached(0),
+            // A try is a sign of life, and would keep the sessions of a node that hears nothing from going elsewhere.
+            Some(leader) if is_heard || !is_open => {
+                let began = Instant::now();
+                match link.reach(leader).await {
+                    Ok(overdue_entries) => inner.observed().reach.reached(overdue_entries),
+                    Err(why) if is_heard => inner.observed().reach.missed(leader, began, why),
+                    Err(_) => {}
+                }
+            }
+            _ => inner.observed().reach.failing = None,
+        }
+        let pause = inner.observed().reach.pause();
+        if let Ok(Err(_)) = timeout(pause, leadership.changed()).await {
+            return;
+        }
+    }
+}

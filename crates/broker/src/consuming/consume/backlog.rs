@@ -1,0 +1,105 @@
+//! What a consumer of a backlog waits for between two batches: the disk, and its pace.
+//!
+//! A disk that does not answer must not let leases end, again and again, until messages that nobody has seen are given up. So the consumer
+//! ends in time, and what it has not delivered goes back uncounted.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_core::Grant;
+use ticketrail_core::limits::SETTLE_RANGES_MAX;
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, sleep_until};
+
+use super::Consumer;
+use crate::bodies::{Entry, NotRead};
+use crate::broker::Inner;
+use crate::consuming::deliver::{BATCH_BYTES_MAX, Seen};
+use crate::consuming::unseen::GIVE_BACK_MAX;
+use crate::log::route::Urgency;
+
+/// Kept in the consumer, so that it goes on when the call that began it is dropped.
+pub(super) type Wait = BoxFuture<'static, Waited>;
+
+/// How a wait ended.
+pub(super) enum Waited {
+    Paused,
+    Read(Grant, Result<Option<Entry>, NotRead>),
+    /// The disk was late, and no grant follows.
+    Stopped,
+    GivenBack,
+}
+
+pub(super) fn read(inner: &Arc<Inner>, grant: Grant, seen: Seen) -> Wait {
+    let inner = Arc::clone(inner);
+    Box::pin(async move {
+        let read = inner.bodies.entry(&grant, seen.reads_until(&grant)).await;
+        Waited::Read(grant, read)
+    })
+}
+
+pub(super) fn pause(until: Instant) -> Wait {
+    sleep_until(until).map(|()| Waited::Paused).boxed()
+}
+
+/// Of a batch from the disk, at most.
+pub(super) fn batch_bytes(inner: &Inner) -> usize {
+    let rate = inner.config.admission.backlog_bytes_per_second;
+    let paced = inner.hub.pace().batch_bytes(rate, Instant::now());
+    paced.map_or(BATCH_BYTES_MAX, |bytes| bytes.clamp(1, BATCH_BYTES_MAX))
+}
+
+impl Consumer {
+    /// Until nothing is waited for; gives the entry that was read, with its index. Cancel safe.
+    pub(super) async fn waited(&mut self) -> Result<Option<(u64, Entry)>, Problem> {
+        while let Some(wait) = &mut self.wait {
+            let waited = wait.await;
+            self.wait = None;
+            match waited {
+                Waited::Paused => {}
+                Waited::Read(grant, Ok(Some(entry))) => {
+                    return Ok(Some((grant.body.position.index, entry)));
+                }
+                Waited::Read(gone, Ok(None)) => {
+                    if self
+                        .grants
+                        .front()
+                        .is_some_and(|(first, _, _)| *first == gone)
+                    {
+                        self.grants.pop_front();
+                    }
+                }
+                Waited::Read(_, Err(NotRead::Late)) => self.wait = Some(self.stop()),
+                Waited::Read(_, Err(not_read)) => return Err(not_read.told()),
+                Waited::Stopped => self.wait = Some(self.give_back()),
+                Waited::GivenBack => return Err(NotRead::Late.told()),
+            }
+        }
+        Ok(None)
+    }
+
+    fn stop(&self) -> Wait {
+        let (handle, deadline) = (self.handle.clone(), Instant::now() + GIVE_BACK_MAX);
+        Box::pin(async move {
+            match handle.set_prefetch(0, None, deadline).await {
+                Ok(()) => Waited::Stopped,
+                // The session may be served elsewhere by now, with all that it holds.
+                Err(_) => Waited::GivenBack,
+            }
+        })
+    }
+
+    fn give_back(&mut self) -> Wait {
+        let (handle, deadline) = (self.handle.clone(), Instant::now() + GIVE_BACK_MAX);
+        let unstarted = self.take_unstarted();
+        Box::pin(async move {
+            for ranges in unstarted.chunks(SETTLE_RANGES_MAX) {
+                if let Err(problem) = handle.settle(ranges.to_vec(), Urgency::Now, deadline).await {
+                    tracing::debug!(%problem, "messages that were not read are left to their session");
+                }
+            }
+            Waited::GivenBack
+        })
+    }
+}

@@ -1,0 +1,424 @@
+//! From a grant to what a consumer gets.
+
+use std::ops::Deref;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ticketrail_core::{
+    BodyRef, Death, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, WallTime,
+};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::stored::Bodies as EntryBodies;
+use tokio::time::{Instant, sleep_until};
+
+use crate::bodies::{Bodies, Cost, Entry, NotRead};
+use crate::broker::Inner;
+use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
+use crate::overload::Share;
+
+/// One leased message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    /// The queue's incarnation.
+    pub queue: QueueId,
+    /// Its place there.
+    pub offset: Offset,
+    /// Fencing number of the lease; 0: nothing is leased (peek and release).
+    pub fence: Fence,
+    /// Its id.
+    pub message_id: MessageId,
+    /// How many times it was granted, this time included.
+    pub delivery_count: u32,
+    /// What is left of the lease, less what passed since this node applied the grant.
+    pub lease_left: Duration,
+    /// When it was published.
+    pub published_at: WallTime,
+    /// Commit position of its publish.
+    pub position: Position,
+    /// Death history, oldest first; empty but for dead letters.
+    pub deaths: Vec<Death>,
+    /// Sent before to the same session, which has come back.
+    pub resent: bool,
+    /// The exchange that it was published to; empty for the default one.
+    pub exchange: String,
+    /// Key that it was published with.
+    pub routing_key: String,
+    /// The encoded `store.v1.StoredMessage`.
+    pub message: Bytes,
+}
+
+/// What a delivery takes of an answer, on any protocol, beside its message and names.
+const DELIVERY_BYTES: usize = 192;
+/// The same of one line of a death history.
+const DEATH_BYTES: usize = 96;
+
+impl Delivery {
+    /// The most that it takes of an answer, on any protocol. The same each time, so that a repeated attempt gets the same
+    /// messages.
+    #[must_use]
+    pub fn answer_bytes(&self) -> usize {
+        let published = self.exchange.len() + self.routing_key.len();
+        // A death tells what the message was published with, or the key that it had after that.
+        let death = |death: &Death| {
+            DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published)
+        };
+        let deaths: usize = self.deaths.iter().map(death).sum();
+        DELIVERY_BYTES + self.message.len() + published + deaths
+    }
+}
+
+/// The messages of one answer. Their memory counts as taken until the [`Share`] that comes with them is dropped.
+#[derive(Debug, Default)]
+pub struct Deliveries {
+    pub(crate) deliveries: Vec<Delivery>,
+    pub(crate) share: Option<Share>,
+}
+
+impl Deliveries {
+    /// The messages, and what is to be held until the client has them.
+    #[must_use]
+    pub fn into_parts(self) -> (Vec<Delivery>, Option<Share>) {
+        (self.deliveries, self.share)
+    }
+}
+
+impl Deref for Deliveries {
+    type Target = [Delivery];
+
+    fn deref(&self) -> &[Delivery] {
+        &self.deliveries
+    }
+}
+
+impl IntoIterator for Deliveries {
+    type Item = Delivery;
+    type IntoIter = std::vec::IntoIter<Delivery>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.deliveries.into_iter()
+    }
+}
+
+/// When a grant was seen: replicated lease time, and this node's instant of seeing it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Seen {
+    pub(crate) lease_now: LeaseTime,
+    pub(crate) at: Instant,
+}
+
+impl Seen {
+    /// What is left until `deadline`.
+    pub(crate) fn left(&self, deadline: LeaseTime) -> Duration {
+        let granted = Duration::from_millis(deadline.0.saturating_sub(self.lease_now.0));
+        granted.saturating_sub(self.at.elapsed())
+    }
+
+    /// Seen again at `lease_now`, if more replicated time has passed since than this node's clock
+    /// knows of: a node that catches up applies in a moment what took the leader seconds.
+    pub(crate) fn caught_up(self, lease_now: LeaseTime) -> Self {
+        let passed = Duration::from_millis(lease_now.0.saturating_sub(self.lease_now.0));
+        if passed <= self.at.elapsed() {
+            return self;
+        }
+        let at = Instant::now();
+        Self { lease_now, at }
+    }
+
+    /// Whether half of a grant's lease has passed since it was seen.
+    pub(crate) fn is_half_over(&self, grant: &Grant) -> bool {
+        let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
+        self.left(grant.deadline) <= whole / 2
+    }
+
+    /// Until when the disk is waited for: what it has not read goes back before the lease ends, which would count against the messages.
+    pub(crate) fn reads_until(&self, grant: &Grant) -> Instant {
+        let wait = match grant.first_fence {
+            Fence(0) => DISK_WAIT_MAX,
+            _ => self.left(grant.deadline) / 2,
+        };
+        Instant::now() + wait.clamp(DISK_WAIT_MIN, DISK_WAIT_MAX)
+    }
+
+    /// Until when who has read a batch from the disk, with this grant in it, pauses for the sake of others. That takes a quarter of its lease
+    /// at most.
+    pub(crate) fn pause(
+        &self,
+        inner: &Inner,
+        grant: &Grant,
+        batch: &[Delivery],
+    ) -> Option<Instant> {
+        let (rate, now) = (
+            inner.config.admission.backlog_bytes_per_second,
+            Instant::now(),
+        );
+        let due = inner
+            .hub
+            .pace()
+            .pause(grant.queue, Cost::of(batch), rate, now)?;
+        let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
+        Some(due.min(self.at + whole / 4)).filter(|until| *until > now)
+    }
+
+    /// Whether a grant's lease is over, so that somebody else may have its messages. What is shown only
+    /// has none.
+    pub(crate) fn is_over(&self, grant: &Grant) -> bool {
+        grant.first_fence != Fence(0) && self.left(grant.deadline).is_zero()
+    }
+}
+
+/// Bounds of how long a delivery waits for the disk.
+const DISK_WAIT_MIN: Duration = Duration::from_millis(250);
+const DISK_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Bounds of one batch of deliveries.
+pub(crate) const BATCH_MESSAGES_MAX: usize = 200;
+pub(crate) const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// What would make a batch larger than so much begins the next one, so that a large message comes alone.
+const BATCH_BYTES_HARD: usize = 2 * BATCH_BYTES_MAX;
+
+const _: () = assert!(BATCH_BYTES_HARD + ANSWER_SPARE_BYTES <= ANSWER_BYTES_MAX);
+
+/// Takes messages off the front of `grant` into `batch` until the batch is full; whether the grant
+/// is used up.
+pub(crate) fn take(
+    bodies: &Bodies,
+    entry: &Entry,
+    grant: &mut Grant,
+    seen: Seen,
+    resent: bool,
+    batch: &mut Vec<Delivery>,
+    (batch_bytes, bytes_max): (&mut usize, usize),
+) -> Result<bool, Problem> {
+    let lease_left = seen.left(grant.deadline);
+    while grant.count > 0 {
+        if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= bytes_max {
+            return Ok(false);
+        }
+        if let Some(delivery) = first(bodies, &entry.messages, grant, lease_left, resent)? {
+            let bytes = delivery.answer_bytes();
+            if *batch_bytes + bytes > BATCH_BYTES_HARD && !batch.is_empty() {
+                return Ok(false);
+            }
+            *batch_bytes += bytes;
+            batch.push(delivery);
+        }
+        advance(grant);
+    }
+    Ok(true)
+}
+
+/// The first message of a grant, out of its entry; `None` when it is not in the queue any more.
+fn first(
+    bodies: &Bodies,
+    entry: &EntryBodies,
+    grant: &Grant,
+    lease_left: Duration,
+    resent: bool,
+) -> Result<Option<Delivery>, Problem> {
+    let found = bodies.pick(entry, grant.queue, grant.first_offset, grant.body)?;
+    let Some(stored) = found else {
+        return Ok(None);
+    };
+    let (exchange, routing_key) = stored.published_to();
+    Ok(Some(Delivery {
+        queue: grant.queue,
+        offset: grant.first_offset,
+        fence: grant.first_fence,
+        message_id: grant.first_message_id,
+        delivery_count: grant.delivery_count,
+        lease_left,
+        published_at: grant.published_at,
+        position: grant.body.position,
+        deaths: grant.deaths.clone(),
+        resent,
+        exchange,
+        routing_key,
+        message: stored.message.clone(),
+    }))
+}
+
+/// What one answer has of some grants.
+#[derive(Default)]
+pub(crate) struct Answer {
+    deliveries: Vec<Delivery>,
+    /// Of their leases.
+    deadlines: Vec<LeaseTime>,
+    /// What is left over.
+    rest: Vec<Grant>,
+    /// The first grant that was not in memory.
+    cold: Option<Grant>,
+}
+
+impl Answer {
+    /// What it has room for, and the disk reads until then, in their order, but for those whose lease is over.
+    pub(crate) async fn read(
+        bodies: &Bodies,
+        grants: Vec<Grant>,
+        seen: Seen,
+        until: Instant,
+    ) -> Result<Self, Problem> {
+        let mut answer = Self::default();
+        let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
+        let mut grants = grants.into_iter();
+        while let Some(mut grant) = grants.next() {
+            if seen.is_over(&grant) {
+                continue;
+            }
+            let entry = bodies.entry(&grant, until).await;
+            if !matches!(&entry, Ok(Some(entry)) if !entry.is_cold) {
+                answer.cold.get_or_insert_with(|| grant.clone());
+            }
+            match entry {
+                Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut room)?,
+                Ok(None) => continue,
+                Err(NotRead::Late) if !answer.deliveries.is_empty() => {}
+                Err(not_read) => return Err(not_read.told()),
+            }
+            if grant.count > 0 {
+                answer.rest = std::iter::once(grant).chain(grants).collect();
+                break;
+            }
+        }
+        Ok(answer)
+    }
+
+    /// The most that it takes, on any protocol.
+    pub(crate) fn bytes(&self) -> usize {
+        self.deliveries.iter().map(Delivery::answer_bytes).sum()
+    }
+
+    /// The messages, and what is left over. Those of a backlog keep its pace, but no longer than `until`.
+    pub(crate) async fn finish(
+        self,
+        inner: &Inner,
+        seen: Seen,
+        until: Instant,
+    ) -> (Vec<Delivery>, Vec<Grant>) {
+        let Some(grant) = &self.cold else {
+            return (self.deliveries, self.rest);
+        };
+        if let Some(due) = seen.pause(inner, grant, &self.deliveries) {
+            sleep_until(due.min(until)).await;
+        }
+        // The disk and the pause took some of the leases.
+        let seen = seen.caught_up(inner.hub.lease_now());
+        let still_leased = |(mut delivery, deadline): (Delivery, LeaseTime)| {
+            delivery.lease_left = seen.left(deadline);
+            (delivery.fence == Fence(0) || !delivery.lease_left.is_zero()).then_some(delivery)
+        };
+        let deliveries = self.deliveries.into_iter().zip(self.deadlines);
+        (deliveries.filter_map(still_leased).collect(), self.rest)
+    }
+
+    /// Takes messages off the front of a grant while there is room.
+    fn add(
+        &mut self,
+        bodies: &Bodies,
+        entry: &Entry,
+        grant: &mut Grant,
+        seen: Seen,
+        room: &mut usize,
+    ) -> Result<(), Problem> {
+        let lease_left = seen.left(grant.deadline);
+        while grant.count > 0 {
+            if let Some(mut delivery) = first(bodies, &entry.messages, grant, lease_left, false)? {
+                let bytes = delivery.answer_bytes();
+                if bytes > *room && !self.deliveries.is_empty() {
+                    break;
+                }
+                *room = room.saturating_sub(bytes);
+                // Not a slice of its entry, which would keep all of that in memory until the client has read the answer.
+                delivery.message = Bytes::copy_from_slice(&delivery.message);
+                self.deliveries.push(delivery);
+                self.deadlines.push(grant.deadline);
+            }
+            advance(grant);
+        }
+        Ok(())
+    }
+}
+
+fn advance(grant: &mut Grant) {
+    let BodyRef { position, item } = grant.body;
+    grant.count -= 1;
+    grant.first_offset = grant.first_offset.plus(1);
+    if grant.first_fence != Fence(0) {
+        grant.first_fence = Fence(grant.first_fence.0 + 1);
+    }
+    grant.first_message_id = MessageId(grant.first_message_id.0 + 1);
+    grant.body = BodyRef {
+        position,
+        item: item + 1,
+    };
+}
+
+/// Those runs of a grant's messages whose fences are wanted, each with what was said of it.
+pub(crate) fn split<T: Copy + PartialEq>(
+    mut grant: Grant,
+    wanted: impl Fn(Fence) -> Option<T>,
+) -> Vec<(Grant, T)> {
+    let mut runs = Vec::new();
+    while grant.count > 0 {
+        let said = wanted(grant.first_fence);
+        let mut run = Grant {
+            count: 0,
+            ..grant.clone()
+        };
+        while grant.count > 0 && wanted(grant.first_fence) == said {
+            run.count += 1;
+            advance(&mut grant);
+        }
+        runs.extend(said.map(|said| (run, said)));
+    }
+    runs
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_grant_is_split_by_what_is_wanted_of_it() {
+        let grant = Grant {
+            queue: QueueId(1),
+            first_offset: Offset(10),
+            count: 5,
+            first_fence: Fence(100),
+            first_message_id: MessageId(7),
+            delivery_count: 1,
+            deadline: LeaseTime(1),
+            published_at: WallTime(1),
+            body: BodyRef {
+                position: Position { index: 3, place: 0 },
+                item: 4,
+            },
+            deaths: Vec::new(),
+        };
+        let runs = split(grant, |fence| (fence.0 != 102).then_some(fence.0 > 103));
+        let told: Vec<_> = runs
+            .iter()
+            .map(|(run, said)| (run.first_offset.0, run.count, run.body.item, *said))
+            .collect();
+        assert_eq!(
+            told,
+            [(10, 2, 4, false), (13, 1, 7, false), (14, 1, 8, true)]
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_is_left_of_a_lease_is_the_less_of_two_clocks() {
+        let deadline = LeaseTime(31_000);
+        let seen = Seen {
+            lease_now: LeaseTime(1_000),
+            at: Instant::now(),
+        };
+        let left = |lease_now| {
+            seen.caught_up(LeaseTime(lease_now))
+                .left(deadline)
+                .as_secs()
+        };
+        assert_eq!((left(1_000), left(9_000)), (30, 22), "it catches up");
+        tokio::time::advance(Duration::from_secs(10)).await;
+        assert_eq!((left(1_000), left(9_000), left(13_000)), (20, 20, 18));
+    }
+}

@@ -1,0 +1,366 @@
+//! Receiving by long poll: waits on this node and asks the log only when there is something. What does not fit into an answer
+//! that any client accepts is given back before it is sent.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use ticketrail_core::command::Receive;
+use ticketrail_core::{Command, Grant, Outcome, Position, QueueId};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+use super::deliver::{Answer, Deliveries, Seen};
+use super::unseen::{GIVE_BACK_MAX, Unseen};
+use crate::broker::{Broker, Inner};
+use crate::hub::Hub;
+use crate::log::submit::stopped;
+use crate::publishing::publish::unexpected;
+use crate::topology::namespace_or_default;
+
+/// Asks for messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceiveRequest {
+    /// The queue's namespace; empty: the default one.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// Most messages.
+    pub max_messages: u32,
+    /// How long to wait for the first; zero: answer at once.
+    pub wait: Duration,
+    /// How long to wait from then on until there are `max_messages`.
+    pub batch_wait: Duration,
+    /// `None`: the queue's; zero: show and lease nothing.
+    pub lease: Option<Duration>,
+    /// The client's attempt id; empty: a fresh one, so that the call cannot be repeated.
+    pub attempt: Vec<u8>,
+    /// Where the client connects from, for operators.
+    pub client: Option<SocketAddr>,
+}
+
+struct Look {
+    id: QueueId,
+    /// So many are ready, and who asks gets them.
+    promised: u64,
+    /// Who waits here must say so within this time, or the queue is taken for unused.
+    use_within: Option<Duration>,
+}
+
+impl Look {
+    /// What is there to be waited for no longer.
+    fn has(&self, messages: u64) -> bool {
+        self.promised >= messages
+    }
+}
+
+/// What the log granted to a call.
+struct Granted {
+    position: Position,
+    grants: Vec<Grant>,
+    unseen: Unseen,
+}
+
+/// A queue's bell, given back however the wait ends.
+struct Bell<'a> {
+    hub: &'a Hub,
+    queue: QueueId,
+    bell: Arc<Notify>,
+}
+
+impl<'a> Bell<'a> {
+    fn of(hub: &'a Hub, queue: QueueId) -> Self {
+        let bell = hub.poll(queue);
+        Self { hub, queue, bell }
+    }
+}
+
+impl Drop for Bell<'_> {
+    fn drop(&mut self) {
+        self.hub.unpoll(self.queue, &self.bell);
+    }
+}
+
+impl Broker {
+    /// Leases up to `max_messages` that fit into one answer ([`crate::input::limits::ANSWER_BYTES_MAX`]), waiting up to `wait` for the first,
+    /// but not once this node stops. `None` position: nothing was there and nothing was written. Push consumers of the queue are
+    /// served first.
+    ///
+    /// # Errors
+    /// No such queue; a bound; no leader in time; outcome unknown (repeat with the same attempt); overloaded by other
+    /// answers, or by a disk that does not read in time.
+    pub async fn receive(
+        &self,
+        request: ReceiveRequest,
+        deadline: Instant,
+    ) -> Result<(Option<Position>, Deliveries), Problem> {
+        let inner = &self.inner;
+        let until = deadline.min(Instant::now() + request.wait);
+        // A repeated attempt may have been answered already, also by another node: the log knows.
+        let mut ask = !request.attempt.is_empty();
+        let mut fresh = false;
+        if ask && !request.batch_wait.is_zero() {
+            inner.read_barrier(deadline).await?;
+            (ask, fresh) = (inner.was_answered(&request), true);
+        }
+        loop {
+            let look = inner.look(&request);
+            let promises = look.as_ref().is_some_and(|look| look.has(1));
+            // Not even for no time where no batch is asked for: a timer takes a millisecond at least.
+            if !ask
+                && promises
+                && !request.batch_wait.is_zero()
+                && let Some(Look { id, .. }) = look
+            {
+                let by = half_way(deadline).min(Instant::now() + request.batch_wait);
+                let all = u64::from(request.max_messages);
+                inner.wait_for_ready(id, &request, all, by).await;
+            }
+            if ask || promises {
+                let (position, deliveries) = inner.receive_once(&request, deadline).await?;
+                // What an attempt was answered with may be settled or expired since: that is its
+                // answer for as long as it is remembered, whatever else is ready.
+                if !deliveries.is_empty() || Instant::now() >= until || inner.was_answered(&request)
+                {
+                    return Ok((Some(position), deliveries));
+                }
+                (ask, fresh) = (false, true);
+                continue;
+            }
+            if !fresh {
+                // Nothing in sight here, but this replica may be behind what the caller knows.
+                inner.read_barrier(deadline).await?;
+                fresh = true;
+                continue;
+            }
+            let Some(look) = look else {
+                return Err(inner.not_found(&request.namespace, &request.queue));
+            };
+            if look.use_within == Some(Duration::ZERO) {
+                // Before any wait: who waits for no time uses the queue, too.
+                ask = true;
+                continue;
+            }
+            let use_by = look.use_within.map(|within| Instant::now() + within);
+            let wait_until = use_by.map_or(until, |use_by| use_by.min(until));
+            if inner.wait_for_ready(look.id, &request, 1, wait_until).await {
+                continue;
+            }
+            if Instant::now() >= until || inner.farewell.has_begun() {
+                return Ok((None, Deliveries::default()));
+            }
+            ask = true;
+        }
+    }
+}
+
+impl Inner {
+    fn receive_command(&self, request: &ReceiveRequest) -> Command {
+        let attempt = if request.attempt.is_empty() {
+            (self.config.entropy)().to_be_bytes().to_vec()
+        } else {
+            request.attempt.clone()
+        };
+        Command::Receive(Receive {
+            namespace: namespace_or_default(&request.namespace).to_owned(),
+            queue: request.queue.clone(),
+            max_messages: request.max_messages,
+            lease_ms: request
+                .lease
+                .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
+            attempt,
+            client: request.client,
+        })
+    }
+
+    fn was_answered(&self, request: &ReceiveRequest) -> bool {
+        let namespace = namespace_or_default(&request.namespace);
+        self.replica.with_state(|state| {
+            let queue = state.queue(namespace, &request.queue);
+            queue.is_some_and(|view| state.remembers_attempt(view.id, &request.attempt))
+        })
+    }
+
+    fn look(&self, request: &ReceiveRequest) -> Option<Look> {
+        let namespace = namespace_or_default(&request.namespace);
+        let passed = self.hub.since_applied();
+        self.replica.with_state(|state| {
+            let view = state.queue(namespace, &request.queue)?;
+            let idle = view.settings.idle_expiry_ms;
+            let idle = idle.map(|idle| (idle, view.unused_at.unwrap_or_default().0));
+            let left = idle.map(|(idle, unused_at)| {
+                let left = unused_at.saturating_sub(state.lease_now().0);
+                // With three quarters of the time to spare.
+                Duration::from_millis(left.saturating_sub(idle / 4 * 3)).saturating_sub(passed)
+            });
+            Some(Look {
+                id: view.id,
+                promised: match view.exclusive {
+                    // Nobody else gets any: the log says so at once, also where none is there.
+                    true => u64::MAX,
+                    false if view.receivable => view.ready,
+                    false => 0,
+                },
+                use_within: left,
+            })
+        })
+    }
+
+    async fn receive_once(
+        self: &Arc<Self>,
+        request: &ReceiveRequest,
+        deadline: Instant,
+    ) -> Result<(Position, Deliveries), Problem> {
+        // Leases begin after this. A process that stood still since applies their grants before it hears how late it is.
+        let before = Seen {
+            lease_now: self.hub.lease_now(),
+            at: Instant::now(),
+        };
+        let Granted {
+            position,
+            grants,
+            unseen,
+        } = self.granted(request, deadline).await?;
+        if grants.is_empty() {
+            return Ok((position, Deliveries::default()));
+        }
+        let (deliveries, rest) = match self.read(grants, before, deadline).await {
+            Ok(read) => read,
+            Err(problem) => {
+                // First: a client that asks again with the same attempt must not get what goes back.
+                unseen.give_back(half_way(deadline)).await;
+                return Err(problem);
+            }
+        };
+        // Before the answer: who asks next shall find them in their places.
+        let rest = Unseen::of(self, &rest, false);
+        rest.give_back(half_way(deadline)).await;
+        unseen.seen();
+        Ok((position, deliveries))
+    }
+
+    /// Reads what one answer has room for, and tells what is left over.
+    async fn read(
+        &self,
+        grants: Vec<Grant>,
+        before: Seen,
+        deadline: Instant,
+    ) -> Result<(Deliveries, Vec<Grant>), Problem> {
+        let mut until = half_way(deadline);
+        let mut from_disk = None;
+        if let Some(oldest) = grants.iter().min_by_key(|grant| grant.body.position.index)
+            && self
+                .replica
+                .cached_body(oldest.body.position.index)
+                .is_none()
+        {
+            until = until.min(before.reads_until(oldest));
+            from_disk = Some(self.admission.answer_from_disk(until).await?);
+        }
+        let mut share = self.admission.answer(half_way(deadline)).await?;
+        let seen = before.caught_up(self.hub.lease_now());
+        let answer = Answer::read(&self.bodies, grants, seen, until).await?;
+        for share in from_disk.iter_mut().chain([&mut share]) {
+            share.shrink_to(answer.bytes());
+        }
+        let (deliveries, rest) = answer.finish(self, seen, until).await;
+        let share = Some(share);
+        Ok((Deliveries { deliveries, share }, rest))
+    }
+
+    /// Has the log grant what is asked for.
+    async fn granted(
+        self: &Arc<Self>,
+        request: &ReceiveRequest,
+        deadline: Instant,
+    ) -> Result<Granted, Problem> {
+        // Without an attempt of its client's each is a fresh one: what the last was granted may be over.
+        let command = self.receive_command(request);
+        if !request.attempt.is_empty() {
+            return self.ask(&command, true, deadline).await;
+        }
+        // Nobody can ask for this answer again: it is waited for also when the call has ended, and goes back then.
+        let (answer, answered) = oneshot::channel();
+        let inner = Arc::clone(self);
+        let task = async move {
+            let granted = inner.ask(&command, false, deadline).await;
+            let is_unknown = |problem: &Problem| problem.reason() == Reason::OutcomeUnknown;
+            let is_in_doubt = granted.as_ref().is_err_and(is_unknown);
+            drop(answer.send(granted));
+            if is_in_doubt {
+                // What it was granted, if anything, is told to the same attempt.
+                let until = Instant::now() + GIVE_BACK_MAX;
+                drop(inner.ask(&command, false, until).await);
+            }
+        };
+        tokio::spawn((self.config.enclose)(task.boxed()));
+        answered.await.map_err(|_| stopped())?
+    }
+
+    async fn ask(
+        self: &Arc<Self>,
+        command: &Command,
+        may_repeat: bool,
+        deadline: Instant,
+    ) -> Result<Granted, Problem> {
+        let (position, outcome) = self.submit(command, &[], deadline).await?;
+        let Outcome::Received { grants } = outcome else {
+            return Err(unexpected(&outcome));
+        };
+        let unseen = Unseen::of(self, &grants, may_repeat);
+        Ok(Granted {
+            position,
+            grants,
+            unseen,
+        })
+    }
+
+    /// Waits until the queue has so many messages ready by this node's view, or is gone; `false`: time is up, or
+    /// the node stops.
+    async fn wait_for_ready(
+        &self,
+        id: QueueId,
+        request: &ReceiveRequest,
+        messages: u64,
+        until: Instant,
+    ) -> bool {
+        let bell = Bell::of(&self.hub, id);
+        let found = async {
+            loop {
+                let rung = bell.bell.notified();
+                tokio::pin!(rung);
+                // Armed before looking, so that nothing is missed in between.
+                rung.as_mut().enable();
+                match self.look(request) {
+                    Some(look) if look.id == id && !look.has(messages) => rung.await,
+                    _ => return,
+                }
+            }
+        };
+        tokio::select! {
+            found = tokio::time::timeout_at(until, found) => found.is_ok(),
+            () = self.farewell.begun() => false,
+        }
+    }
+
+    /// What is missing: the queue, or its namespace already.
+    pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
+        let namespace = namespace_or_default(namespace);
+        let known = self
+            .replica
+            .with_state(|state| state.namespaces().any(|name| name == namespace));
+        if known {
+            Problem::queue_not_found(namespace, queue)
+        } else {
+            Problem::namespace_not_found(namespace)
+        }
+    }
+}
+
+/// Half of the time that is left: the other one is for what is still to be done.
+pub(crate) fn half_way(deadline: Instant) -> Instant {
+    let now = Instant::now();
+    now + deadline.saturating_duration_since(now) / 2
+}

@@ -1,0 +1,102 @@
+//! What a `Receive` was granted and its client has not seen: it goes back, uncounted.
+
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_core::{Fence, Grant};
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout_at};
+
+use super::farewell::Detaching;
+use crate::broker::Inner;
+use crate::log::route::Urgency;
+
+/// How long it is tried to give leases back. After that they end by their time.
+pub(crate) const GIVE_BACK_MAX: Duration = Duration::from_secs(10);
+
+/// Leases that go back with an error, and also when the call is dropped, unless its client may ask for the same answer again: on
+/// another node, too, where it would get what goes back here.
+pub(crate) struct Unseen {
+    inner: Arc<Inner>,
+    leases: Vec<SettleRange>,
+    may_repeat: bool,
+}
+
+impl Unseen {
+    /// The leases of some grants; `may_repeat`: the client has named its attempt.
+    pub(crate) fn of(inner: &Arc<Inner>, grants: &[Grant], may_repeat: bool) -> Self {
+        Self {
+            inner: Arc::clone(inner),
+            leases: leased(grants),
+            may_repeat,
+        }
+    }
+
+    /// The client is about to see them.
+    pub(crate) fn seen(mut self) {
+        self.leases.clear();
+    }
+
+    /// Gives them back, and waits until they are ready again, but no longer than `until`.
+    pub(crate) async fn give_back(mut self, until: Instant) {
+        if let Some(given_back) = release(&self.inner, mem::take(&mut self.leases)) {
+            // In time or not, it goes on by itself.
+            let _ = timeout_at(until, given_back).await;
+        }
+    }
+}
+
+impl Drop for Unseen {
+    fn drop(&mut self) {
+        if !self.may_repeat {
+            drop(release(&self.inner, mem::take(&mut self.leases)));
+        }
+    }
+}
+
+/// Releases leases by a task of its own, as the call that they were granted to may be over.
+fn release(inner: &Arc<Inner>, leases: Vec<SettleRange>) -> Option<JoinHandle<()>> {
+    if leases.is_empty() {
+        return None;
+    }
+    let runtime = Handle::try_current().ok()?;
+    let releasing = Detaching::begin(inner);
+    let enclose = Arc::clone(&inner.config.enclose);
+    let task = async move {
+        let deadline = Instant::now() + GIVE_BACK_MAX;
+        let released = releasing
+            .inner()
+            .settle(None, leases, Urgency::Now, deadline);
+        if let Err(problem) = released.await {
+            tracing::debug!(%problem, "messages that no client has seen are left to their leases");
+        }
+    };
+    Some(runtime.spawn(enclose(task.boxed())))
+}
+
+/// The leases of some grants, neighbours together; of what is only shown there are none.
+fn leased(grants: &[Grant]) -> Vec<SettleRange> {
+    let mut ranges: Vec<SettleRange> = Vec::new();
+    for grant in grants.iter().filter(|grant| grant.first_fence != Fence(0)) {
+        match ranges.last_mut() {
+            Some(last)
+                if last.first_offset.plus(u64::from(last.count)) == grant.first_offset
+                    && last.first_fence.0 + u64::from(last.count) == grant.first_fence.0 =>
+            {
+                last.count += grant.count;
+            }
+            _ => ranges.push(SettleRange {
+                queue: grant.queue,
+                first_offset: grant.first_offset,
+                count: grant.count,
+                first_fence: grant.first_fence,
+                kind: SettleKind::Release { delay_ms: 0 },
+            }),
+        }
+    }
+    ranges
+}

@@ -1,0 +1,242 @@
+//! Which messages somebody means: a client's filter, and how messages are compared with it.
+
+use std::str::FromStr;
+
+use prost::Message as _;
+use ticketrail_core::limits::JOB_FILTER_BYTES_MAX;
+use ticketrail_core::{Death, DeathReason, MessageId, Offset, Peeked, WallTime};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use ticketrail_proto::v1::header_value::Value;
+
+use crate::input::check::{at_most, name, wall_time};
+use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
+use crate::input::message::check_headers;
+
+/// Ids that one filter names, and offsets.
+const IDS_MAX: usize = 1_000;
+/// Headers that it asks for.
+const HEADERS_MAX: usize = 16;
+/// Text that it looks for.
+const TEXT_BYTES_MAX: usize = 1_024;
+
+// It is stored with its job. An id or an offset has up to 10 bytes, and what goes around a header or a name fits into a key's length.
+const _: () = {
+    let ids = 2 * 10 * IDS_MAX;
+    let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
+    assert!(ids + headers + TEXT_BYTES_MAX + 1_024 <= JOB_FILTER_BYTES_MAX);
+};
+
+/// A client's filter, held to its bounds. The default one fits all messages.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct MessageFilter {
+    /// As it was given, with its ids and offsets in order.
+    given: v1::MessageFilter,
+    reasons: Vec<DeathReason>,
+    died_after: Option<WallTime>,
+    died_before: Option<WallTime>,
+}
+
+impl MessageFilter {
+    /// Holds a filter to its bounds; none fits all messages.
+    ///
+    /// # Errors
+    /// A field is out of its bounds. Its path begins at `filter`.
+    pub fn new(filter: Option<v1::MessageFilter>) -> Result<Self, Problem> {
+        let checked = Self::checked(filter.unwrap_or_default());
+        checked.map_err(|problem| problem.inside("filter"))
+    }
+
+    fn checked(mut given: v1::MessageFilter) -> Result<Self, Problem> {
+        let ids = given.message_ids.len();
+        if ids > IDS_MAX {
+            let must = format!("up to {IDS_MAX} ids, it has {ids}");
+            return Err(Problem::invalid_field("message_ids", must));
+        }
+        let offsets = given.offsets.len();
+        if offsets > IDS_MAX {
+            let must = format!("up to {IDS_MAX} offsets, it has {offsets}");
+            return Err(Problem::invalid_field("offsets", must));
+        }
+        let reasons = reasons(&given.reasons)?;
+        if !given.source_queue.is_empty() {
+            name(&given.source_queue, "source_queue")?;
+        }
+        let after = given.died_after.as_ref();
+        let after = after.map(|at| wall_time((at.seconds, at.nanos), "died_after"));
+        let before = given.died_before.as_ref();
+        let before = before.map(|at| wall_time((at.seconds, at.nanos), "died_before"));
+        let (died_after, died_before) = (after.transpose()?, before.transpose()?);
+        if died_before.is_some_and(|before| Some(before) <= died_after) {
+            return Err(Problem::invalid_field(
+                "died_before",
+                "later than `died_after`",
+            ));
+        }
+        let headers = given.headers.len();
+        if headers > HEADERS_MAX {
+            let must = format!("up to {HEADERS_MAX} headers, it has {headers}");
+            return Err(Problem::invalid_field("headers", must));
+        }
+        check_headers(&with_values(&given.headers))?;
+        at_most(given.body_text.len(), TEXT_BYTES_MAX, "body_text")?;
+        given.message_ids.sort_unstable();
+        given.message_ids.dedup();
+        given.offsets.sort_unstable();
+        given.offsets.dedup();
+        given.reasons.sort_unstable();
+        given.reasons.dedup();
+        Ok(Self {
+            given,
+            reasons,
+            died_after,
+            died_before,
+        })
+    }
+
+    /// The messages with this id and at this offset, as far as these are given.
+    pub(crate) fn of(message: Option<MessageId>, offset: Option<Offset>) -> Self {
+        let given = v1::MessageFilter {
+            message_ids: message.iter().map(|message| message.0).collect(),
+            offsets: offset.iter().map(|offset| offset.0).collect(),
+            ..v1::MessageFilter::default()
+        };
+        Self {
+            given,
+            ..Self::default()
+        }
+    }
+
+    /// As it is stored with a job.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        self.given.encode_to_vec()
+    }
+
+    /// Out of a job; none where this program cannot read it.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let given = v1::MessageFilter::decode(bytes).ok()?;
+        Self::checked(given).ok()
+    }
+
+    /// As a client gave it; none where it fits all messages.
+    #[must_use]
+    pub fn into_proto(self) -> Option<v1::MessageFilter> {
+        (!self.fits_all()).then_some(self.given)
+    }
+
+    /// Whether there is nothing to compare.
+    pub(crate) fn fits_all(&self) -> bool {
+        self.given == v1::MessageFilter::default()
+    }
+
+    /// Whether a message fits as far as the state knows it.
+    pub(crate) fn fits(&self, message: &Peeked) -> bool {
+        let is_among = |all: &[u64], one| all.is_empty() || all.binary_search(&one).is_ok();
+        is_among(&self.given.message_ids, message.message_id.0)
+            && is_among(&self.given.offsets, message.offset.0)
+            && self.fits_death(message.deaths.last())
+    }
+
+    /// The first offset from this one on at which a message may fit.
+    pub(crate) fn first_from(&self, from: Offset) -> Option<Offset> {
+        let offsets = &self.given.offsets;
+        if offsets.is_empty() {
+            return Some(from);
+        }
+        let next = offsets.partition_point(|offset| *offset < from.0);
+        offsets.get(next).copied().map(Offset)
+    }
+
+    fn fits_death(&self, last: Option<&Death>) -> bool {
+        let (reasons, source) = (&self.reasons, &self.given.source_queue);
+        let Some(last) = last else {
+            let asks_for_time = self.died_after.is_some() || self.died_before.is_some();
+            return reasons.is_empty() && source.is_empty() && !asks_for_time;
+        };
+        (reasons.is_empty() || reasons.contains(&last.reason))
+            && (source.is_empty() || *source == last.queue)
+            && self.died_after.is_none_or(|after| last.last_time >= after)
+            && self
+                .died_before
+                .is_none_or(|before| last.last_time < before)
+    }
+
+    /// Whether the message itself must be read, too.
+    pub(crate) fn asks_for_content(&self) -> bool {
+        !self.given.headers.is_empty() || !self.given.body_text.is_empty()
+    }
+
+    /// Whether it fits then.
+    pub(crate) fn fits_content(&self, message: &v1::Message) -> bool {
+        let mut headers = self.given.headers.iter();
+        headers.all(|wanted| message.headers.iter().any(|there| is_like(wanted, there)))
+            && has_text(&message.body, &self.given.body_text)
+    }
+}
+
+fn reasons(given: &[i32]) -> Result<Vec<DeathReason>, Problem> {
+    let reason = |(place, reason): (usize, &i32)| match v1::DeathReason::try_from(*reason) {
+        Ok(v1::DeathReason::Rejected) => Ok(DeathReason::Rejected),
+        Ok(v1::DeathReason::Expired) => Ok(DeathReason::Expired),
+        Ok(v1::DeathReason::MaxDeliveries) => Ok(DeathReason::MaxDeliveries),
+        Ok(v1::DeathReason::MaxLength) => Ok(DeathReason::MaxLength),
+        Ok(v1::DeathReason::Unspecified) | Err(_) => {
+            let must = format!("REJECTED, EXPIRED, MAX_DELIVERIES or MAX_LENGTH, it is {reason}");
+            Err(Problem::invalid_field(format!("reasons[{place}]"), must))
+        }
+    };
+    given.iter().enumerate().map(reason).collect()
+}
+
+/// The headers of a filter as a message would have them: where any value fits, it is an empty one.
+fn with_values(headers: &[v1::Header]) -> Vec<v1::Header> {
+    let mut headers = headers.to_vec();
+    for header in &mut headers {
+        let value = || Value::Text(String::new()).into();
+        header.value.get_or_insert_with(value);
+    }
+    headers
+}
+
+/// Whether a header is one that is asked for.
+fn is_like(wanted: &v1::Header, there: &v1::Header) -> bool {
+    wanted.key == there.key
+        && match (value(wanted), value(there)) {
+            _ if wanted.value.is_none() => true,
+            (Some(Value::Text(text)), Some(there)) => is_written(text, there),
+            (Some(wanted), Some(there)) => wanted == there,
+            _ => false,
+        }
+}
+
+fn value(header: &v1::Header) -> Option<&Value> {
+    header.value.as_ref()?.value.as_ref()
+}
+
+/// Whether a text is a value, or says what it is. Who looks for a header at a terminal has nothing but text.
+fn is_written(text: &str, value: &Value) -> bool {
+    match value {
+        Value::Text(there) => text == there,
+        Value::Integer(there) => says(text, there),
+        Value::Real(there) => says(text, there),
+        Value::Boolean(there) => says(text, there),
+        Value::Time(there) => says(text, there),
+        Value::Bytes(_) => false,
+    }
+}
+
+fn says<T: FromStr + PartialEq>(text: &str, value: &T) -> bool {
+    text.parse().is_ok_and(|said: T| said == *value)
+}
+
+/// Whether a text is in a body, whatever else is. All of it is in one valid part then, since no character begins with a byte that
+/// may go on an invalid one.
+fn has_text(body: &[u8], text: &str) -> bool {
+    let mut parts = body.utf8_chunks();
+    text.is_empty() || parts.any(|part| part.valid().contains(text))
+}
+
+#[cfg(test)]
+mod tests;

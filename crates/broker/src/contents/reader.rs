@@ -1,0 +1,302 @@
+//! Goes through the messages of a queue in their order, and finds those that fit. Whoever looks at dead letters or works on them reads
+//! them here: the state is held for a moment at a time, and the log is read only for what somebody asks of a message.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use ticketrail_core::command::{Letter, MessageAt};
+use ticketrail_core::{DeadLetter, ExchangeType, MessageState, Offset, Peeked, QueueId, State};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::stored::decode_message;
+use tokio::task::yield_now;
+use tokio::time::Instant;
+
+use super::peek::PeekFilter;
+use crate::bodies::{Browser, NotRead, Unreadable};
+use crate::broker::Inner;
+
+/// Messages that are looked at while the state is held: apply waits meanwhile.
+pub(crate) const LOOK_MESSAGES: usize = 256;
+/// How often one call looks at so many, at most: at 100,000 messages.
+pub(crate) const CALL_LOOKS: usize = 400;
+/// How long the leader's work on one queue waits for the disk before others have their turn. The read goes on meanwhile.
+pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_millis(100);
+/// Bytes of log entries that one reader reads, at most, but for the last one.
+const READ_BYTES_MAX: usize = 16 << 20;
+/// After so many of them others have their turn.
+const TURN_BYTES: usize = 256 << 10;
+/// Exchanges of a namespace that are looked at for one that compares headers; where there are more, one may be.
+const EXCHANGES_LOOKED_MAX: usize = 1_000;
+
+/// See the top of the file.
+pub(crate) struct Reader<'a> {
+    inner: &'a Inner,
+    browser: Browser<'a>,
+    queue: QueueId,
+    filter: PeekFilter<'a>,
+    looked: VecDeque<Peeked>,
+    /// What was not looked at yet begins here.
+    next: Option<Offset>,
+    end: Offset,
+    looks_left: usize,
+    look_messages: usize,
+    /// Others have their turn once so many bytes are read.
+    turn_at: usize,
+    is_late: bool,
+}
+
+/// A message that a reader came to.
+pub(crate) enum Found {
+    /// It fits.
+    Fits(Peeked),
+    /// Whether it fits this node cannot tell.
+    Unreadable(Peeked, Unreadable),
+}
+
+/// What an exchange asks of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Asked {
+    /// The key that it was published with.
+    pub(crate) routing_key: bool,
+    pub(crate) headers: bool,
+}
+
+impl<'a> Reader<'a> {
+    /// From an offset of a queue on, looking so often at most, and waiting for the disk until `reads_until`.
+    pub(crate) fn new(
+        inner: &'a Inner,
+        queue: QueueId,
+        filter: PeekFilter<'a>,
+        from: Offset,
+        looks: usize,
+        reads_until: Instant,
+    ) -> Self {
+        Self {
+            inner,
+            browser: inner.browsed.browser(reads_until),
+            queue,
+            filter,
+            looked: VecDeque::new(),
+            next: Some(from),
+            end: Offset(u64::MAX),
+            looks_left: looks,
+            look_messages: LOOK_MESSAGES,
+            turn_at: TURN_BYTES,
+            is_late: false,
+        }
+    }
+
+    /// Only what is in front of an offset.
+    pub(crate) fn until(self, end: Offset) -> Self {
+        Self { end, ..self }
+    }
+
+    /// Somebody wants no more than so many messages.
+    pub(crate) fn for_few(mut self, messages: usize) -> Self {
+        let PeekFilter {
+            states,
+            messages: filter,
+            dead_letters_only,
+        } = self.filter;
+        // Where all that is looked at will be found, it need not be more.
+        if filter.fits_all() && (states.is_empty() || !dead_letters_only) {
+            self.look_messages = messages.clamp(1, LOOK_MESSAGES);
+        }
+        self
+    }
+
+    /// The next message; none: that was all, or as much as one reader looks at. [`Self::rest`] says which.
+    pub(crate) async fn next(&mut self) -> Option<Found> {
+        loop {
+            let read = self.browser.bytes();
+            if read >= READ_BYTES_MAX || self.is_late {
+                return None;
+            }
+            if read >= self.turn_at {
+                self.turn_at = read + TURN_BYTES;
+                yield_now().await;
+            }
+            let Some(message) = self.looked.pop_front() else {
+                if !self.look() {
+                    return None;
+                }
+                yield_now().await;
+                continue;
+            };
+            if !self.filter.messages.fits(&message) {
+                continue;
+            }
+            match self.fits_content(&message).await {
+                Ok(true) => return Some(Found::Fits(message)),
+                Ok(false) => {}
+                Err(NotRead::Late) => self.end_before(message),
+                Err(NotRead::Unreadable(unreadable)) => {
+                    return Some(Found::Unreadable(message, unreadable));
+                }
+            }
+        }
+    }
+
+    /// Where to go on behind the last message that was found; none: that was all.
+    pub(crate) fn rest(&self) -> Option<Offset> {
+        let looked = self.looked.front();
+        looked.map(|message| message.offset).or(self.next)
+    }
+
+    /// Whether it ended because the disk has not answered yet.
+    pub(crate) fn is_late(&self) -> bool {
+        self.is_late
+    }
+
+    /// [`Self::rest`] for a client that asked from there on. One that got nowhere is told why, or it would ask for ever.
+    pub(crate) fn rest_behind(&self, from: Offset) -> Result<Option<Offset>, Problem> {
+        match self.is_late && self.rest() == Some(from) {
+            true => Err(NotRead::Late.told()),
+            false => Ok(self.rest()),
+        }
+    }
+
+    /// Leaves out what is in front of an offset.
+    pub(crate) fn skip_to(&mut self, offset: Offset) {
+        self.looked.retain(|message| message.offset >= offset);
+        if self.looked.is_empty() {
+            let next = self.next.map(|next| next.max(offset));
+            self.next = next.filter(|next| *next < self.end);
+        }
+    }
+
+    /// A message that was found, as commands name it, with what an exchange asks for; none where it is gone since, or where the
+    /// disk is late: then the rest begins with it.
+    pub(crate) async fn letter(
+        &mut self,
+        found: &Peeked,
+        asked: Asked,
+    ) -> Result<Option<Letter>, Unreadable> {
+        let mut letter = letter(MessageAt {
+            queue: self.queue,
+            offset: found.offset,
+            message: found.message_id,
+        });
+        if asked == Asked::default() {
+            return Ok(Some(letter));
+        }
+        let browser = &mut self.browser;
+        let stored = match browser.message(self.queue, found.offset, found.body).await {
+            Ok(Some(stored)) => stored,
+            Ok(None) => return Ok(None),
+            Err(NotRead::Unreadable(unreadable)) => return Err(unreadable),
+            Err(NotRead::Late) => {
+                self.end_before(found.clone());
+                return Ok(None);
+            }
+        };
+        if asked.routing_key {
+            letter.routing_key = stored.published_to().1;
+        }
+        if asked.headers {
+            letter.headers = browser.headers(found.body);
+        }
+        Ok(Some(letter))
+    }
+
+    fn end_before(&mut self, late: Peeked) {
+        self.looked.push_front(late);
+        self.is_late = true;
+    }
+
+    /// Looks at some more messages. False if there are none, or enough were looked at.
+    fn look(&mut self) -> bool {
+        self.next = self
+            .next
+            .and_then(|next| self.filter.messages.first_from(next));
+        let Some(from) = self.next.filter(|_| self.looks_left > 0) else {
+            return false;
+        };
+        self.looks_left -= 1;
+        let (queue, filter, end) = (self.queue, self.filter, self.end);
+        let look = |state: &State| filter.look(state, queue, from, self.look_messages);
+        let (looked, next) = self.inner.replica.with_state(look);
+        let looked = looked.into_iter();
+        self.looked = looked.take_while(|message| message.offset < end).collect();
+        self.next = next.filter(|next| *next < end);
+        true
+    }
+
+    async fn fits_content(&mut self, message: &Peeked) -> Result<bool, NotRead> {
+        let filter = self.filter.messages;
+        if !filter.asks_for_content() {
+            return Ok(true);
+        }
+        let (offset, body) = (message.offset, message.body);
+        let Some(stored) = self.browser.message(self.queue, offset, body).await? else {
+            return Ok(false);
+        };
+        let message = decode_message(stored.message.clone());
+        let message = message.map_err(|error| {
+            NotRead::Unreadable(Unreadable {
+                index: body.position.index,
+                why: error.to_string(),
+            })
+        })?;
+        Ok(filter.fits_content(&message))
+    }
+}
+
+/// One of which no exchange asks anything.
+pub(crate) fn letter(at: MessageAt) -> Letter {
+    Letter {
+        at,
+        routing_key: String::new(),
+        headers: Vec::new(),
+    }
+}
+
+impl PeekFilter<'_> {
+    /// Messages of a queue from an offset on, before they are compared with anything, and where to go on.
+    fn look(
+        &self,
+        state: &State,
+        queue: QueueId,
+        from: Offset,
+        limit: usize,
+    ) -> (Vec<Peeked>, Option<Offset>) {
+        let is_asked = |message: &Peeked| self.is_asked(message.state);
+        if self.dead_letters_only {
+            let (mut found, next) = state.dead_letters(queue, from, limit, LOOK_MESSAGES);
+            found.retain(is_asked);
+            return (found, next);
+        }
+        let peek = |only| state.peek(queue, only, from, limit);
+        let mut found = match self.states {
+            [] => peek(None),
+            states => states.iter().flat_map(|only| peek(Some(*only))).collect(),
+        };
+        found.sort_unstable_by_key(|message| message.offset);
+        found.dedup_by_key(|message| message.offset);
+        let is_all = found.len() < limit;
+        found.truncate(limit);
+        let last = found.last().filter(|_| !is_all);
+        let next = last.map(|message| message.offset.plus(1));
+        (found, next)
+    }
+
+    fn is_asked(&self, state: MessageState) -> bool {
+        self.states.is_empty() || self.states.contains(&state)
+    }
+}
+
+impl Asked {
+    /// For letters that go there.
+    pub(crate) fn on_the_way_to(target: &DeadLetter, state: &State, namespace: &str) -> Self {
+        if target.to_queue().is_some() {
+            return Self::default();
+        }
+        let mut exchanges = state.exchanges(namespace, None);
+        let mut first = exchanges.by_ref().take(EXCHANGES_LOOKED_MAX);
+        let headers = first.any(|exchange| exchange.kind == ExchangeType::Headers);
+        Self {
+            routing_key: target.routing_key.is_none(),
+            headers: headers || exchanges.next().is_some(),
+        }
+    }
+}

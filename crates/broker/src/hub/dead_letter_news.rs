@@ -1,0 +1,184 @@
+//! What the hub tells whoever works on dead letters: there is something to do.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ticketrail_core::{Command, QueueId};
+use tokio::sync::Notify;
+
+/// Queues that are told one by one: where there are more, each may be meant. Nobody asks a node that does not lead.
+const QUEUES_MAX: usize = 1_000;
+
+/// What came since it was last asked.
+#[derive(Debug, Default)]
+pub(crate) struct News {
+    came: Notify,
+    parked: Mutex<Parked>,
+    ways: AtomicBool,
+}
+
+/// See [`News`].
+#[derive(Debug, Default)]
+pub(crate) struct Told {
+    pub(crate) parked: Parked,
+    /// There may be other ways for messages that had none.
+    pub(crate) ways: bool,
+}
+
+/// Queues that may have parked messages.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Parked {
+    queues: BTreeSet<QueueId>,
+    is_each: bool,
+}
+
+impl Parked {
+    pub(crate) fn is_any(&self) -> bool {
+        self.is_each || !self.queues.is_empty()
+    }
+
+    pub(crate) fn is_in(&self, queue: QueueId) -> bool {
+        self.is_each || self.queues.contains(&queue)
+    }
+
+    fn add(&mut self, queue: QueueId) {
+        if self.queues.len() >= QUEUES_MAX {
+            self.add_each();
+        }
+        if !self.is_each {
+            self.queues.insert(queue);
+        }
+    }
+
+    fn add_each(&mut self) {
+        self.queues.clear();
+        self.is_each = true;
+    }
+}
+
+impl News {
+    /// Commands were applied. On the way of each message, and most are none of these.
+    pub(crate) fn applied(&self, commands: &[Command]) {
+        for command in commands {
+            match command {
+                Command::StartJob(_) | Command::ChangeJob(_) => self.ring(),
+                Command::UpdateQueue(_)
+                | Command::CreateExchange(_)
+                | Command::UpdateExchange(_)
+                | Command::CreateLabelled(_)
+                | Command::CreateBinding(_) => {
+                    self.ways.store(true, Ordering::Release);
+                    self.ring();
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A queue parked messages.
+    pub(crate) fn parked(&self, queue: QueueId) {
+        self.lock().add(queue);
+        self.ring();
+    }
+
+    /// Each queue may have parked messages.
+    pub(crate) fn parked_somewhere(&self) {
+        self.lock().add_each();
+        self.ring();
+    }
+
+    /// Something else is new.
+    pub(crate) fn ring(&self) {
+        self.came.notify_one();
+    }
+
+    /// What came; to be asked before the state is looked at.
+    pub(crate) fn take(&self) -> Told {
+        Told {
+            parked: mem::take(&mut *self.lock()),
+            ways: self.ways.swap(false, Ordering::AcqRel),
+        }
+    }
+
+    /// Resolves when something came since this did the last time. For one that waits.
+    pub(crate) async fn came(&self) {
+        self.came.notified().await;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Parked> {
+        self.parked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use ticketrail_core::command::{
+        ChangeJob, CreateQueue, DeleteQueue, JobChange, Publish, UpdateQueue,
+    };
+    use ticketrail_core::{JobId, QueueChanges, QueueSettings};
+
+    use super::*;
+
+    #[test]
+    fn only_what_matters_wakes_who_waits() {
+        let namespace = || "default".to_owned();
+        let queue = || "q".to_owned();
+        let publish = Command::Publish(Publish {
+            namespace: namespace(),
+            producer: None,
+            atomic: false,
+            runs: Vec::new(),
+            takes: None,
+            request: None,
+        });
+        let delete = Command::DeleteQueue(DeleteQueue {
+            namespace: namespace(),
+            queue: queue(),
+            if_empty: false,
+        });
+        let create = Command::CreateQueue(CreateQueue {
+            namespace: namespace(),
+            queue: queue(),
+            settings: QueueSettings::default(),
+        });
+        let resume = Command::ChangeJob(ChangeJob {
+            namespace: namespace(),
+            job: JobId(1),
+            change: JobChange::Resume,
+        });
+        let update = Command::UpdateQueue(UpdateQueue {
+            namespace: namespace(),
+            queue: queue(),
+            changes: QueueChanges::default(),
+            revision: None,
+        });
+        let news = News::default();
+        let told = |commands: &[Command]| {
+            news.applied(commands);
+            (news.came().now_or_never().is_some(), news.take().ways)
+        };
+        assert_eq!(told(&[publish.clone(), delete, create]), (false, false));
+        assert_eq!(told(&[publish.clone(), resume]), (true, false));
+        assert_eq!(told(&[update, publish]), (true, true));
+        assert_eq!(told(&[]), (false, false), "it was told");
+    }
+
+    #[test]
+    fn queues_that_parked_messages_are_told_once_and_many_together() {
+        let news = News::default();
+        news.parked(QueueId(7));
+        let told = news.take().parked;
+        assert!(told.is_in(QueueId(7)) && !told.is_in(QueueId(8)));
+        assert!(!news.take().parked.is_any());
+        for queue in 0..2 * QUEUES_MAX as u64 {
+            news.parked(QueueId(queue));
+        }
+        let told = news.take().parked;
+        assert!(told.queues.is_empty() && told.is_in(QueueId(u64::MAX)));
+        news.parked_somewhere();
+        assert!(news.take().parked.is_in(QueueId(7)));
+    }
+}

@@ -1,0 +1,61 @@
+//! What clients may give and hold, whatever protocol they speak. The bounds of how this room works are beside what
+//! they bound; those that the state machine holds are in [`ticketrail_core::limits`].
+
+use ticketrail_core::limits as core;
+
+use crate::consuming::settle::SETTLE_MESSAGES_MAX;
+
+/// Body of a message, where the configuration does not say.
+pub const BODY_BYTES_DEFAULT: usize = 1 << 20;
+/// Messages of a batch, where the configuration does not say.
+pub const BATCH_MESSAGES_DEFAULT: usize = 100;
+/// Bytes of a batch (bodies, headers, properties), where the configuration does not say.
+pub const BATCH_BYTES_DEFAULT: usize = 4 << 20;
+
+/// Headers of a message.
+pub const HEADERS_MAX: usize = 64;
+/// Key of a header.
+pub const HEADER_KEY_BYTES_MAX: usize = 128;
+/// Value of a header.
+pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
+/// Keys and values of a message's headers together.
+pub const HEADERS_BYTES_MAX: usize = 32 << 10;
+/// A `tracestate` that is passed on; W3C asks for at least this.
+pub const TRACESTATE_BYTES_MAX: usize = 512;
+/// A property that is text.
+pub const PROPERTY_BYTES_MAX: usize = 255;
+/// A routing key.
+pub const ROUTING_KEY_BYTES_MAX: usize = 255;
+
+/// Queues, exchanges and bindings that are declared together, or shown as a declaration.
+pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
+/// Room for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
+pub(crate) const BINDINGS_ROOM: usize = 2 * TOPOLOGY_PARTS_MAX;
+
+/// An answer that holds messages: gRPC clients of every language refuse a larger one unless told otherwise. Only a message that is
+/// larger by itself comes alone.
+pub const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// What of it is for all else than messages.
+pub const ANSWER_SPARE_BYTES: usize = 256;
+
+/// Runs of deliveries that one connection may have unsettled; above any prefetch.
+pub const UNSETTLED_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
+/// Runs of settled deliveries that a connection remembers, so that a repeated ack is answered exactly.
+pub const SETTLED_RUNS_REMEMBERED: usize = 4_096;
+/// Leases that one settlement may name, repetitions included.
+pub const SETTLEMENT_RUNS_MAX: usize = 2 * core::PREFETCH_MAX as usize;
+/// Messages that one settlement may name, repetitions included: a run of many costs the state more than
+/// one of few.
+pub const SETTLEMENT_MESSAGES_MAX: u64 = 2 * core::PREFETCH_MAX as u64;
+/// Deliveries that one settlement may name by their receipts.
+pub const SETTLE_ITEMS_MAX: usize = 1_000;
+/// So many wrong parts of settlements that are answered together are told why; of others only that they are wrong.
+pub const SETTLEMENT_PROBLEMS_TOLD_MAX: usize = 100;
+/// Settlements that are taken together when they are there at once.
+pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
+
+const _: () = {
+    assert!(BODY_BYTES_DEFAULT <= BATCH_BYTES_DEFAULT);
+    assert!(HEADER_KEY_BYTES_MAX + HEADER_VALUE_BYTES_MAX <= HEADERS_BYTES_MAX);
+    assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
+};

@@ -1,0 +1,382 @@
+//! A client's message: what it must be, and the bytes that are stored of it.
+//!
+//! Protocols give it as a [`v1::Message`], whatever it looks like on their wire. Its bytes are those of the
+//! stored one (see `ticketrail/store/v1/message.proto`), so nothing is converted on the way in or out.
+
+use bytes::Bytes;
+use ticketrail_core::command::Timing;
+use ticketrail_core::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::stored::{decode_message, encode_message};
+use ticketrail_proto::v1;
+
+use super::check::{at_most, name, not_yet};
+use super::limits;
+use super::timing::timing;
+use super::trace::{Trace, is_trace_key};
+
+/// A message to be stored.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NewMessage {
+    /// The exchange; empty is the default one.
+    pub exchange: String,
+    /// On the default exchange the queue's name.
+    pub routing_key: String,
+    /// Refuse it when it reaches no queue.
+    pub mandatory: bool,
+    /// Higher is granted first; `message` says the same.
+    pub priority: u8,
+    /// When it is ready, and for how long; `message` says the same.
+    pub timing: Timing,
+    /// The encoded `store.v1.Message`.
+    pub message: Bytes,
+    /// The encoded message as the client gave it, where `message` holds more.
+    pub given: Option<Bytes>,
+    /// What a retry must repeat, where that is less than what the client gave: the message without its trace. It is
+    /// encoded only where a retry is to be known.
+    pub essence: Option<v1::Message>,
+}
+
+impl NewMessage {
+    /// A client's message, checked and encoded, with the trace of its request where it has none of its own.
+    ///
+    /// # Errors
+    /// Something is out of its bounds or of a later release. Its path begins here: `routing_key`,
+    /// `message.headers[3].key`.
+    pub fn new(
+        exchange: String,
+        routing_key: String,
+        mandatory: bool,
+        message: &v1::Message,
+        trace: &Trace,
+        body_bytes_max: usize,
+    ) -> Result<Self, Problem> {
+        if !exchange.is_empty() {
+            name(&exchange, "exchange")?;
+        }
+        at_most(
+            routing_key.len(),
+            limits::ROUTING_KEY_BYTES_MAX,
+            "routing_key",
+        )?;
+        check(message, body_bytes_max).map_err(|problem| problem.inside("message"))?;
+        let priority = priority(message.properties.as_ref());
+        let timing = timing(message.properties.as_ref());
+        let timing = timing.map_err(|problem| problem.inside("message"))?;
+        let given = encode_message(message);
+        let essence = essence(message);
+        let traced = trace
+            .added_to(message)
+            .map(|traced| encode_message(&traced));
+        let (message, given) = match traced {
+            Some(traced) => (traced, Some(given)),
+            None => (given, None),
+        };
+        Ok(Self {
+            exchange,
+            routing_key,
+            mandatory,
+            priority,
+            timing,
+            message,
+            given,
+            essence,
+        })
+    }
+}
+
+/// A message without what may differ when it is sent again: a retry comes with another span, and empty properties are none. None where nothing may.
+fn essence(message: &v1::Message) -> Option<v1::Message> {
+    let is_trace = |header: &v1::Header| is_trace_key(&header.key);
+    let is_empty = message.properties.as_ref() == Some(&v1::Properties::default());
+    if !is_empty && !message.headers.iter().any(is_trace) {
+        return None;
+    }
+    let others = message.headers.iter().filter(|header| !is_trace(header));
+    Some(v1::Message {
+        body: message.body.clone(),
+        headers: others.cloned().collect(),
+        properties: message.properties.clone().filter(|_| !is_empty),
+    })
+}
+
+/// A stored message as a client gave it; its body is a slice of `stored`.
+///
+/// # Errors
+/// It does not decode: this node's disk is damaged.
+pub fn read_message(stored: Bytes) -> Result<v1::Message, Problem> {
+    decode_message(stored).map_err(|error| {
+        tracing::error!(%error, "a stored message does not decode");
+        Problem::new(
+            Reason::Corrupt,
+            "a stored message does not decode; replace this node's disk",
+        )
+    })
+}
+
+/// Checks a message, with paths from the message on.
+fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
+    at_most(message.body.len(), body_bytes_max, "body")?;
+    check_headers(&message.headers)?;
+    message.properties.as_ref().map_or(Ok(()), properties)
+}
+
+/// Holds the headers of a message to their bounds.
+///
+/// # Errors
+/// The first that is wrong, as `headers[3].key`; too many, or too much, as `headers`.
+pub fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
+    if headers.len() > limits::HEADERS_MAX {
+        let must = format!(
+            "up to {} headers, it has {}",
+            limits::HEADERS_MAX,
+            headers.len()
+        );
+        return Err(Problem::invalid_field("headers", must));
+    }
+    let mut bytes = 0;
+    for (place, header) in headers.iter().enumerate() {
+        let path = |field: &str| format!("headers[{place}].{field}");
+        if header.key.is_empty() {
+            return Err(Problem::invalid_field(
+                path("key"),
+                "1..128 bytes, it is empty",
+            ));
+        }
+        at_most(header.key.len(), limits::HEADER_KEY_BYTES_MAX, &path("key"))?;
+        // At most 64, so the comparison of all with all is cheaper than a set.
+        if headers[..place].iter().any(|other| other.key == header.key) {
+            let must = format!("unique in the message, `{}` is there before", header.key);
+            return Err(Problem::invalid_field(path("key"), must));
+        }
+        let value = header.value.as_ref().and_then(|value| value.value.as_ref());
+        let Some(value) = value else {
+            return Err(Problem::invalid_field(
+                path("value"),
+                "given, with one of its kinds",
+            ));
+        };
+        let size = value_bytes(value);
+        at_most(size, limits::HEADER_VALUE_BYTES_MAX, &path("value"))?;
+        bytes += header.key.len() + size;
+    }
+    at_most(bytes, limits::HEADERS_BYTES_MAX, "headers")
+}
+
+fn value_bytes(value: &v1::header_value::Value) -> usize {
+    use v1::header_value::Value;
+    match value {
+        Value::Text(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Boolean(_) => 1,
+        Value::Integer(_) | Value::Real(_) => 8,
+        Value::Time(_) => 12,
+    }
+}
+
+/// The priority of a message that was checked.
+fn priority(properties: Option<&v1::Properties>) -> u8 {
+    let asked = properties.and_then(|properties| properties.priority);
+    let asked = asked.and_then(|priority| u8::try_from(priority).ok());
+    asked.unwrap_or(PRIORITY_DEFAULT)
+}
+
+fn properties(properties: &v1::Properties) -> Result<(), Problem> {
+    if let Some(priority) = properties.priority
+        && priority > u32::from(PRIORITY_MAX)
+    {
+        let must = format!("0..{PRIORITY_MAX}, it is {priority}");
+        return Err(Problem::invalid_field("properties.priority", must));
+    }
+    not_yet(!properties.group_key.is_empty(), "properties.group_key")?;
+    not_yet(
+        !properties.deduplication_id.is_empty(),
+        "properties.deduplication_id",
+    )?;
+    let max = limits::PROPERTY_BYTES_MAX;
+    at_most(
+        properties.content_type.len(),
+        max,
+        "properties.content_type",
+    )?;
+    at_most(
+        properties.correlation_id.len(),
+        max,
+        "properties.correlation_id",
+    )?;
+    at_most(properties.reply_to.len(), max, "properties.reply_to")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use v1::header_value::Value;
+
+    fn header(key: &str, value: Value) -> v1::Header {
+        v1::Header {
+            key: key.to_owned(),
+            value: Some(v1::HeaderValue { value: Some(value) }),
+        }
+    }
+
+    fn text(key: &str, value: &str) -> v1::Header {
+        header(key, Value::Text(value.to_owned()))
+    }
+
+    fn good() -> v1::Message {
+        v1::Message {
+            body: Bytes::from_static(b"body"),
+            headers: (0..64).map(|n| text(&format!("k{n}"), "v")).collect(),
+            properties: Some(v1::Properties {
+                priority: Some(31),
+                content_type: "x".repeat(255),
+                ..v1::Properties::default()
+            }),
+        }
+    }
+
+    #[test]
+    fn a_message_at_its_bounds_passes_and_is_stored_as_it_is() {
+        let message = good();
+        assert_eq!(check(&message, 4), Ok(()));
+        assert_eq!(read_message(encode_message(&message)), Ok(message));
+    }
+
+    #[test]
+    fn each_bad_field_is_named() {
+        type Change = fn(&mut v1::Message);
+        fn p(m: &mut v1::Message) -> &mut v1::Properties {
+            m.properties.as_mut().unwrap()
+        }
+        let invalid = Reason::InvalidField;
+        let table: &[(Change, Reason, &str)] = &[
+            (|m| m.body = Bytes::from_static(b"12345"), invalid, "body"),
+            (|m| m.headers.push(text("k64", "v")), invalid, "headers"),
+            (|m| m.headers[7].key.clear(), invalid, "headers[7].key"),
+            (
+                |m| m.headers[7].key = "k".repeat(129),
+                invalid,
+                "headers[7].key",
+            ),
+            (
+                |m| m.headers[7].key = "k6".into(),
+                invalid,
+                "headers[7].key",
+            ),
+            (|m| m.headers[7].value = None, invalid, "headers[7].value"),
+            (
+                |m| m.headers[7].value = Some(v1::HeaderValue::default()),
+                invalid,
+                "headers[7].value",
+            ),
+            (
+                |m| m.headers[7] = text("k7", &"v".repeat(4_097)),
+                invalid,
+                "headers[7].value",
+            ),
+            (
+                |m| {
+                    m.headers = (0..8)
+                        .map(|n| text(&n.to_string(), &"v".repeat(4_096)))
+                        .collect()
+                },
+                invalid,
+                "headers",
+            ),
+            (|m| p(m).priority = Some(32), invalid, "properties.priority"),
+            (
+                |m| p(m).group_key = "g".into(),
+                Reason::NotYet,
+                "properties.group_key",
+            ),
+            (
+                |m| p(m).deduplication_id = "d".into(),
+                Reason::NotYet,
+                "properties.deduplication_id",
+            ),
+            (
+                |m| p(m).content_type = "x".repeat(256),
+                invalid,
+                "properties.content_type",
+            ),
+            (
+                |m| p(m).correlation_id = "x".repeat(256),
+                invalid,
+                "properties.correlation_id",
+            ),
+            (
+                |m| p(m).reply_to = "x".repeat(256),
+                invalid,
+                "properties.reply_to",
+            ),
+        ];
+        for (change, reason, field) in table {
+            let mut message = good();
+            change(&mut message);
+            let problem = check(&message, 4).unwrap_err();
+            assert_eq!(problem.reason(), *reason, "{problem}");
+            assert!(
+                problem.message().starts_with(&format!("`{field}`")),
+                "{field}: {problem}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_message_that_names_no_priority_has_the_middle_one() {
+        let new = |priority, exchange: &str| {
+            let properties = Some(v1::Properties {
+                priority,
+                ..v1::Properties::default()
+            });
+            let message = v1::Message {
+                properties,
+                ..v1::Message::default()
+            };
+            let (exchange, key) = (exchange.to_owned(), "k".to_owned());
+            NewMessage::new(exchange, key, false, &message, &Trace::default(), 0)
+        };
+        let priority = |asked| new(asked, "logs").map(|message| message.priority);
+        assert_eq!(priority(None), Ok(4));
+        assert_eq!((priority(Some(0)), priority(Some(31))), (Ok(0), Ok(31)));
+        let problem = new(None, "a\nb").unwrap_err();
+        assert!(problem.message().starts_with("`exchange`"), "{problem}");
+    }
+
+    #[test]
+    fn a_message_is_stored_with_its_times() {
+        let new = |seconds| {
+            let mut properties = v1::Properties::default();
+            properties.ttl.get_or_insert_default().seconds = seconds;
+            let message = v1::Message {
+                properties: Some(properties),
+                ..v1::Message::default()
+            };
+            let (exchange, key) = (String::new(), "q".to_owned());
+            NewMessage::new(exchange, key, false, &message, &Trace::default(), 0)
+        };
+        assert_eq!(new(60).map(|new| new.timing.ttl_ms), Ok(Some(60_000)));
+        let problem = new(0).unwrap_err();
+        let named = "`message.properties.ttl` must be";
+        assert!(problem.message().starts_with(named), "{problem}");
+    }
+
+    #[test]
+    fn values_of_every_kind_pass() {
+        let kinds = [
+            Value::Text(String::new()),
+            Value::Integer(-1),
+            Value::Real(f64::NAN),
+            Value::Boolean(true),
+            Value::Bytes(Bytes::from_static(b"\xff")),
+            Value::Time(Default::default()),
+        ];
+        for value in kinds {
+            let message = v1::Message {
+                headers: vec![header("k", value)],
+                ..v1::Message::default()
+            };
+            assert_eq!(check(&message, 0), Ok(()));
+        }
+    }
+}

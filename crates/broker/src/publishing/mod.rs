@@ -1,0 +1,4 @@
+//! Publishing.
+
+pub(crate) mod publish;
+pub(crate) mod publish_stream;

@@ -1,0 +1,392 @@
+//! Publishing a batch: all or nothing.
+
+use std::mem;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ticketrail_core::command::{MessageAt, ProducerSequence, Publish, PublishRequest, PublishRun};
+use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
+use ticketrail_core::version::LASTING_NAMES;
+use ticketrail_core::{Command, Outcome, Position, ProducerId};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::stored::encode_message;
+use tokio::time::{Instant, timeout_at};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::broker::{Broker, Inner};
+use crate::input::message::NewMessage;
+use crate::topology::namespace_or_default;
+
+/// An open idempotent producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Producer {
+    /// Its id.
+    pub id: ProducerId,
+    /// Its epoch.
+    pub epoch: u32,
+}
+
+/// By what a publish is known when it comes again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KnownBy<'a> {
+    /// A producer, and the sequence of the first message.
+    Sequence(Producer, u64),
+    /// A name that its client gave it.
+    Request(&'a str),
+}
+
+/// How long a batch waits for the one before it, where its producer sent both at once.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(1);
+/// Between two looks whether its turn has come: at first and later.
+const TURN_LOOKS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
+
+/// What became of a publish.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Published {
+    /// Commit position.
+    pub position: Position,
+    /// Accepted items, ascending.
+    pub accepted: Vec<AcceptedRange>,
+    /// Refused items, ascending. An all-or-nothing publish has either these or the others.
+    pub refused: Vec<RefusedItem>,
+}
+
+impl Broker {
+    /// Stores a batch whole or not at all. What is known by something may be repeated on any node. A batch that overtook the one before it
+    /// waits for that.
+    ///
+    /// # Errors
+    /// Overloaded; no such namespace; a time that is too far away; no leader in time; outcome unknown. A refused item is not an
+    /// error but in [`Published::refused`].
+    pub async fn publish(
+        &self,
+        namespace: &str,
+        known_by: Option<KnownBy<'_>>,
+        messages: Vec<NewMessage>,
+        deadline: Instant,
+    ) -> Result<Published, Problem> {
+        self.inner.admission.check_publish()?;
+        for (place, message) in messages.iter().enumerate() {
+            let checked = self.check_deliver_at(message);
+            checked.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
+        }
+        let atomic = Publishing {
+            known_by,
+            atomic: true,
+            takes: None,
+            state_version: self.inner.state_version(),
+        };
+        let (command, bodies) = command(namespace, atomic, messages);
+        let mut turn_by = None;
+        loop {
+            let (position, outcome) = self.inner.submit(&command, &bodies, deadline).await?;
+            let published = published(position, outcome)?;
+            let is_again = match known_by {
+                Some(KnownBy::Sequence(producer, first)) if published.is_ahead_of(first) => {
+                    // From the refusal on: batches overtake each other where an election came before it.
+                    let until = Instant::now() + TURN_WAIT_MAX;
+                    let until = *turn_by.get_or_insert(deadline.min(until));
+                    let turn = self.inner.await_turn(producer, first);
+                    timeout_at(until, turn).await.is_ok()
+                }
+                _ => false,
+            };
+            if !is_again {
+                return Ok(published);
+            }
+        }
+    }
+}
+
+impl Published {
+    /// It was refused for nothing else than that messages before `first_sequence` are missing.
+    fn is_ahead_of(&self, first_sequence: u64) -> bool {
+        let mut own = self.refused.iter().map(|item| &item.rejection);
+        let mut own = own.by_ref().filter(|why| **why != Rejection::BatchRefused);
+        matches!(own.next(), Some(Rejection::OutOfSequence { expected }) if *expected < first_sequence)
+    }
+}
+
+impl Inner {
+    /// Resolves when a producer's messages before `first_sequence` are stored, as far as this node knows. It looks now and then, and not at
+    /// each entry: a thousand batches may wait behind one that is refused.
+    async fn await_turn(&self, producer: Producer, first_sequence: u64) {
+        let mut pause = TURN_LOOKS.0;
+        loop {
+            let last = self
+                .replica
+                .with_state(|state| state.last_sequence(producer.id));
+            if last.is_none_or(|last| last.saturating_add(1) >= first_sequence) {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+            pause = TURN_LOOKS.1.min(2 * pause);
+        }
+    }
+}
+
+/// What is special about a publish, beside its messages.
+pub(crate) struct Publishing<'a> {
+    pub(crate) known_by: Option<KnownBy<'a>>,
+    /// All or nothing.
+    pub(crate) atomic: bool,
+    /// The dead letter whose place they take.
+    pub(crate) takes: Option<MessageAt>,
+    /// By which the cluster decides.
+    pub(crate) state_version: u32,
+}
+
+/// The command of some messages, and their bytes.
+pub(crate) fn command(
+    namespace: &str,
+    publishing: Publishing<'_>,
+    messages: Vec<NewMessage>,
+) -> (Command, Vec<Bytes>) {
+    let namespace = namespace_or_default(namespace).to_owned();
+    let (mut producer, mut request) = (None, None);
+    match publishing.known_by {
+        Some(KnownBy::Sequence(id, first_sequence)) => {
+            let version = publishing.state_version;
+            producer = Some(claim(id, first_sequence, &messages, version));
+        }
+        Some(KnownBy::Request(id)) => request = Some(publish_request(&namespace, id, &messages)),
+        None => {}
+    }
+    let mut runs: Vec<PublishRun> = Vec::new();
+    let mut bodies = Vec::with_capacity(messages.len());
+    for NewMessage {
+        exchange,
+        routing_key,
+        mandatory,
+        priority,
+        timing,
+        message,
+        given: _,
+        essence: _,
+    } in messages
+    {
+        let bytes = message.len() as u64;
+        match runs.last_mut() {
+            Some(run)
+                if run.routing_key == routing_key
+                    && run.exchange == exchange
+                    && (run.mandatory, run.priority) == (mandatory, priority)
+                    && run.timing == timing =>
+            {
+                run.count += 1;
+                run.bytes += bytes;
+            }
+            _ => runs.push(PublishRun {
+                exchange,
+                routing_key,
+                priority,
+                count: 1,
+                bytes,
+                mandatory,
+                timing,
+            }),
+        }
+        bodies.push(message);
+    }
+    (
+        Command::Publish(Publish {
+            namespace,
+            producer,
+            atomic: publishing.atomic,
+            runs,
+            takes: publishing.takes,
+            request,
+        }),
+        bodies,
+    )
+}
+
+/// A producer's claim. Programs repeat what they published before an upgrade, when everything in a message counted, and just after it on a node
+/// that has not heard of that yet: where the two rules differ, it tells the digests of both.
+fn claim(
+    producer: Producer,
+    first_sequence: u64,
+    messages: &[NewMessage],
+    state_version: u32,
+) -> ProducerSequence {
+    let of_all = |message: &NewMessage| digest(message, given(message));
+    let mut digests: Vec<u64> = messages.iter().map(of_all).collect();
+    let mut former_digests = Vec::new();
+    if messages.iter().any(|message| message.essence.is_some()) {
+        former_digests = messages.iter().map(essential_digest).collect();
+        if state_version >= LASTING_NAMES {
+            mem::swap(&mut digests, &mut former_digests);
+        }
+    }
+    ProducerSequence {
+        id: producer.id,
+        epoch: producer.epoch,
+        first_sequence,
+        digests,
+        former_digests,
+    }
+}
+
+/// What a client's name for a batch is in the log.
+fn publish_request(namespace: &str, id: &str, messages: &[NewMessage]) -> PublishRequest {
+    let mut name = Xxh3::new();
+    name.update(&(namespace.len() as u64).to_le_bytes());
+    name.update(namespace.as_bytes());
+    name.update(id.as_bytes());
+    let mut digest = Xxh3::new();
+    for message in messages {
+        digest.update(&essential_digest(message).to_le_bytes());
+    }
+    PublishRequest {
+        id: name.digest128(),
+        digest: digest.digest(),
+    }
+}
+
+/// The message as its client gave it.
+fn given(message: &NewMessage) -> &Bytes {
+    message.given.as_ref().unwrap_or(&message.message)
+}
+
+/// Of what a retry must repeat.
+fn essential_digest(message: &NewMessage) -> u64 {
+    match &message.essence {
+        Some(essence) => digest(message, &encode_message(essence)),
+        None => digest(message, given(message)),
+    }
+}
+
+/// The digest of a message with these bytes. It is stored, so it never changes. Priority and times are in the bytes.
+fn digest(message: &NewMessage, bytes: &Bytes) -> u64 {
+    let mut hash = Xxh3::new();
+    if !message.exchange.is_empty() {
+        // No key is so long: what goes to the default exchange never begins so.
+        hash.update(&u64::MAX.to_le_bytes());
+        hash.update(&(message.exchange.len() as u64).to_le_bytes());
+        hash.update(message.exchange.as_bytes());
+    }
+    hash.update(&(message.routing_key.len() as u64).to_le_bytes());
+    hash.update(message.routing_key.as_bytes());
+    hash.update(&[u8::from(message.mandatory)]);
+    hash.update(bytes);
+    hash.digest()
+}
+
+/// The answer to a publish.
+pub(crate) fn published(position: Position, outcome: Outcome) -> Result<Published, Problem> {
+    match outcome {
+        Outcome::Published { accepted, refused } => Ok(Published {
+            position,
+            accepted,
+            refused,
+        }),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// An outcome of another command's kind: a broken invariant of ours.
+pub(crate) fn unexpected(outcome: &Outcome) -> Problem {
+    tracing::error!(?outcome, "an outcome does not fit its command");
+    Problem::new(
+        Reason::Internal,
+        "the outcome does not fit the request; please report this",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::command::Timing;
+    use ticketrail_proto::v1;
+
+    use super::*;
+
+    fn plain() -> Publishing<'static> {
+        Publishing {
+            known_by: None,
+            atomic: true,
+            takes: None,
+            state_version: LASTING_NAMES,
+        }
+    }
+
+    fn message(exchange: &str, priority: u8, mandatory: bool) -> NewMessage {
+        NewMessage {
+            exchange: exchange.to_owned(),
+            routing_key: "orders".to_owned(),
+            mandatory,
+            priority,
+            timing: Timing::default(),
+            message: Bytes::from_static(b"body"),
+            given: None,
+            essence: None,
+        }
+    }
+
+    #[test]
+    fn a_message_of_release_0_1_0_keeps_its_digest() {
+        let of = |mandatory| essential_digest(&message("", 4, mandatory));
+        assert_eq!(of(false), 0xc92d_1ac7_5406_e8b1);
+        assert_eq!(of(true), 0xca06_8779_8725_4012);
+        assert_ne!(essential_digest(&message("logs", 4, false)), of(false));
+    }
+
+    #[test]
+    fn a_claim_is_known_to_nodes_of_both_sides_of_an_upgrade() {
+        let traced = NewMessage {
+            essence: Some(v1::Message::default()),
+            ..message("", 4, true)
+        };
+        let producer = Producer {
+            id: ProducerId(1),
+            epoch: 1,
+        };
+        let both = |messages: &[NewMessage], version| {
+            let claim = claim(producer, 1, messages, version);
+            (claim.digests, claim.former_digests)
+        };
+        let all = [message("", 4, true), traced];
+        let (before, after) = (both(&all, 1), both(&all, LASTING_NAMES));
+        assert_eq!((&before.0, &before.1), (&after.1, &after.0));
+        assert_eq!(before.0[0], before.1[0]);
+        assert_ne!(before.0[1], before.1[1]);
+        let plain = &all[..1];
+        assert_eq!(both(plain, 1), both(plain, LASTING_NAMES));
+        assert!(both(plain, 1).1.is_empty());
+    }
+
+    #[test]
+    fn neighbours_that_go_the_same_way_at_the_same_time_are_one_run() {
+        let all = [
+            ("", 4, 0),
+            ("", 4, 0),
+            ("logs", 4, 0),
+            ("logs", 9, 0),
+            ("logs", 9, 0),
+            ("logs", 9, 50),
+        ];
+        let all = all.map(|(exchange, priority, delay_ms)| NewMessage {
+            timing: Timing {
+                delay_ms,
+                ..Timing::default()
+            },
+            ..message(exchange, priority, false)
+        });
+        let (command, bodies) = command("", plain(), all.to_vec());
+        let Command::Publish(publish) = command else {
+            panic!("{command:?}");
+        };
+        let runs = publish.runs.iter();
+        let runs: Vec<_> = runs
+            .map(|run| (run.exchange.as_str(), run.priority, run.count, run.bytes))
+            .collect();
+        let expected = [
+            ("", 4, 2, 8),
+            ("logs", 4, 1, 4),
+            ("logs", 9, 2, 8),
+            ("logs", 9, 1, 4),
+        ];
+        assert_eq!(runs, expected);
+        assert_eq!(publish.runs[3].timing.delay_ms, 50);
+        assert_eq!(bodies.len(), 6);
+    }
+}

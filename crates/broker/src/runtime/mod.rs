@@ -1,0 +1,3 @@
+//! Tasks and time.
+
+pub(crate) mod in_flight;

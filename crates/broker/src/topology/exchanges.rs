@@ -1,0 +1,290 @@
+//! Exchanges and bindings: what is declared, changed, removed and listed.
+
+use ticketrail_core::command::{
+    CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, UpdateExchange,
+};
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::view::{BindingFilter, BindingPlace, ExchangeView};
+use ticketrail_core::{
+    Binding, Command, Destination, ExchangeSettings, Labels, Outcome, Rejection, State,
+};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::{Written, done, namespace_or_default};
+use crate::broker::Broker;
+use crate::input::limits::ANSWER_BYTES_MAX;
+
+/// What a binding takes of the room for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
+const ROOM_BYTES: usize = 1_024;
+
+impl Broker {
+    /// Makes an exchange, or finds it made with the same settings, which writes nothing; whether it was made.
+    ///
+    /// # Errors
+    /// Bad name; no such namespace or alternate exchange; there with other settings; too many.
+    pub async fn create_exchange(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        settings: ExchangeSettings,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let is_there = |state: &State| {
+            let there = state.exchange(namespace, exchange);
+            there.is_some_and(|there| {
+                let alternate = settings.alternate_exchange.as_deref();
+                (there.kind, there.alternate_exchange) == (settings.kind, alternate)
+            })
+        };
+        if self.is_surely(is_there, deadline).await? {
+            return Ok(WAS_THERE);
+        }
+        let command = Command::CreateExchange(CreateExchange {
+            namespace: namespace.to_owned(),
+            exchange: exchange.to_owned(),
+            settings,
+        });
+        self.write(command, deadline, created).await
+    }
+
+    /// Gives an exchange another alternate exchange, or none.
+    ///
+    /// # Errors
+    /// Not found, the alternate one included; messages could go round in a circle.
+    pub async fn update_exchange(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        alternate_exchange: Option<String>,
+        deadline: Instant,
+    ) -> Result<Written<()>, Problem> {
+        let command = Command::UpdateExchange(UpdateExchange {
+            namespace: namespace_or_default(namespace).to_owned(),
+            exchange: exchange.to_owned(),
+            alternate_exchange,
+        });
+        self.write(command, deadline, done).await
+    }
+
+    /// Removes an exchange; how many bindings went with it.
+    ///
+    /// # Errors
+    /// Not found; other exchanges lead to it, or it has bindings (unless `with_bindings`).
+    pub async fn delete_exchange(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        with_bindings: bool,
+        deadline: Instant,
+    ) -> Result<Written<u64>, Problem> {
+        let command = Command::DeleteExchange(DeleteExchange {
+            namespace: namespace_or_default(namespace).to_owned(),
+            exchange: exchange.to_owned(),
+            with_bindings,
+        });
+        let Written { position, value } = self.write_whole(&command, deadline).await?;
+        Ok(Written {
+            position,
+            value: value.bindings,
+        })
+    }
+
+    /// A linearizable read of one exchange.
+    ///
+    /// # Errors
+    /// No such namespace or exchange; no leader in time.
+    pub async fn read_exchange<T>(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        deadline: Instant,
+        read: impl FnOnce(&State, ExchangeView<'_>) -> T,
+    ) -> Result<T, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let found = self.read(deadline, |state| {
+            state.find_exchange(namespace, exchange)?;
+            let view = state.exchange(namespace, exchange);
+            Ok(view.map(|view| read(state, view)))
+        });
+        let found: Result<Option<T>, Rejection> = found.await?;
+        let found = found.map_err(|rejection| self.inner.problem(&rejection))?;
+        found.ok_or_else(|| Problem::exchange_not_found(namespace, exchange, None))
+    }
+
+    /// Adds a binding, or finds it there, which writes nothing; whether it was added. Its headers come in the order of their names.
+    ///
+    /// # Errors
+    /// One of its ends is not there; it does not fit the type of the exchange; messages could go round in a circle; too many.
+    pub async fn create_binding(
+        &self,
+        namespace: &str,
+        binding: Binding,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let is_there = |state: &State| state.has_binding(namespace, &binding);
+        if self.is_surely(is_there, deadline).await? {
+            return Ok(WAS_THERE);
+        }
+        let namespace = namespace.to_owned();
+        let command = Command::CreateBinding(CreateBinding { namespace, binding });
+        self.write(command, deadline, created).await
+    }
+
+    /// Removes the binding that is equal to this one.
+    ///
+    /// # Errors
+    /// One of its ends is not there, or the binding.
+    pub async fn delete_binding(
+        &self,
+        namespace: &str,
+        binding: Binding,
+        deadline: Instant,
+    ) -> Result<Written<()>, Problem> {
+        let namespace = namespace_or_default(namespace).to_owned();
+        let command = Command::DeleteBinding(DeleteBinding { namespace, binding });
+        self.write(command, deadline, done).await
+    }
+
+    /// Up to `limit` bindings with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
+    ///
+    /// # Errors
+    /// No such namespace, nor what the filter names; no leader in time.
+    pub async fn list_bindings(
+        &self,
+        namespace: &str,
+        filter: BindingFilter<'_>,
+        from: BindingPlace,
+        limit: usize,
+        deadline: Instant,
+    ) -> Result<Vec<(BindingPlace, Binding, Labels)>, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let listed = self.read(deadline, |state| {
+            check_filter(state, namespace, filter)?;
+            // At least as many bytes as an answer has.
+            let mut room = limit + ANSWER_BYTES_MAX / ROOM_BYTES;
+            let found = state.bindings(namespace, filter, from).take(limit);
+            let found = found.take_while(|(_, binding)| has_room(&mut room, binding));
+            let labelled = found.map(|(place, binding)| {
+                let labels = state.labels(&LabelsOf::Binding(place.0, place.1));
+                (place, binding, labels)
+            });
+            Ok(labelled.collect())
+        });
+        let listed: Result<_, Rejection> = listed.await?;
+        listed.map_err(|rejection| self.inner.problem(&rejection))
+    }
+
+    /// Whether something is so for everybody, and not only as far as this node knows.
+    async fn is_surely(
+        &self,
+        look: impl Fn(&State) -> bool,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        if !self.replica().with_state(&look) {
+            return Ok(false);
+        }
+        self.inner.read_barrier(deadline).await?;
+        Ok(self.replica().with_state(&look))
+    }
+}
+
+const WAS_THERE: Written<bool> = Written {
+    position: None,
+    value: false,
+};
+
+fn created(outcome: &Outcome) -> Option<bool> {
+    match *outcome {
+        Outcome::Declared { created } => Some(created),
+        _ => None,
+    }
+}
+
+/// Whether there is room for one more binding, which takes its part of that. Apply waits while many are copied, and headers make some
+/// of them large.
+pub(crate) fn has_room(room: &mut usize, binding: &Binding) -> bool {
+    let headers = binding.rule.headers.iter();
+    let bytes = headers.map(|header| header.name.len() + header.value.as_ref().map_or(0, Vec::len));
+    let had_room = *room > 0;
+    *room = room.saturating_sub(1 + bytes.sum::<usize>() / ROOM_BYTES);
+    had_room
+}
+
+/// The bindings of an exchange that lead to one place, oldest first.
+pub(crate) fn bindings_between<'a>(
+    state: &'a State,
+    namespace: &'a str,
+    exchange: &'a str,
+    to: &'a Destination,
+) -> impl Iterator<Item = Binding> + 'a {
+    let to = match to {
+        Destination::Queue(name) => BindingFilter::ToQueue(name),
+        Destination::Exchange(name) => BindingFilter::ToExchange(name),
+    };
+    let exchange = state.exchange(namespace, exchange);
+    exchange.into_iter().flat_map(move |exchange| {
+        // They are by exchange, and then by their numbers.
+        let found = state.bindings(namespace, to, (exchange.id, 0));
+        let found = found.take_while(move |((of, _), _)| *of == exchange.id);
+        found.map(|(_, binding)| binding)
+    })
+}
+
+fn check_filter(
+    state: &State,
+    namespace: &str,
+    filter: BindingFilter<'_>,
+) -> Result<(), Rejection> {
+    match filter {
+        BindingFilter::All if !state.has_namespace(namespace) => {
+            return Err(Rejection::NamespaceNotFound {
+                namespace: namespace.to_owned(),
+            });
+        }
+        BindingFilter::All => {}
+        BindingFilter::Of(exchange) | BindingFilter::ToExchange(exchange) => {
+            state.find_exchange(namespace, exchange)?;
+        }
+        BindingFilter::ToQueue(queue) => {
+            state.find_queue(namespace, queue)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::{BindingRule, HeaderMatch};
+
+    use super::*;
+
+    #[test]
+    fn a_large_binding_takes_more_room() {
+        let with_header = |bytes| {
+            let header = HeaderMatch {
+                name: String::new(),
+                value: Some(vec![0; bytes]),
+            };
+            Binding {
+                exchange: "x".to_owned(),
+                to: Destination::Queue("q".to_owned()),
+                rule: BindingRule {
+                    headers: vec![header],
+                    ..BindingRule::default()
+                },
+            }
+        };
+        let fit = |bytes, mut room| {
+            let binding = with_header(bytes);
+            (0..100)
+                .take_while(|_| has_room(&mut room, &binding))
+                .count()
+        };
+        assert_eq!(fit(0, 10), 10);
+        assert_eq!(fit(4 * ROOM_BYTES, 10), 2);
+        assert_eq!(fit(4 * ROOM_BYTES, 0), 0);
+    }
+}

@@ -1,0 +1,110 @@
+//! The way that a message would go; for one that would reach no queue, also the binding that comes nearest.
+
+use std::collections::BTreeSet;
+use std::iter;
+
+use ticketrail_core::exchange::{Headers, RouteExplanation};
+use ticketrail_core::view::BindingFilter;
+use ticketrail_core::{
+    Binding, BindingRule, Destination, ExchangeId, ExchangeType, Rejection, State,
+};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::exchanges::has_room;
+use super::namespace_or_default;
+use super::nearest_binding::nearest_binding;
+use crate::broker::Broker;
+use crate::log::suggestions::Named;
+
+/// Room for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
+const CANDIDATES_MAX: usize = 10_000;
+
+/// The way of a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExplainedRoute {
+    /// The way itself.
+    pub route: RouteExplanation,
+    /// Where no queue gets it: the binding that comes nearest, if one is like it. On the default exchange that stands for the queue
+    /// which may have been meant.
+    pub nearest: Option<Binding>,
+}
+
+impl Broker {
+    /// Tells which way a message with this key and these headers would go.
+    ///
+    /// # Errors
+    /// No such namespace or exchange; no leader in time.
+    pub async fn explain_route(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        routing_key: &str,
+        headers: &Headers,
+        deadline: Instant,
+    ) -> Result<ExplainedRoute, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let read = self.read(deadline, |state| {
+            let route = state.explain_route(namespace, exchange, routing_key, headers)?;
+            let candidates = match route.queue_count {
+                0 => candidates(state, namespace, exchange, &route),
+                _ => Vec::new(),
+            };
+            Ok((route, candidates))
+        });
+        let read: Result<_, Rejection> = read.await?;
+        let (route, candidates) = read.map_err(|rejection| self.inner.problem(&rejection))?;
+        let nearest = match exchange {
+            "" if route.queue_count == 0 && !routing_key.is_empty() => {
+                let queue = self.inner.nearest(Named::Queue, namespace, routing_key);
+                queue.map(by_default)
+            }
+            _ => nearest_binding(candidates, routing_key, headers),
+        };
+        Ok(ExplainedRoute { route, nearest })
+    }
+}
+
+/// How the default exchange sends messages to a queue.
+fn by_default(queue: String) -> Binding {
+    Binding {
+        exchange: String::new(),
+        to: Destination::Queue(queue.clone()),
+        rule: BindingRule {
+            key: queue,
+            ..BindingRule::default()
+        },
+    }
+}
+
+/// Bindings of the exchanges on a message's way that do not take it, with the types of these.
+fn candidates(
+    state: &State,
+    namespace: &str,
+    first: &str,
+    route: &RouteExplanation,
+) -> Vec<(ExchangeType, Binding)> {
+    let further = route.steps.iter().filter_map(|step| match &step.to {
+        Destination::Exchange(name) => Some(name.as_str()),
+        Destination::Queue(_) => None,
+    });
+    let mut seen = BTreeSet::new();
+    let names = iter::once(first).chain(further);
+    let names = names.filter(|name| seen.insert(*name));
+    let taken = route.steps.iter();
+    let taken: BTreeSet<(&str, &BindingRule)> = taken
+        .filter_map(|step| Some((step.exchange.as_str(), step.rule.as_ref()?)))
+        .collect();
+    let start = (ExchangeId(0), 0);
+    let bindings = names
+        .filter_map(|name| state.exchange(namespace, name))
+        .flat_map(|exchange| {
+            let all = state.bindings(namespace, BindingFilter::Of(exchange.name), start);
+            all.map(move |(_, binding)| (exchange.kind, binding))
+        });
+    let mut room = CANDIDATES_MAX;
+    bindings
+        .take_while(|(_, binding)| has_room(&mut room, binding))
+        .filter(|(_, binding)| !taken.contains(&(binding.exchange.as_str(), &binding.rule)))
+        .collect()
+}
