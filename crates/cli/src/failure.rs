@@ -18,12 +18,12 @@ Exit codes:
   0  done
   1  refused: the cluster answered, and nothing (or not everything) was done
   2  the command line is wrong
-  3  no node could do it now; nothing was done; try again
+  3  unavailable: no node could do it now, and nothing was done; try again
   4  the outcome is unknown: it may or may not have been done
-  5  a file, a pipe or a process of this machine failed, or Ctrl-C or SIGTERM came a second time
-  129, 130, 143  ended by SIGHUP, Ctrl-C or SIGTERM before all was done
+  5  a file, a pipe or a process on this machine failed, or a second Ctrl-C or SIGTERM arrived
+  129, 130, 143  ended by SIGHUP, Ctrl-C or SIGTERM before the work was complete
 
-With --output json an error is one object, the last line of the standard error.";
+With --output json, an error is one JSON object on the last line of standard error.";
 
 /// Calls and fields of the API, which no verb has: advice that names them is for programs.
 const FOR_PROGRAMS: [&str; 21] = [

@@ -6,15 +6,17 @@ use clap::{Args, Subcommand};
 
 use super::Serve;
 
-/// Take a consistent copy of a running cluster to a folder, or check one
+/// Back up a running cluster to a folder, or verify a backup
 ///
-/// Everything that was confirmed before is in it. The copy is made by a follower that is among the
-/// endpoints, by the leader only where there is no other. It is checked when it is complete; without its file
-/// `manifest` a folder is no backup. A backup that fails or is interrupted removes what it has written.
+/// The backup is consistent and contains everything that was confirmed before it began. A follower among the endpoints makes it.
+/// The leader makes it only if there is no such follower.
+///
+/// The backup is verified when it is complete. A folder without the file `manifest` is not a backup. A backup that fails or is
+/// interrupted removes the files that it wrote.
 #[derive(Debug, Clone, Args)]
 #[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub(crate) struct Backup {
-    /// The folder: empty, or not there yet
+    /// The folder to write to. It must be empty or not exist yet
     #[arg(long, value_name = "FOLDER", required = true)]
     pub(crate) to: Option<PathBuf>,
     #[command(subcommand)]
@@ -23,25 +25,27 @@ pub(crate) struct Backup {
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum BackupVerb {
-    /// Read all of a backup and check every byte, and that each message in it is whole
+    /// Read a whole backup, check every byte, and check that each message is complete
     Verify {
         /// The folder
         folder: PathBuf,
     },
 }
 
-/// Make the data folder of a new cluster's first node from a backup
+/// Restore a backup into the data folder of a new cluster's first node
 ///
-/// Takes the settings of `serve`, by flags, environment or --config, without `bootstrap` and `join`. Start the
-/// node with `serve` and the same settings; it is the only member of a new cluster. Others come in with
-/// `serve --join` and empty data folders. The backup is checked as a whole before anything is written.
+/// This command takes the settings of `serve`, from flags, the environment or --config. It refuses `join`, and a `bootstrap` that
+/// names any other node. The whole backup is verified before anything is written.
+///
+/// Then start the node with `serve` and the same settings. It is the only member of a new cluster. Add other nodes with `serve
+/// --join` and empty data folders.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Restore {
     /// The folder of the backup
     #[arg(long, value_name = "FOLDER")]
     pub(crate) from: PathBuf,
-    /// Keep the messages whose time to live has ended since the backup: they lose it, and stay until somebody takes them.
-    /// Without this they expire when the node starts
+    /// Keep messages whose time to live has ended since the backup. They lose their time to live and stay until they are
+    /// consumed. By default they expire when the node starts
     #[arg(long)]
     pub(crate) keep_expired: bool,
     #[command(flatten)]

@@ -7,7 +7,7 @@ use super::{LabelChanges, LabelOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Binding {
-    /// Let an exchange send messages to a queue, or on to another exchange; a binding that exists is left as it is
+    /// Bind a queue or another exchange to an exchange, unless that binding exists
     #[command(
         alias = "declare",
         after_help = "Examples:\n  ticketrail binding create logs errors --key '*.error'\n  \
@@ -26,14 +26,14 @@ pub(crate) enum Binding {
         after_help = "Example:\n  ticketrail binding list --queue errors"
     )]
     List {
-        /// Only those of this exchange
+        /// List only the bindings of this exchange
         #[arg(long, value_name = "NAME", conflicts_with = "queue")]
         exchange: Option<String>,
-        /// Only those that lead to this queue
+        /// List only the bindings that lead to this queue
         #[arg(long, value_name = "NAME")]
         queue: Option<String>,
     },
-    /// Set or remove labels of a binding; with neither, show them
+    /// Set, remove or show the labels of a binding
     #[command(
         after_help = "Example:\n  ticketrail binding label logs errors --key '*.error' team=billing --remove on-call"
     )]
@@ -43,7 +43,7 @@ pub(crate) enum Binding {
         #[command(flatten)]
         changes: LabelChanges,
     },
-    /// Delete a binding: say what it was created with
+    /// Delete a binding. Give the same arguments that created it
     #[command(
         alias = "rm",
         after_help = "Example:\n  ticketrail binding delete logs errors --key '*.error'"
@@ -54,22 +54,22 @@ pub(crate) enum Binding {
 /// A binding: where it leads, and what it takes.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BindingOptions {
-    /// The exchange that sends messages on
+    /// The exchange that routes the messages
     pub(crate) exchange: String,
-    /// The queue that gets them; with --to-exchange the exchange
+    /// The queue that gets the messages. With --to-exchange: the exchange that gets them
     #[arg(value_name = "QUEUE")]
     pub(crate) to: String,
-    /// For a direct exchange the routing key; for a topic exchange a pattern, words with dots between them, where * is any
-    /// one word and # any number of them
+    /// The routing key (direct exchange) or the pattern (topic exchange). A pattern is words separated by dots: * matches one
+    /// word, and # any number of words
     #[arg(long, visible_alias = "routing-key", value_name = "KEY")]
     pub(crate) key: Option<String>,
-    /// For a headers exchange: a header that a message must have, and its value; KEY alone is any value
+    /// A header that a message must have, with its value (headers exchange). KEY alone matches any value
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_wanted)]
     pub(crate) headers: Vec<(String, Option<String>)>,
-    /// How many of the headers a message must have [default: all]
+    /// Whether a message must have all of the headers, or any of them [default: all]
     #[arg(long = "match", value_enum, value_name = "WHICH", requires = "headers")]
     pub(crate) headers_match: Option<HeadersMatch>,
-    /// QUEUE is the name of an exchange
+    /// Treat QUEUE as the name of an exchange
     #[arg(long)]
     pub(crate) to_exchange: bool,
 }
@@ -78,9 +78,9 @@ pub(crate) struct BindingOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum HeadersMatch {
-    /// All of them
+    /// Every header must match
     All,
-    /// One is enough
+    /// At least one header must match
     Any,
 }
 

@@ -4,20 +4,20 @@ use std::fmt;
 
 use clap::Args;
 
-/// Take back messages that were published with a delay and wait for their time
+/// Cancel delayed messages before their delivery time
 ///
-/// A message that went through an exchange may wait in several queues. Without --queue it is cancelled in all of them: the command names
-/// them before, and asks at a terminal.
+/// A message that was published to an exchange may wait in several queues. Without --queue it is cancelled in all of them. The
+/// command lists these queues first, and at a terminal it asks for confirmation.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Example:\n  ticketrail cancel 17 20-29 --queue jobs")]
 pub(crate) struct Cancel {
-    /// The ids of the messages, as `publish` told them, with blanks or commas in between; 20-29 is 20 to 29
+    /// The message ids that `publish` printed, separated by spaces or commas. 20-29 is a range
     #[arg(required = true, value_name = "ID", value_delimiter = ',', value_parser = parse_ids)]
     pub(crate) ids: Vec<Ids>,
-    /// Only in this queue [default: wherever they wait]
+    /// Cancel the messages only in this queue [default: in all queues]
     #[arg(long, value_name = "QUEUE")]
     pub(crate) queue: Option<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
 }

@@ -4,48 +4,47 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cluster {
-    /// Show the nodes: who leads, who is up, how far each one is
+    /// Show the nodes: which one leads, which are up, and how far each has replicated
     Status {
-        /// Show it again each second, until interrupted
+        /// Refresh every second, until interrupted
         #[arg(long)]
         watch: bool,
     },
-    /// Say whether a node may be stopped now: whether the others go on without it
+    /// Check whether the cluster keeps working if a node is stopped now
     ///
-    /// The exit code is 0 when it may, else 3.
+    /// The exit code is 0 if the node can be stopped, and 3 if not.
     #[command(
         after_help = "Example, before the restart of node 2:\n  ticketrail cluster can-stop 2 --wait --timeout 10m"
     )]
     CanStop {
         /// The node
         node: u64,
-        /// Wait until it may, up to --timeout
+        /// Wait until the node can be stopped, up to --timeout
         #[arg(long)]
         wait: bool,
     },
-    /// Show who is connected: where from, to which node, what they publish to and what they consume
+    /// List the connected clients: their address, their node, and what they publish to and consume
     Clients {
-        /// Only those that consume this queue
+        /// List only clients that consume this queue
         #[arg(long)]
         queue: Option<String>,
-        /// Only those that publish to the queue or exchange of this name
+        /// List only clients that publish to the queue or exchange with this name
         #[arg(long, value_name = "NAME", conflicts_with = "queue")]
         publishes_to: Option<String>,
     },
-    /// Add a running node with an empty disk, as a learner; for a member: set its addresses
+    /// Add a running node with an empty disk as a learner, or change the addresses of a member
     ///
-    /// A node that is started with --join does this by itself. One that is started with --cluster-id alone
-    /// waits for it.
+    /// A node that is started with --join adds itself. A node that is started with only --cluster-id waits for this command.
     Add {
-        /// The number of the node; one that was never used
+        /// The id of the node. A new node needs an id that was never used
         node: u64,
-        /// Where other nodes reach it
+        /// The address at which other nodes reach the node
         #[arg(long, value_name = "ADDR")]
         peer: String,
-        /// Where clients reach it
+        /// The address at which clients reach the node
         #[arg(long, value_name = "ADDR")]
         client: String,
-        /// Wait until it has caught up, up to --timeout
+        /// Wait until the node has caught up, up to --timeout
         #[arg(long)]
         wait: bool,
     },
@@ -53,16 +52,16 @@ pub(crate) enum Cluster {
     Promote {
         /// The node
         node: u64,
-        /// Wait until it has caught up, up to --timeout
+        /// Wait until the node has caught up, up to --timeout
         #[arg(long)]
         wait: bool,
     },
-    /// Make a voter a learner: it follows and has no vote
+    /// Make a voter a learner, which replicates but does not vote
     Demote {
         /// The node
         node: u64,
     },
-    /// Remove a node for good, up or down; its number is never used again
+    /// Remove a node permanently, whether it is up or down. Its id can never be used again
     #[command(alias = "rm")]
     Remove {
         /// The node
@@ -70,7 +69,7 @@ pub(crate) enum Cluster {
     },
     /// Make another voter the leader
     Transfer {
-        /// The node [default: the most complete of the others]
+        /// The new leader [default: the other voter with the most complete log]
         node: Option<u64>,
     },
 }

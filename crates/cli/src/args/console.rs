@@ -4,13 +4,14 @@ use std::net::SocketAddr;
 
 use clap::Args;
 
-/// Show the cluster in a browser, with a playground to learn by trying
+/// Show the cluster in a browser, with a playground for experiments
 ///
-/// Prints the address to open. On loopback, as by default, only this machine reaches it. On another address whoever opens it needs the token
-/// that stands in what is printed, and may then do all that the pages offer: keep it in a network that you trust.
+/// The command prints the address to open. By default the console listens on loopback, so only this machine reaches it. On any
+/// other address, visitors need the token in the printed address. Anybody with the token can do everything that the console
+/// offers, so use it only in a network that you trust.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Console {
-    /// Where to listen; port 0 is any that is free
+    /// The address to listen on. Port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:7490", value_name = "ADDR")]
     pub(crate) listen: SocketAddr,
 }

@@ -14,93 +14,95 @@ use crate::units::parse_duration;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Dead {
-    /// Show the dead letters of a queue, and count them
+    /// List and count the dead letters of a queue
     #[command(
         alias = "ls",
         after_help = "Example:\n  ticketrail dead list late --reason expired --header customer=12"
     )]
     List {
-        /// The queue that they are in
+        /// The queue that contains the dead letters
         queue: String,
-        /// Show so many messages at most
+        /// Show at most N messages
         #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
         count: u32,
         #[command(flatten)]
         filter: LetterFilter,
     },
-    /// Show a dead letter whole, with its history
+    /// Show one dead letter in full, with its history
     #[command(after_help = "Example:\n  ticketrail dead show late 17")]
     Show {
-        /// The queue that it is in
+        /// The queue that contains the dead letter
         queue: String,
         #[command(flatten)]
         letter: OneLetter,
     },
     Redrive(Redrive),
-    /// Delete dead letters for good
+    /// Delete dead letters permanently
     #[command(
         alias = "rm",
         after_help = "Example:\n  ticketrail dead delete late --older-than 30d"
     )]
     Delete {
-        /// The queue that they are in
+        /// The queue that contains the dead letters
         queue: String,
-        /// Do not ask; needed where there is no terminal
+        /// Do not ask for confirmation. Required if there is no terminal
         #[arg(long)]
         yes: bool,
-        /// Do not wait until it is done
+        /// Start the job, and do not wait for its end
         #[arg(long)]
         detach: bool,
         #[command(flatten)]
         filter: LetterFilter,
     },
-    /// Take back what a redrive sent and nobody has got since
+    /// Undo a redrive, for the messages that have not been delivered since
     #[command(after_help = "Example:\n  ticketrail dead undo 7")]
     Undo {
-        /// The job that sent them
+        /// The job of the redrive
         job: u64,
     },
     Edit(Edit),
-    /// List the jobs that redrive, delete or take back dead letters, the newest first
+    /// List the redrive, delete and undo jobs, newest first
     Jobs {
-        /// Show so many jobs at most
+        /// Show at most N jobs
         #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
         count: usize,
     },
-    /// Show how far a job is, until it ends or cannot go on for --timeout
+    /// Show the progress of a job until it ends, or until it has been blocked for --timeout
     Follow {
         /// The job
         job: u64,
     },
-    /// Stop a job until it is resumed
+    /// Pause a job until it is resumed
     Pause {
         /// The job
         job: u64,
     },
-    /// Let a job go on
+    /// Resume a paused job
     Resume {
         /// The job
         job: u64,
     },
-    /// End a job; what it did stays
+    /// Cancel a job. Its work so far is not undone
     Cancel {
         /// The job
         job: u64,
     },
 }
 
-/// Send dead letters back to where each came from, or elsewhere
+/// Send dead letters back to the queues that they came from, or to another target
 ///
-/// Shows how many there are and asks, at a terminal; then a job of the cluster does it, and goes on when this command ends. That is also
-/// when nothing moved for --timeout, since a queue has no room. Where there is no terminal nobody is asked, since `ticketrail dead undo`
-/// takes it back.
+/// The command counts the dead letters and, at a terminal, asks for confirmation. Without a terminal it does not ask, because
+/// `ticketrail dead undo` can undo a redrive.
+///
+/// A job in the cluster then moves the dead letters. The job continues after this command has ended. The command also ends if a
+/// full queue has blocked the job for --timeout.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail dead redrive late --reason expired --rate 100\n  \
                   ticketrail dead redrive late --id 17 --to jobs"
 )]
 pub(crate) struct Redrive {
-    /// The queue that they are in
+    /// The queue that contains the dead letters
     pub(crate) queue: String,
     /// Send them to this queue instead
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
@@ -108,7 +110,7 @@ pub(crate) struct Redrive {
     /// Send them to this exchange instead
     #[arg(long, value_name = "NAME", conflicts_with = "to", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) to_exchange: Option<String>,
-    /// The routing key there [default: that of each message]
+    /// The routing key for --to-exchange [default: the key of each message]
     #[arg(
         long,
         visible_alias = "routing-key",
@@ -117,42 +119,43 @@ pub(crate) struct Redrive {
         conflicts_with = "to"
     )]
     pub(crate) key: Option<String>,
-    /// Send so many messages a second, such as 100 or 0.5 [default: as fast as it goes]
+    /// Send at most N messages per second, such as 100 or 0.5 [default: no limit]
     #[arg(long, value_name = "N", value_parser = parse_speed)]
     pub(crate) rate: Option<f64>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
-    /// Do not wait until it is done
+    /// Start the job, and do not wait for its end
     #[arg(long)]
     pub(crate) detach: bool,
     #[command(flatten)]
     pub(crate) filter: LetterFilter,
 }
 
-/// Send a changed message in the place of a dead letter
+/// Replace a dead letter with an edited message, and send that
 ///
-/// It goes to the queue that gave the dead letter up. What is not changed stays, also its exchange and routing key. Its delay and time to
-/// live do not begin again. Without any change the body is opened in $EDITOR.
+/// The new message is sent to the queue that gave up on the dead letter. It keeps everything that you do not change, including
+/// the exchange and the routing key. Its delay and its time to live do not restart. If you give no change, the body opens in
+/// $EDITOR.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Example:\n  ticketrail dead edit late 17 --body 'resize 18' --header customer=13"
 )]
 pub(crate) struct Edit {
-    /// The queue that it is in
+    /// The queue that contains the dead letter
     pub(crate) queue: String,
     #[command(flatten)]
     pub(crate) letter: OneLetter,
     /// The new body
     #[arg(long, value_name = "TEXT")]
     pub(crate) body: Option<String>,
-    /// Read the new body from this file; `-` is standard input
+    /// Read the new body from this file. `-` is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "body")]
     pub(crate) body_file: Option<PathBuf>,
-    /// Add a header, or change its value; that keeps its type where it fits
+    /// Add a header, or change its value. A header keeps its type if the new value fits that type
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_header)]
     pub(crate) headers: Vec<(String, String)>,
-    /// Leave a header out
+    /// Remove a header
     #[arg(long, value_name = "KEY")]
     pub(crate) remove_header: Vec<String>,
     /// Send it to this queue instead
@@ -163,13 +166,13 @@ pub(crate) struct Edit {
 /// One dead letter. The copies of a message have one id, so that an id may not be enough.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct OneLetter {
-    /// Its id, as `dead list` shows it
+    /// The id of the dead letter, as `dead list` shows it
     #[arg(required_unless_present = "offset")]
     pub(crate) id: Option<u64>,
-    /// Its offset, as `dead list` shows it; needed where several dead letters have its id
+    /// The offset of the dead letter, as `dead list` shows it. Required if several dead letters have the same id
     #[arg(long, value_name = "OFFSET")]
     pub(crate) offset: Option<u64>,
-    /// The one that this queue gave up
+    /// Select the dead letter that came from this queue
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) from: Option<String>,
 }
@@ -179,28 +182,29 @@ pub(crate) struct OneLetter {
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Which dead letters")]
 pub(crate) struct LetterFilter {
-    /// Those with this id; more than once, or with commas in between, for any of them; 20-29 is 20 to 29
+    /// Only dead letters with one of these ids. Repeat the option, or separate ids by commas. 20-29 is a range
     #[arg(long = "id", value_name = "ID", value_delimiter = ',', value_parser = parse_ids)]
     pub(crate) ids: Vec<Ids>,
-    /// Those at this offset, written like ids; an offset names one dead letter, an id all copies of a message
+    /// Only dead letters at one of these offsets, written like ids. An offset selects one dead letter. An id selects all copies
+    /// of a message
     #[arg(long = "offset", value_name = "OFFSET", value_delimiter = ',', value_parser = parse_offsets)]
     pub(crate) offsets: Vec<Ids>,
-    /// Those that were given up for this reason; more than once for any of them
+    /// Only dead letters with this reason. Repeat the option to allow several reasons
     #[arg(long = "reason", value_enum, value_name = "REASON")]
     pub(crate) reasons: Vec<Reason>,
-    /// Those that this queue gave up
+    /// Only dead letters that came from this queue
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) from: Option<String>,
-    /// Those that were given up longer ago, by the cluster's clock
+    /// Only messages that became dead letters more than DURATION ago, by the cluster's clock
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) older_than: Option<Duration>,
-    /// Those that were given up since then
+    /// Only messages that became dead letters within the last DURATION
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) newer_than: Option<Duration>,
-    /// Those with this header, KEY alone is any value; more than once for all of them
+    /// Only dead letters with this header. KEY alone matches any value. Repeat the option to require several headers
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_wanted)]
     pub(crate) headers: Vec<(String, Option<String>)>,
-    /// Those with this text in the body
+    /// Only dead letters whose body contains this text
     #[arg(long, value_name = "WORDS", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) text: Option<String>,
 }
@@ -210,12 +214,12 @@ pub(crate) struct LetterFilter {
 pub(crate) enum Reason {
     /// A consumer rejected it
     Rejected,
-    /// Its time was over
+    /// Its time to live ended
     Expired,
     /// It failed too often
     #[value(alias = "max_deliveries")]
     MaxDeliveries,
-    /// The queue held too much
+    /// The queue was over its limit
     #[value(alias = "max_length")]
     MaxLength,
 }

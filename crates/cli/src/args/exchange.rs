@@ -8,7 +8,7 @@ use super::{LabelChanges, LabelOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Exchange {
-    /// Create an exchange; one that exists with the same settings is left as it is
+    /// Create an exchange, unless it exists with the same settings
     #[command(
         alias = "declare",
         after_help = "Example:\n  ticketrail exchange create logs --type topic"
@@ -16,10 +16,11 @@ pub(crate) enum Exchange {
     Create {
         /// The name
         name: String,
-        /// How it chooses among its bindings
+        /// The type, which decides how bindings are matched
         #[arg(long = "type", value_enum, value_name = "TYPE")]
         kind: ExchangeType,
-        /// The exchange that gets what none of the bindings takes; each exchange behind this one needs its own [default: nobody does]
+        /// The exchange that gets the messages that match no binding. It does not cover exchanges that are bound to this one:
+        /// each needs its own [default: none]
         #[arg(long, value_name = "EXCHANGE", value_parser = NonEmptyStringValueParser::new())]
         alternate: Option<String>,
         #[command(flatten)]
@@ -45,7 +46,7 @@ pub(crate) enum Exchange {
         #[command(flatten)]
         change: AlternateChange,
     },
-    /// Set or remove labels of an exchange; with neither, show them
+    /// Set, remove or show the labels of an exchange
     #[command(
         after_help = "Example:\n  ticketrail exchange label logs team=billing --remove on-call"
     )]
@@ -55,7 +56,7 @@ pub(crate) enum Exchange {
         #[command(flatten)]
         changes: LabelChanges,
     },
-    /// Delete an exchange; messages that are in queues stay there
+    /// Delete an exchange. Messages that it has routed stay in their queues
     #[command(
         alias = "rm",
         after_help = "Example:\n  ticketrail exchange delete logs --with-bindings"
@@ -63,7 +64,7 @@ pub(crate) enum Exchange {
     Delete {
         /// The name
         name: String,
-        /// Also where it has bindings, which go with it
+        /// Delete the exchange even if it has bindings, and delete those too
         #[arg(long)]
         with_bindings: bool,
     },
@@ -87,10 +88,10 @@ pub(crate) enum ExchangeType {
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct AlternateChange {
-    /// This exchange gets what none of the bindings takes
+    /// The exchange that gets the messages that match no binding
     #[arg(long, value_name = "EXCHANGE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) alternate: Option<String>,
-    /// Nobody gets it any more
+    /// Remove the alternate exchange
     #[arg(long)]
     pub(crate) no_alternate: bool,
 }

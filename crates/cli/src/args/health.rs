@@ -2,15 +2,15 @@
 
 use clap::Args;
 
-/// Say whether clients should be sent to a node: for health checks of containers and scripts
+/// Check whether nodes are ready for clients, for health checks in containers and scripts
 ///
-/// Each of --endpoints is asked. The exit code is 0 when all of them are ready, else 3.
+/// The command asks every node in --endpoints. The exit code is 0 if all of them are ready, and 3 if not.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Health {
-    /// Ask only whether the process lives, with or without a majority
+    /// Check only that the process is alive, with or without a majority
     #[arg(long)]
     pub(crate) live: bool,
-    /// Wait until all of them are, up to --timeout
+    /// Wait until all nodes pass the check, up to --timeout
     #[arg(long)]
     pub(crate) wait: bool,
 }

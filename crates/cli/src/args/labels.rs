@@ -5,7 +5,7 @@ use clap::Args;
 /// The labels that `create` sets.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LabelOptions {
-    /// Set this label, also where it exists already; may be given more than once. Other labels stay
+    /// Set this label, even if the object exists already. Other labels are kept. Can be repeated
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = parse_label)]
     pub(crate) labels: Vec<(String, String)>,
 }
@@ -13,10 +13,10 @@ pub(crate) struct LabelOptions {
 /// What `label` changes.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LabelChanges {
-    /// Labels to set; others stay
+    /// The labels to set. Other labels are kept. With no labels and no --remove, the command shows the labels
     #[arg(value_name = "KEY=VALUE", value_parser = parse_label)]
     pub(crate) set: Vec<(String, String)>,
-    /// Remove the label with this key; may be given more than once
+    /// Remove the label with this key. Can be repeated
     #[arg(long, value_name = "KEY")]
     pub(crate) remove: Vec<String>,
 }

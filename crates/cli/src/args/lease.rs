@@ -5,15 +5,15 @@ use clap::{Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lease {
-    /// Show who holds messages, since when and until when; who has held them for the longest time first
+    /// List the holders of leases, with the start and the end of their leases, oldest first
     #[command(alias = "ls", after_help = "Example:\n  ticketrail lease list orders")]
     List {
-        /// The queue [default: all that have messages in flight]
+        /// The queue [default: all queues with messages in flight]
         queue: Option<String>,
     },
-    /// Take messages back from who holds them; they are ready again, and this delivery does not count
+    /// End leases. The messages become ready again, without using up a delivery
     ///
-    /// A consumer that still works on them may have its work done twice.
+    /// If a consumer is still working on these messages, the work may be done twice.
     #[command(after_help = "Example:\n  ticketrail lease end orders --all")]
     End {
         /// The queue
@@ -27,10 +27,10 @@ pub(crate) enum Lease {
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Whose {
-    /// Those of this holder, as `lease list` shows it; of a random id the beginning is enough
+    /// End the leases of this holder, as `lease list` shows it. A prefix of a random id is enough
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) holder: Option<String>,
-    /// Those of everybody
+    /// End all leases of the queue
     #[arg(long)]
     pub(crate) all: bool,
 }

@@ -10,26 +10,26 @@ use crate::units::{parse_bytes, parse_duration};
 /// Limits of a queue. `none` takes one away.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LimitOptions {
-    /// How long messages wait for a consumer at most, such as 1h; then they are dead letters, or dropped where those have no
-    /// place to go. With none for ever [default for a new queue: none]
+    /// The longest time that a message waits for a consumer, such as 1h, or none. An expired message becomes a dead letter.
+    /// Without a dead-letter target it is dropped [default for a new queue: none]
     #[arg(long, value_parser = parse_duration_or_none, value_name = "DURATION")]
     pub(crate) message_ttl: Option<OrNone<Duration>>,
-    /// The most messages that it holds, those included that consumers work on; or none [default for a new queue: none]
+    /// The maximum number of messages in the queue, including those in flight, or none [default for a new queue: none]
     #[arg(long, value_parser = parse_max_messages, value_name = "N")]
     pub(crate) max_messages: Option<OrNone<u64>>,
-    /// The most bytes of messages, such as 1GiB; or none [default for a new queue: none]
+    /// The maximum size of all messages in the queue, such as 1GiB, or none [default for a new queue: none]
     #[arg(long, value_parser = parse_max_bytes, value_name = "SIZE")]
     pub(crate) max_bytes: Option<OrNone<u64>>,
-    /// What happens where there would be more [default for a new queue: reject-publish]
+    /// The policy when the queue is full [default for a new queue: reject-publish]
     #[arg(long, value_enum, value_name = "WHAT")]
     pub(crate) overflow: Option<Overflow>,
-    /// Deliver no more than so many messages a second, such as 100 or 0.5, for something that cannot take more; or none [default
-    /// for a new queue: none]
+    /// Deliver at most N messages per second, such as 100 or 0.5, or none. Use it to protect a slow system behind the consumers
+    /// [default for a new queue: none]
     #[arg(long, value_parser = parse_rate, value_name = "N")]
     pub(crate) rate: Option<OrNone<f64>>,
-    /// Delete the queue and its ready messages when nobody used it for so long, such as 1h; or none. Uses are: a consumer, a lease, a
-    /// delay, a retry, a pause, a dead letter that arrives, and whoever receives from it, publishes to it by its name or creates it again
-    /// [default for a new queue: none]
+    /// Delete the queue and its ready messages when it has been unused for this long, such as 1h, or none. A queue is in use
+    /// while it has a consumer, a lease, a delayed message or a pending retry, and while it is paused. Receiving from it,
+    /// publishing to it by name, creating it again and an arriving dead letter also count as use [default for a new queue: none]
     #[arg(long, value_parser = parse_duration_or_none, value_name = "DURATION")]
     pub(crate) idle_expiry: Option<OrNone<Duration>>,
 }
@@ -42,13 +42,13 @@ pub(crate) struct OrNone<T>(pub(crate) Option<T>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Overflow {
-    /// New messages are refused: producers wait until there is room
+    /// New messages are refused. Producers wait until the queue is no longer full
     #[value(alias = "reject_publish")]
     RejectPublish,
     /// The oldest messages are dropped and counted
     #[value(alias = "drop_head")]
     DropHead,
-    /// The oldest messages are dead letters
+    /// The oldest messages become dead letters
     #[value(alias = "dead_letter_head")]
     DeadLetterHead,
 }

@@ -8,28 +8,29 @@ use crate::units::{parse_bytes, parse_duration};
 
 /// Take messages from a queue and print them with their receipts.
 ///
-/// They are leased, not removed: settle them with `ticketrail settle`, or say --ack here, or they come back
-/// when their lease ends.
+/// The messages are leased, not removed. Settle them with `ticketrail settle`, or use --ack. Otherwise they are delivered again
+/// when their leases expire.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Receive {
     /// The queue
     pub(crate) queue: String,
-    /// At most so many messages
+    /// Receive at most N messages
     #[arg(long, short = 'n', default_value_t = 1, value_name = "N")]
     pub(crate) count: u32,
-    /// How long to wait for the first one, up to 20s
+    /// The longest wait for the first message, up to 20s
     #[arg(long, default_value = "0s", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) wait: Duration,
-    /// When one is there, how long to wait for the others of -n, up to 20s; meanwhile anybody may take them
+    /// The longest wait for the rest of -n once one message is ready, up to 20s. Other consumers can take the messages meanwhile
     #[arg(long, default_value = "0s", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) batch_wait: Duration,
-    /// How long the lease lasts instead of the queue's own duration; 0s looks without taking
+    /// The duration of the leases, instead of the queue's setting. 0s shows the messages without leasing them
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) lease: Option<Duration>,
-    /// Acknowledge what was printed and, in a pipe, taken by whoever reads it, or left there for a second: remove it for good
+    /// Acknowledge each printed message, which deletes it. In a pipe, a message is acknowledged when the reader has read it, or
+    /// after a second in the pipe
     #[arg(long)]
     pub(crate) ack: bool,
-    /// Print the bodies and nothing else; with -n 1 not even a line feed
+    /// Print only the bodies. With -n 1, no line feed is added
     #[arg(long, conflicts_with = "output")]
     pub(crate) raw: bool,
 }
@@ -44,7 +45,7 @@ pub(crate) struct Settle {
     pub(crate) receipts: Vec<String>,
     #[command(flatten)]
     pub(crate) how: SettleHow,
-    /// With --nack or --release: how long until the message is ready again
+    /// The time until the message is ready again, with --nack or --release
     #[arg(long, conflicts_with_all = ["ack", "reject", "extend"], value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) delay: Option<Duration>,
 }
@@ -53,91 +54,101 @@ pub(crate) struct Settle {
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct SettleHow {
-    /// Done: remove the message for good
+    /// The work is done: delete the message
     #[arg(long)]
     pub(crate) ack: bool,
-    /// Failed: back to its place in the queue
+    /// The work failed: return the message to its place in the queue, to be retried
     #[arg(long)]
     pub(crate) nack: bool,
-    /// Hopeless: to the dead-letter queue, or dropped where the queue has none
+    /// Never retry: move the message to the dead-letter queue. Without one it is dropped, or parked if the queue has --on-reject
+    /// park
     #[arg(long)]
     pub(crate) reject: bool,
-    /// Not started, or not now: back to its place, not counted
+    /// The work has not started: return the message to its place, without using up a delivery
     #[arg(long)]
     pub(crate) release: bool,
-    /// Not done yet: the lease lasts so long from now
+    /// The work needs more time: let the lease end DURATION from now
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) extend: Option<Duration>,
 }
 
-/// Print messages as they come, or hand them to a command.
+/// Print messages as they arrive, or pass each one to a command.
 ///
-/// Without --ack and --exec it is only a look: messages are shown and held, for ten minutes at most, and then given back, not
-/// counted. At a terminal it is a screenful, unless --prefetch or --count say more; in a pipe or a file up to 10,000.
+/// Without --ack or --exec, the command only shows messages. It leases them for at most ten minutes, and then releases them
+/// without using up a delivery. At a terminal it shows one screenful, unless --prefetch or --count asks for more. In a pipe or a
+/// file it shows up to 10,000.
 ///
-/// Ctrl-C, SIGTERM and the end of its terminal (but under nohup) let the commands end that run, and give back what was not
-/// begun, not counted; asked again after a moment, it kills them and ends at once, with exit code 5. A signal that comes before
-/// --count is reached gives exit code 129, 130 or 143.
+/// Ctrl-C, SIGTERM or the loss of the terminal (except under nohup) stops the consumer. Running commands may finish. Messages
+/// that were not started are released without using up a delivery. A second signal, a moment later, kills the commands and exits
+/// at once with code 5. A signal before --count is reached gives exit code 129, 130 or 143.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Consume {
-    /// The queue; with --exclusive the cluster makes a name up if none is given
+    /// The queue. With --exclusive and no name, the cluster generates one
     #[arg(
         required_unless_present = "exclusive",
         default_value = "",
         hide_default_value = true
     )]
     pub(crate) queue: String,
-    /// Create the queue for this consumer alone: others may publish to it and bind it. It is deleted, with its messages, when this
-    /// command ends. Without --exec it acknowledges as --ack does
+    /// Create the queue for this consumer alone. Others may publish to it and bind it. The queue and its messages are deleted
+    /// when this command ends. Implies --ack, unless --exec is given
     #[arg(long)]
     pub(crate) exclusive: bool,
-    /// Acknowledge each message that was printed and, in a pipe, taken by whoever reads it, or left there for a second
+    /// Acknowledge each printed message. In a pipe, a message is acknowledged when the reader has read it, or after a second in
+    /// the pipe
     #[arg(long, conflicts_with = "exec")]
     pub(crate) ack: bool,
-    /// Run this shell command for each message, with the body on standard input. Exit 0 acknowledges, exit 65
-    /// rejects (to the dead-letter queue, or dropped where the queue has none), anything else gives it back to be tried again; 126 and 127, a
-    /// command that cannot be run, stop here until it has worked once, and the message is not counted. The
-    /// lease is extended while it runs. After three messages in a row that failed the next one waits, up to a minute,
-    /// until a command ends well. Environment: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE,
-    /// TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID, TICKETRAIL_CONTENT_TYPE,
-    /// TICKETRAIL_HEADER_<KEY>; and TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command works where
-    /// this one does
+    /// Run this shell command for each message, with the body on standard input. Exit code 0 acknowledges the message, 65 rejects
+    /// it, and any other code fails it, so that it is retried
+    ///
+    /// A rejected message moves to the dead-letter queue. Without one it is dropped, or parked if the queue has --on-reject park.
+    ///
+    /// Exit codes 126 and 127 mean that the command cannot be run. Unless the command has worked once before, they stop the
+    /// consumer, and the message does not use up a delivery.
+    ///
+    /// The lease is extended while the command runs. After three failed messages in a row, each further message waits, up to a
+    /// minute, until a command succeeds.
+    ///
+    /// The command gets these variables: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE, TICKETRAIL_EXCHANGE,
+    /// TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID, TICKETRAIL_CONTENT_TYPE and
+    /// TICKETRAIL_HEADER_<KEY>. It also gets TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses
+    /// the same cluster and namespace.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
-    /// Run so many commands at a time
+    /// Run up to N commands at a time
     #[arg(long, default_value_t = 1, requires = "exec", value_name = "N",
           value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub(crate) jobs: u16,
-    /// How long a command may take; 0s is no limit. Then it is ended, with all that it started, and its message is given
-    /// back as failed
+    /// The time limit of a command, or 0s for none. At the limit, the command and all its child processes are ended, and the
+    /// delivery counts as failed
     #[arg(long, default_value = "1h", requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) job_timeout: Duration,
-    /// How long a message waits whose command failed, instead of the queue's backoff
+    /// The wait before a message is retried after its command failed, instead of the queue's backoff
     #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) retry_after: Option<Duration>,
-    /// Let a command say "not now" with exit 75: its message comes again after so long, not counted. Without this 75 is a failure as
-    /// any other
+    /// Let exit code 75 mean "not now": the message is delivered again after DURATION, without using up a delivery. By default 75
+    /// is a failure like any other
     #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) not_now: Option<Duration>,
-    /// Stop after so many messages
+    /// Stop after N messages
     #[arg(long, short = 'n', value_name = "N")]
     pub(crate) count: Option<u64>,
-    /// Stop when nothing came for so long while nothing was worked on
+    /// Stop when no message has arrived and none was in progress for this long
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) idle: Option<Duration>,
-    /// The most unsettled messages to hold: 1..65536
+    /// The maximum number of unsettled messages: 1..65536
     #[arg(long, value_name = "N")]
     pub(crate) prefetch: Option<u32>,
-    /// The most bytes of unsettled messages to hold, such as 4MiB; a larger message comes alone
+    /// The maximum size of all unsettled messages, such as 4MiB. A larger message is delivered alone
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub(crate) prefetch_bytes: Option<u64>,
-    /// Get messages before consumers of a lower priority: -1000 to 1000 [default: 0]
+    /// The priority of this consumer: -1000 to 1000. Consumers with a higher priority get messages first [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(-1000..=1000))]
     pub(crate) consumer_priority: Option<i32>,
-    /// How long messages are held that are only shown; tests have less time than people
+    /// The time for which messages that are only shown stay leased. Tests shorten it
     #[arg(long, hide = true, default_value = "10m", value_parser = parse_duration)]
     pub(crate) hold: Duration,
-    /// Print the bodies and nothing else; with -n 1 not even a line feed
+    /// Print only the bodies. With -n 1, no line feed is added
     #[arg(long, conflicts_with = "output")]
     pub(crate) raw: bool,
 }

@@ -77,7 +77,7 @@ pub(crate) struct Arguments {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// Nodes to talk to: http://host:port, separated by commas; a bare port takes the host before it
+    /// The nodes to connect to: http://host:port, separated by commas. A bare port uses the host before it
     #[arg(
         long,
         global = true,
@@ -94,10 +94,10 @@ pub(crate) struct Global {
         default_value = "default"
     )]
     pub(crate) namespace: String,
-    /// For people or for programs; JSON is one object per line
+    /// The output format. JSON is one object per line
     #[arg(long, short, global = true, value_name = "FORMAT", value_enum, default_value_t = Format::Table)]
     pub(crate) output: Format,
-    /// How long to try before giving up, with all retries
+    /// The time limit of a call, including all retries
     #[arg(long, global = true, value_name = "DURATION", default_value = "15s",
           value_parser = parse_duration)]
     pub(crate) timeout: Duration,
@@ -126,31 +126,31 @@ pub(crate) enum Verb {
     /// Create, show, change and delete queues
     #[command(subcommand)]
     Queue(Queue),
-    /// Look at messages that queues gave up on, send them back, change or delete them
+    /// List, redrive, edit and delete dead letters: messages that a queue gave up on
     #[command(subcommand)]
     Dead(Dead),
-    /// See who holds messages, and take them back
+    /// List the leases of messages in flight, and end them
     #[command(subcommand)]
     Lease(Lease),
-    /// Create, show, change and delete exchanges, which send messages to queues
+    /// Create, show, change and delete exchanges, which route messages to queues
     #[command(subcommand)]
     Exchange(Exchange),
-    /// Say which messages an exchange sends to which queues
+    /// Create, list and delete bindings: the rules by which an exchange routes messages
     #[command(subcommand)]
     Binding(Binding),
-    /// See and delete the names under which messages are published once: `publish --idempotent`
+    /// List and delete the producer names of `publish --idempotent`
     #[command(subcommand)]
     Producer(Producer),
-    /// See which way messages go
+    /// Explain how a message would be routed
     #[command(subcommand)]
     Route(Route),
-    /// Keep queues, exchanges and bindings in a file
+    /// Apply or export a file of queues, exchanges and bindings
     #[command(subcommand)]
     Topology(Topology),
     /// Create, show, label and delete namespaces
     #[command(subcommand)]
     Namespace(Namespace),
-    /// Look at the cluster, and change who belongs to it
+    /// Show the cluster, and change its members
     #[command(subcommand)]
     Cluster(Cluster),
     Health(Health),
@@ -163,19 +163,19 @@ pub(crate) enum Verb {
     Bench(Bench),
     /// Print the completion script of a shell
     Completions {
-        /// Which shell
+        /// The shell
         shell: Shell,
     },
     /// Write the manual pages to a folder
     Man {
-        /// The folder; it is made if it is not there
+        /// The folder. It is created if it does not exist
         folder: PathBuf,
     },
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Namespace {
-    /// Create a namespace; one that exists is left as it is
+    /// Create a namespace, unless it exists
     #[command(alias = "declare")]
     Create {
         /// The name
@@ -191,7 +191,7 @@ pub(crate) enum Namespace {
         /// The name
         name: String,
     },
-    /// Set or remove labels of a namespace; with neither, show them
+    /// Set, remove or show the labels of a namespace
     #[command(
         after_help = "Example:\n  ticketrail namespace label shop team=billing --remove on-call"
     )]

@@ -4,10 +4,10 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Producer {
-    /// List the names, with how many messages were published under each
+    /// List the producer names, with the number of messages published under each
     #[command(alias = "ls")]
     List {
-        /// Only names that begin so
+        /// List only names that begin with TEXT
         #[arg(
             long,
             value_name = "TEXT",
@@ -16,10 +16,10 @@ pub(crate) enum Producer {
         )]
         prefix: String,
     },
-    /// Forget names, and what was published under them
+    /// Delete producer names, and the record of what was published under them
     ///
-    /// Messages stay where they are. The next input under such a name is published from its beginning, and whoever still publishes
-    /// under it is refused.
+    /// The messages stay in their queues. The next input under a deleted name is published from its beginning. A producer that
+    /// still uses the name is refused.
     #[command(
         alias = "rm",
         after_help = "Example:\n  ticketrail producer delete import-2025 import-2026"

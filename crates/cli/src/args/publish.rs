@@ -13,52 +13,56 @@ use crate::units::parse_duration;
 
 /// Publish messages: one, or one for each line or stanza of a file.
 ///
-/// One message: the BODY, or the whole of a file or of standard input, byte for byte. Many: --lines, --stanzas or
-/// --separator. They take text as editors save it, in UTF-8 or UTF-16 with any line ends, and publish UTF-8, between
-/// stanzas with \n at each line end; bytes that are neither pass. A message for a queue that does not exist, or for an
-/// exchange that has no queue for it, is refused, and so is everything behind it.
+/// By default the command publishes one message: BODY, or a whole file or all of standard input, byte for byte.
+///
+/// With --lines, --stanzas or --separator it splits the input into many messages. The input may then be UTF-8 or UTF-16, with any
+/// line ends. The messages are published as UTF-8, and the lines of a stanza end with \n. Bytes that are not text pass unchanged.
+///
+/// A message is refused if its queue does not exist, or if its exchange routes it to no queue. All messages after it are refused,
+/// too.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail publish jobs 'resize 17' --delay 5m --ttl 1h\n  \
                   ticketrail publish --exchange logs kern.error 'disk full'"
 )]
 pub(crate) struct Publish {
-    /// The queue; with --exchange the routing key, which fanout and headers exchanges do not look at
+    /// The queue. With --exchange: the routing key, which fanout and headers exchanges ignore
     #[arg(value_name = "QUEUE")]
     pub(crate) key: String,
-    /// The body; `-` or nothing reads standard input
+    /// The body. With `-` or no body, standard input is read
     #[arg(conflicts_with = "file")]
     pub(crate) body: Option<String>,
-    /// Read this file instead; `-` is standard input
+    /// Read the input from this file. `-` is standard input
     #[arg(long, short, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
-    /// Publish to this exchange, whose bindings say which queues get it
+    /// Publish to this exchange. Its bindings decide which queues get each message
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) exchange: Option<String>,
-    /// Drop what the exchange has no queue for, instead of refusing it
+    /// Drop messages that the exchange routes to no queue, instead of refusing them
     #[arg(long, requires = "exchange")]
     pub(crate) optional: bool,
     #[command(flatten)]
     pub(crate) split: SplitBy,
-    /// The input is still being written: leave out its last line unless that has a line end. With --stanzas or --separator the last
-    /// message needs its blank line or separator; without these it means --lines
+    /// Skip an incomplete last line, for an input that is still being written. With --stanzas or --separator, skip a last message
+    /// that lacks its blank line or separator. Without these two, this option implies --lines
     #[arg(long)]
     pub(crate) whole_lines: bool,
-    /// Make it safe to run again, however much later: message n of the input is message n of this producer name, and what
-    /// is stored already is not stored again. A name is for one input, which may grow at its end by whole
-    /// lines. An input that is shorter, or whose first or last messages differ from the stored ones, is refused.
-    /// See `ticketrail producer`
+    /// Publish under this producer name, so that the command is safe to run again at any later time. Message n of the input is
+    /// message n of the name, and stored messages are not stored again. A name belongs to one input, which may grow at its end by
+    /// whole lines. An input that is shorter, or whose first or last messages differ from the stored ones, is refused. See
+    /// `ticketrail producer`
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) idempotent: Option<String>,
-    /// Publish nothing unless the --idempotent name is so: a misspelt one would publish everything again
+    /// Publish only if the --idempotent name is new, or only if it is known. Without this check, a misspelt name publishes
+    /// everything again
     #[arg(long, value_enum, value_name = "WHAT", requires = "idempotent")]
     pub(crate) name_must_be: Option<NameMustBe>,
-    /// Message N of the input has changed since the --idempotent name stored it: publish it once more as it is now, and go on. The old
-    /// message is not removed. Later runs need not repeat this
+    /// Publish message N of the input again, because it has changed since it was stored under the --idempotent name, and
+    /// continue. The old message is not removed. Later runs do not need this option
     #[arg(long, value_name = "N", requires = "idempotent", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) correct: Vec<u64>,
-    /// Leave out the first N messages of the input, which are stored already. An --idempotent name counts from behind them, so give it the
-    /// same N each time
+    /// Skip the first N messages of the input, which are stored already. An --idempotent name counts from the message after them,
+    /// so give the same N on every run
     #[arg(
         long,
         value_name = "N",
@@ -70,29 +74,29 @@ pub(crate) struct Publish {
     /// A header for every message, such as -H source=shop
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_header)]
     pub(crate) headers: Vec<(String, String)>,
-    /// How urgent the messages are: 0 to 31, higher ones are delivered first [default: 4]
+    /// The priority of the messages: 0 to 31. Higher priorities are delivered first [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=31))]
     pub(crate) priority: Option<u32>,
-    /// Let the messages expire when they have waited for a consumer for so long, from when they are ready
+    /// The time to live: a message expires when it has waited this long for a consumer, counted from when it is ready
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) ttl: Option<Duration>,
-    /// Deliver the messages after so long; until then `ticketrail cancel` takes them back
+    /// Deliver the messages after this delay. Until then, `ticketrail cancel` can cancel them
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) delay: Option<Duration>,
-    /// Deliver the messages at this time: 2026-01-31T18:30:00Z, 2026-01-31T18:30 for the clock here, or 18:30 for the next time that it
-    /// shows so
+    /// Deliver the messages at this time: 2026-01-31T18:30:00Z, or 2026-01-31T18:30 in local time. A bare 18:30 means the next
+    /// 18:30, today or tomorrow
     #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = parse_time)]
     pub(crate) at: Option<Written>,
     /// What `at` means by the cluster's clock, and that clock, once the verb has asked for it.
     #[arg(skip)]
     pub(crate) due: Option<(Timestamp, Clock)>,
-    /// What the bodies are, such as application/json
+    /// The media type of the bodies, such as application/json
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,
-    /// The queue in which an answer is awaited
+    /// The queue to send replies to
     #[arg(long, value_name = "QUEUE")]
     pub(crate) reply_to: Option<String>,
-    /// Ties an answer to its question: an answer repeats that of the question
+    /// An id that links a reply to its request. The reply repeats the id of the request
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub(crate) correlation_id: Option<String>,
 }
@@ -100,9 +104,9 @@ pub(crate) struct Publish {
 /// What a script knows of its --idempotent name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum NameMustBe {
-    /// Nothing was published under it yet
+    /// No message was published under the name yet
     New,
-    /// Something was published under it before
+    /// Messages were published under the name before
     Known,
 }
 
@@ -110,14 +114,13 @@ pub(crate) enum NameMustBe {
 #[derive(Debug, Clone, Args)]
 #[group(multiple = false)]
 pub(crate) struct SplitBy {
-    /// Each line is a message, empty ones too
+    /// Publish each line as a message, including empty lines
     #[arg(long, short)]
     pub(crate) lines: bool,
-    /// Blank lines stand between messages, as in the output of `apt-cache dumpavail`
+    /// Split the input at blank lines, as in the output of `apt-cache dumpavail`
     #[arg(long)]
     pub(crate) stanzas: bool,
-    /// This text stands between messages, which keep their line ends; \n (any line end), \r, \t, \0 and \\ are
-    /// understood
+    /// Split the input at this text. The messages keep their line ends. Escapes: \n (any line end), \r, \t, \0 and \\
     #[arg(long, value_name = "TEXT", value_parser = parse_separator)]
     pub(crate) separator: Option<Separator>,
 }

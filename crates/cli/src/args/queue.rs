@@ -6,9 +6,9 @@ use super::{LabelChanges, LabelOptions, QueueChanges, QueueOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
-    /// Create a queue; one that exists with the same settings is left as it is
+    /// Create a queue, unless it exists with the same settings
     ///
-    /// A message that a consumer rejects goes to the dead-letter queue. It is dropped where the queue has no dead-letter queue, unless
+    /// A message that a consumer rejects moves to the dead-letter queue. Without a dead-letter queue it is dropped, unless
     /// --on-reject park keeps it.
     #[command(
         alias = "declare",
@@ -30,14 +30,14 @@ pub(crate) enum Queue {
         /// The name
         name: String,
     },
-    /// Change settings of a queue; those that are not named stay
+    /// Change settings of a queue. Settings that you do not name are kept
     Update {
         /// The name
         name: String,
         #[command(flatten)]
         changes: QueueChanges,
     },
-    /// Set or remove labels of a queue; with neither, show them
+    /// Set, remove or show the labels of a queue
     #[command(
         after_help = "Example:\n  ticketrail queue label orders team=billing --remove on-call"
     )]
@@ -52,49 +52,49 @@ pub(crate) enum Queue {
     Delete {
         /// The name
         name: String,
-        /// Also where it holds messages, which go with it, parked ones too
+        /// Delete the queue even if it contains messages, and delete those too, including parked ones
         #[arg(long)]
         force: bool,
     },
-    /// Remove the ready messages of a queue for good; parked ones stay, see `ticketrail dead`
+    /// Delete the ready messages of a queue. Messages in flight stay, and so do parked ones: see `ticketrail dead`
     Purge {
         /// The name
         name: String,
-        /// Remove delayed messages, too
+        /// Delete delayed messages, too
         #[arg(long)]
         include_delayed: bool,
-        /// Taken as other verbs take it; a purge never asks, so that no script waits
+        /// Has no effect: a purge never asks for confirmation, so that no script waits
         #[arg(long)]
         yes: bool,
     },
     Peek(Peek),
-    /// Stop granting messages; publishing goes on
+    /// Stop delivering messages. Publishing continues
     Pause {
         /// The name
         name: String,
     },
-    /// Grant messages again
+    /// Resume delivering messages
     Resume {
         /// The name
         name: String,
     },
 }
 
-/// Look at messages without taking them.
+/// Show messages without leasing them.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Peek {
     /// The queue
     pub(crate) name: String,
-    /// At most so many messages
+    /// Show at most N messages
     #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
     pub(crate) count: u32,
     /// Begin at this offset
     #[arg(long, default_value_t = 0, value_name = "OFFSET")]
     pub(crate) from: u64,
-    /// Only messages in this state; may be given more than once
+    /// Show only messages in this state. Can be repeated
     #[arg(long, value_enum)]
     pub(crate) state: Vec<State>,
-    /// Leave the bodies out
+    /// Omit the bodies
     #[arg(long)]
     pub(crate) no_bodies: bool,
 }

@@ -9,18 +9,18 @@ pub(crate) enum Route {
     Explain(Explain),
 }
 
-/// Tell which queues a message would reach and why, without publishing it
+/// Show which queues a message would reach and why, without publishing it
 ///
-/// Where no queue gets it, the binding that comes nearest is named, and the exit code is 1.
+/// If the message would reach no queue, the command shows the closest binding and exits with code 1.
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail route explain logs kern.error\n  \
                   ticketrail route explain events '' --header type=order"
 )]
 pub(crate) struct Explain {
-    /// The exchange; '' is the default one, whose keys are the names of queues
+    /// The exchange. '' is the default exchange, whose routing keys are queue names
     pub(crate) exchange: String,
-    /// The routing key; fanout and headers exchanges do not look at it
+    /// The routing key. Fanout and headers exchanges ignore it
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) key: String,
     /// A header of the message, such as -H type=order

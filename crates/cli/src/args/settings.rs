@@ -12,20 +12,19 @@ use crate::units::parse_duration;
 /// The settings of a queue.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct QueueOptions {
-    /// How long a consumer may stay silent about a delivery [default for a new queue: 30s]
+    /// The time that a consumer has to settle or extend a delivery [default for a new queue: 30s]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) lease: Option<Duration>,
-    /// Give a message up after so many deliveries that failed: a number, never or default. With 1, all that a consumer
-    /// holds when it crashes is given up: let it hold one at a time [default for a new queue: 10 with a dead-letter queue,
-    /// else never]
+    /// Give up on a message after N failed deliveries: a number, never or default. With 1, a consumer's crash gives up on all its
+    /// unsettled messages, so use a prefetch of 1 [default for a new queue: 10 with a dead-letter queue, else never]
     #[arg(long, value_parser = parse_max_deliveries, value_name = "N")]
     pub(crate) max_deliveries: Option<MaxDeliveries>,
     #[command(flatten)]
     pub(crate) target: TargetOptions,
-    /// What becomes of messages that a consumer rejects where there is no dead-letter queue [default for a new queue: drop]
+    /// The policy for rejected messages if there is no dead-letter queue [default for a new queue: drop]
     #[arg(long, value_enum, value_name = "WHAT")]
     pub(crate) on_reject: Option<OnReject>,
-    /// Give messages to one consumer at a time, in their order, while others stand by
+    /// Deliver messages to one consumer at a time, in order. Other consumers stand by
     #[arg(long)]
     pub(crate) single_active_consumer: bool,
     #[command(flatten)]
@@ -39,13 +38,14 @@ pub(crate) struct QueueOptions {
 /// Where messages go that a queue gives up on.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct TargetOptions {
-    /// Where messages go that the queue gives up on; without it failed ones stay, parked, and rejected ones are dropped
+    /// The dead-letter queue, which gets the messages that this queue gives up on. Without one, messages are parked after too
+    /// many failures, and dropped when expired or rejected (see --on-reject)
     #[arg(long, value_name = "QUEUE")]
     pub(crate) dead_letter: Option<String>,
-    /// Send them to this exchange instead, whose bindings say which queues get them
+    /// Send dead letters to this exchange instead. Its bindings decide which queues get them
     #[arg(long, value_name = "NAME", conflicts_with = "dead_letter", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) dead_letter_exchange: Option<String>,
-    /// The routing key that the exchange sees [default: that of each message]
+    /// The routing key for --dead-letter-exchange [default: the key of each message]
     #[arg(
         long,
         visible_alias = "dead-letter-routing-key",
@@ -59,20 +59,21 @@ pub(crate) struct TargetOptions {
 /// How long failed messages wait before they are ready again. Each part is a setting of its own.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct RetryOptions {
-    /// How long a failed message waits before it is ready again: a duration, which grows with each failure, none or
-    /// default [default for a new queue: 1s]
+    /// The wait before a failed message is ready again: a duration, none or default. The wait grows with each failure [default
+    /// for a new queue: 1s]
     #[arg(long, value_parser = parse_wait, value_name = "DURATION")]
     pub(crate) retry_backoff: Option<Wait>,
-    /// What each further wait is multiplied with [default for a new queue: 2]
+    /// The factor by which each further wait grows [default for a new queue: 2]
     #[arg(long, value_name = "FACTOR")]
     pub(crate) retry_backoff_factor: Option<f64>,
     /// The longest wait [default for a new queue: 1m]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) retry_backoff_max: Option<Duration>,
-    /// How much of a wait may be taken off, so that failures do not come back together [default for a new queue: 25]
+    /// The largest share by which a wait is shortened, so that failed messages are not all retried at once [default for a new
+    /// queue: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     pub(crate) retry_backoff_jitter: Option<u32>,
-    /// Whether the first retry is made at once, before there are waits [default for a new queue: true]
+    /// Whether the first retry happens without a wait [default for a new queue: true]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) retry_backoff_first_at_once: Option<bool>,
 }
@@ -98,10 +99,10 @@ pub(crate) struct BackoffOptions {
 pub(crate) struct QueueChanges {
     #[command(flatten)]
     pub(crate) settings: QueueOptions,
-    /// No dead-letter queue or exchange any more; what is parked stays so
+    /// Remove the dead-letter queue or exchange from the settings. Parked messages stay parked
     #[arg(long, conflicts_with_all = ["dead_letter", "dead_letter_exchange", "dead_letter_key"])]
     pub(crate) no_dead_letter: bool,
-    /// Give messages to all consumers
+    /// Deliver messages to all consumers
     #[arg(long, conflicts_with = "single_active_consumer")]
     pub(crate) no_single_active_consumer: bool,
     /// The same as --retry-backoff none, for scripts that were written for release 0.1.0.
@@ -138,9 +139,9 @@ pub(crate) enum Wait {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum OnReject {
-    /// It is removed and counted
+    /// The message is deleted and counted as dropped
     Drop,
-    /// It stays in the queue, and is delivered to nobody: see `ticketrail dead`
+    /// The message stays in the queue and is not delivered: see `ticketrail dead`
     Park,
 }
 

@@ -6,19 +6,19 @@ use clap::{Args, ValueEnum};
 
 use crate::units::parse_duration;
 
-/// Watch nodes and queues in the terminal: who leads, how far behind, how deep, how fast
+/// Watch nodes and queues in the terminal: leader, lag, queue depths and rates
 ///
-/// Keys: q quits, ? tells the others. Any node will do, and it goes on when that node is lost. With --output json it
-/// needs no terminal and prints one object for each look.
+/// Press q to quit, and ? for the other keys. The command works with any node, and continues if that node is lost. With --output
+/// json it needs no terminal and prints one object per refresh.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Top {
-    /// Print one frame as text (one object with --output json) and end
+    /// Print one frame as text (one object with --output json) and exit
     #[arg(long)]
     pub(crate) once: bool,
-    /// How often to look; rates are those between two looks
+    /// The time between refreshes. Rates are measured between two refreshes
     #[arg(long, value_parser = parse_duration, default_value = "1s", value_name = "DURATION")]
     pub(crate) interval: Duration,
-    /// Only queues whose names contain this
+    /// Show only queues whose names contain TEXT
     #[arg(
         long,
         default_value = "",
@@ -26,10 +26,10 @@ pub(crate) struct Top {
         value_name = "TEXT"
     )]
     pub(crate) filter: String,
-    /// What the queues are sorted by
+    /// The sort order of the queues
     #[arg(long, value_enum, default_value_t = SortBy::Depth)]
     pub(crate) sort: SortBy,
-    /// Show the counts of so many queues at most, the first by name that fit the filter
+    /// Show the counts of at most N queues: the first ones by name that match the filter
     #[arg(long, default_value_t = 500, value_name = "N",
           value_parser = clap::value_parser!(u16).range(1..=5_000))]
     pub(crate) queues: u16,

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Topology {
     Apply(ApplyFile),
-    /// Print the queues, exchanges and bindings of the namespace as a file that `apply` takes
+    /// Print the queues, exchanges and bindings of the namespace as a file for `apply`
     #[command(after_help = "Example:\n  ticketrail topology export > shop.toml")]
     Export,
 }
@@ -16,7 +16,7 @@ pub(crate) enum Topology {
 const EXAMPLE: &str = r#"Example:
   ticketrail topology apply shop.toml --dry-run
 
-A file declares queues, with the settings of `queue create`, exchanges and bindings:
+The file declares queues (with the settings of `queue create`), exchanges and bindings:
 
   [queues.errors]
   message_ttl = "1d"
@@ -30,22 +30,22 @@ A file declares queues, with the settings of `queue create`, exchanges and bindi
   queue = "errors"
   key = "*.error""#;
 
-/// Make the queues, exchanges and bindings of the namespace as a file declares them
+/// Create and change the queues, exchanges and bindings of the namespace to match a file
 ///
-/// Shows what changes, then does it: + is created, ~ changed and - deleted. What the file does not name stays, unless
-/// --delete-others is given.
+/// The command shows the changes and then makes them: + is created, ~ is changed, and - is deleted. Anything that the file does
+/// not name is kept, unless --delete-others is given.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct ApplyFile {
-    /// The file, in TOML; `-` is standard input
+    /// The file, in TOML. `-` is standard input
     pub(crate) file: PathBuf,
-    /// Show what would change, and do nothing
+    /// Show the changes without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Delete the queues, exchanges and bindings that the file does not name; a queue that has messages is refused
+    /// Delete the queues, exchanges and bindings that the file does not name. Refused if such a queue contains messages
     #[arg(long)]
     pub(crate) delete_others: bool,
-    /// Do not ask before something is deleted; needed where there is no terminal
+    /// Do not ask for confirmation before deleting. Required if there is no terminal
     #[arg(long)]
     pub(crate) yes: bool,
 }
