@@ -28,13 +28,7 @@ pub(crate) fn versions(
                     "ticketrail",
                     says(Command::new(ticketrail).arg("--version")),
                 );
-                let commit = [
-                    "-C",
-                    env!("CARGO_MANIFEST_DIR"),
-                    "describe",
-                    "--always",
-                    "--dirty",
-                ];
+                let commit = ["describe", "--always", "--dirty"];
                 add(
                     "commit of this checkout",
                     says(Command::new("git").args(commit)),
