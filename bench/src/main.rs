@@ -81,10 +81,10 @@ struct RunArguments {
 #[derive(clap::Args)]
 struct Files {
     /// The figures.
-    #[arg(long, default_value = "results.json")]
+    #[arg(long, default_value = page::RESULTS)]
     results: PathBuf,
-    /// The page for people.
-    #[arg(long, default_value = "RESULTS.md")]
+    /// The page for people. With the default, the figures in README.md and docs/figures.md are written too.
+    #[arg(long, default_value = page::PAGE)]
     page: PathBuf,
 }
 

@@ -196,7 +196,7 @@ impl Figures {
             parts.push(format!("{rate:.0} messages/s"));
         }
         if let Some(cpu) = self.server_cpu_us_per_message {
-            parts.push(format!("{cpu:.1} us of server CPU each"));
+            parts.push(format!("{cpu:.1} µs of server CPU each"));
         }
         if let Some(latency) = self.latency_ms {
             parts.push(format!(

@@ -56,38 +56,39 @@ impl System {
     pub(crate) fn setup(self) -> &'static str {
         match self {
             Self::Ticketrail => {
-                "three nodes, default settings. A confirm: fsynced on a majority and applied."
+                "three nodes with default settings. A confirmed message is fsynced on a majority and applied."
             }
-            Self::TicketrailBefore => "the same by the program that `--before` names.",
+            Self::TicketrailBefore => "the same, with the program that `--before` names.",
             Self::Rabbitmq => {
-                "three nodes, a quorum queue with three members; default settings but for `+sbwt none` (its \
-                 guide's advice where CPUs are shared: idle schedulers do not spin). A confirm: written and \
-                 fsynced by a majority."
+                "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
+                 RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
+                 is fsynced on a majority."
             }
             Self::NatsSync => {
-                "three nodes, JetStream stream with `replicas: 3`, file storage, work-queue retention, \
-                 `sync_interval: always`. A confirm: written and fsynced by a majority."
+                "three nodes, and a JetStream stream with `replicas: 3`, file storage, work-queue retention and \
+                 `sync_interval: always`. A confirmed message is fsynced on a majority."
             }
             Self::Nats => {
-                "the same with the default `sync_interval` (2 min). A confirm: written by a majority, into the \
-                 page cache: it does not wait for a disk, so a power cut of all nodes may lose confirmed messages."
+                "the same with the default `sync_interval` (2 min). A confirmed message is in the page cache of a \
+                 majority. NATS does not wait for a disk, so a power cut of all nodes may lose confirmed messages."
             }
             Self::Redis => {
-                "ONE node, `appendonly yes`, `appendfsync always`, a stream with a consumer group. A confirm: \
-                 fsynced on that node. No replication: when the node or its disk is lost, so are the messages."
+                "one node with `appendonly yes` and `appendfsync always`, and a stream with a consumer group. A confirmed \
+                 message is fsynced on that node. Nothing is replicated: the messages are lost with the node or its disk."
             }
             Self::RedisWait => {
-                "a primary and two replicas, all with `appendfsync always`; `WAIT 1` after each batch. A confirm: \
-                 fsynced on the primary, and received by one replica (Redis 7.0 promises no more of it; `WAITAOF` \
-                 came with 7.2). There is no election: without Sentinel a lost primary stays lost, and with it \
-                 a replica that lacks confirmed messages may be chosen."
+                "a primary and two replicas, all with `appendfsync always`. `WAIT 1` follows each batch. A confirmed \
+                 message is fsynced on the primary, and one replica has received it. Redis 7.0 promises no more; `WAITAOF` \
+                 came with 7.2. There is no election. Without Sentinel, no replica replaces a lost primary. Sentinel \
+                 may choose a replica that lacks confirmed messages."
             }
             Self::Floor => {
-                "no broker, but what none over gRPC can do without: one process takes messages by the same tonic \
-                 streams, writes and fsyncs them, and sends them to two others by bare TCP, which do the same; all that \
-                 waits goes together. A confirm, and the delivery to the consumer whose turn it is: fsynced on a \
-                 majority; acknowledgements are stored with the next messages. No election, no state, no checksums, \
-                 nothing can be read again (`src/floor`). What is left between it and Ticketrail is Ticketrail's."
+                "the floor (`src/floor`). It is not a broker: it does only the work that every replicated broker over gRPC \
+                 must do. One process takes messages from the same tonic streams, writes and fsyncs them, and sends them \
+                 over plain TCP to two others, which do the same. All waiting messages form one batch. A message is \
+                 confirmed and delivered when it is fsynced on a majority. Acknowledgements are stored with the next \
+                 messages. The floor has no election, no state and no checksums, and it cannot read a message again. \
+                 The difference between it and Ticketrail is Ticketrail's own work."
             }
         }
     }

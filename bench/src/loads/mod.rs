@@ -34,12 +34,12 @@ const WINDOW: u32 = 1_000;
 const PREFETCH: u16 = 1_000;
 /// Messages that a publisher hands to its library in one go.
 const BATCH: u32 = 50;
-/// Body bytes, but for the drain.
+/// Body bytes, except in the drain.
 const BODY_BYTES: usize = 1_024;
 
 /// Why systems are left out where messages go through exchanges.
 const NO_EXCHANGES: &str =
-    "NATS and Redis have no exchanges: there, consumers choose what they read of one stream.";
+    "NATS and Redis have no exchanges: their consumers choose what they read from one stream.";
 
 /// Of a load that has no end of its own.
 #[derive(Debug, Clone, Copy)]
@@ -154,81 +154,80 @@ impl Load {
     pub(crate) fn shape(self) -> String {
         match self {
             Self::EndToEnd => format!(
-                "{CLIENTS} publishers with at most {WINDOW} unconfirmed messages each, handed over in batches of {BATCH}, {CLIENTS} consumers with at most \
-                 {PREFETCH} unacknowledged ones each, {BODY_BYTES} B bodies, one queue; publishers pause while \
-                 {} messages are in the system. A message counts when its consumer has it and has told its \
-                 library to acknowledge it.",
+                "{CLIENTS} publishers send bodies of {BODY_BYTES} B to one queue, in batches of {BATCH}. Each has at most {WINDOW} \
+                 unconfirmed messages. {CLIENTS} consumers have at most {PREFETCH} unacknowledged messages each. Publishers pause \
+                 while {} messages are in the system. A message counts when its consumer has told its library to acknowledge it.",
                 number(flow::IN_SYSTEM_MAX as f64, 0)
             ),
             Self::Publish => format!(
-                "{CLIENTS} publishers with at most {WINDOW} unconfirmed messages each, {BODY_BYTES} B bodies, one queue that \
-                 nobody consumes. A message counts when it is confirmed."
+                "{CLIENTS} publishers send bodies of {BODY_BYTES} B to one queue without consumers. Each has at most {WINDOW} \
+                 unconfirmed messages. A message counts when it is confirmed."
             ),
             Self::Sync64 => format!(
-                "{} publishers that each wait for the confirm before they go on, over {CLIENTS} connections (Redis: \
-                 one each), {BODY_BYTES} B bodies.",
+                "{} publishers send bodies of {BODY_BYTES} B. Each waits for the confirm before it sends again. They share \
+                 {CLIENTS} connections; with Redis, each has its own.",
                 sync::MANY
             ),
-            Self::Sync1 => {
-                format!("One publisher, one message after the other, {BODY_BYTES} B bodies.")
-            }
+            Self::Sync1 => format!(
+                "One publisher sends bodies of {BODY_BYTES} B. It waits for the confirm before it sends again."
+            ),
             Self::Paced => format!(
-                "One publisher, one consumer, {BODY_BYTES} B bodies. Latency counts from the moment at which a message \
-                 was due, which a thread of its own keeps to."
+                "One publisher sends bodies of {BODY_BYTES} B to one consumer. A separate thread keeps the pace. Latency counts \
+                 from the moment at which a message was due."
             ),
             Self::Drain => format!(
-                "{} messages of {} B are queued, then {CLIENTS} consumers take and acknowledge them; from the first \
-                 delivery to the last.",
+                "{} messages of {} B are queued. Then {CLIENTS} consumers receive and acknowledge them. The time counts from the \
+                 first delivery to the last.",
                 number(drain::MESSAGES as f64, 0),
                 drain::BODY_BYTES
             ),
             Self::Failover => format!(
-                "A publisher on a node that survives sends a message every {} ms; from the kill to the first confirm \
-                 of a message sent after it. {} kills in each round.",
+                "A publisher on a surviving node sends a message every {} ms. The time counts from the kill to the first confirm \
+                 of a message sent after it. Each round has {} kills.",
                 failover::EVERY.as_millis(),
                 failover::KILLS
             ),
             Self::Queued => format!(
-                "{} messages of {BODY_BYTES} B, published as above, lie in one queue; resident memory of all server \
-                 processes {} s later. Filling stops after {} s.",
+                "{} messages of {BODY_BYTES} B are published to one queue, as under \"Publish only\". The table has the resident \
+                 memory of all server processes {} s later, not their peak. Publishing stops after {} s at the latest.",
                 number(queued::MESSAGES as f64, 0),
                 queued::SETTLE.as_secs(),
                 queued::FILL_MAX.as_secs()
             ),
-            Self::Ttl => "The same, but each message has another time to live than the one before, of over an hour. It was measured \
-                 for Ticketrail and RabbitMQ alone: Redis has none for entries of a stream, and NATS wants a stream that is made for it."
+            Self::Ttl => "The same, but each message has a time to live of over an hour that differs from the one before. Only \
+                 Ticketrail and RabbitMQ can take this load: Redis has no time to live for entries of a stream, and NATS needs a \
+                 special stream for it."
                 .to_owned(),
             Self::Delayed => format!(
-                "Up to {} messages of {BODY_BYTES} B, published as above, each with another delay than the one before: they are ready \
-                 from {} s after the first was published, within {} s. Then {CLIENTS} consumers take and acknowledge them: messages/s \
-                 are from the first delivery to the last, CPU is that of all from the first publish on, memory what they take while \
-                 they wait. RabbitMQ needs a plugin or a queue for each delay, and Redis has none; NATS was not measured.",
+                "Up to {} messages of {BODY_BYTES} B are published, each with a delay that differs from the one before. The first \
+                 become ready {} s after publishing began, the last {} s later. Then {CLIENTS} consumers receive and acknowledge them. \
+                 Messages/s count from the first delivery to the last. CPU counts from the first publish. Memory is measured while \
+                 the messages wait. RabbitMQ needs a plugin or a queue for each delay, Redis has no delays, and NATS is not measured.",
                 number(queued::MESSAGES as f64, 0),
                 delayed::WAIT.as_secs(),
                 delayed::SPREAD.as_secs()
             ),
             Self::Fsyncs => format!(
-                "Each system under strace (which slows it down), {} s each under the loads of one synchronous \
-                 publisher and of publish only. One publisher waits for each confirm, so whoever syncs for each of them \
-                 syncs as often; the count does not show which of the two comes first.",
+                "Each system runs under strace, which slows it down: {0} s with one synchronous publisher, and {0} s with \"Publish \
+                 only\". The one publisher waits for each confirm. So a node that syncs for each confirm shows one sync per confirm. \
+                 The count does not show which of the two comes first.",
                 fsyncs::SECONDS.as_secs()
             ),
             Self::Fanout => format!(
-                "{CLIENTS} publishers as above, {BODY_BYTES} B bodies, an exchange that sends each message to {0} queues, a \
-                 consumer for each of these. {0} deliveries count as one message. {NO_EXCHANGES}",
+                "{CLIENTS} publishers send bodies of {BODY_BYTES} B, as above. An exchange sends each message to {0} queues, and each \
+                 queue has one consumer. {0} deliveries count as one message. {NO_EXCHANGES}",
                 exchange::QUEUES
             ),
             Self::Topic => format!(
-                "The same with an exchange that has {} bindings, whose patterns have `*` or `#`. Each message has another key \
-                 than the one before, and goes to one of the {} queues. {NO_EXCHANGES}",
+                "The same, but the exchange has {} bindings whose patterns contain `*` or `#`. Each message has a different key \
+                 from the one before, and is routed to one of the {} queues. {NO_EXCHANGES}",
                 number(exchange::BINDINGS.into(), 0),
                 exchange::QUEUES
             ),
             Self::Priorities => format!(
-                "The same as the drain above, but messages have {} priorities, each another one than the message before. **For \
-                 RabbitMQ this is a classic queue on one node, which stores each message once and not three times**: its quorum \
-                 queues have no priorities before version 4.0, and two since, of which the lower one gets its share, too. NATS and \
-                 Redis have no priorities.",
+                "The same as the drain above, but the messages have {} priorities in turn. **For RabbitMQ this is a classic queue \
+                 on one node, which stores each message once and not three times.** Its quorum queues have no priorities before \
+                 version 4.0. Since then they have two, and the lower one still gets a share. NATS and Redis have no priorities.",
                 priorities::PRIORITIES
             ),
         }

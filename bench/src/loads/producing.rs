@@ -63,7 +63,7 @@ impl Producing {
     ) -> Result<()> {
         let mut stop = self.stop.clone();
         loop {
-            let room = async {
+            let permits = async {
                 window.acquire_many(BATCH).await?.forget();
                 if let Some(in_system) = &self.in_system {
                     let copies = BATCH * self.copies;
@@ -72,7 +72,7 @@ impl Producing {
                 anyhow::Ok(())
             };
             tokio::select! {
-                room = room => room?,
+                acquired = permits => acquired?,
                 _ = stop.wait_for(|stop| *stop) => return Ok(()),
             }
             let count = self.take();

@@ -1,4 +1,4 @@
-//! What a long queue holds in memory.
+//! The memory that a long queue needs.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

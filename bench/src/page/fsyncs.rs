@@ -26,7 +26,7 @@ pub(super) fn table(results: &Results) -> String {
         "one publisher: syncs per confirm, by node",
         "publish only: confirms/s",
         "syncs/s, by node",
-        "messages per sync of the node with most",
+        "messages per sync, on the node with most syncs",
         "calls",
     ];
     lines(heading.map(str::to_owned).into(), rows)

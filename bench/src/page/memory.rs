@@ -1,4 +1,4 @@
-//! What a long queue holds in memory.
+//! The memory that a long queue needs.
 
 use super::series::number;
 use super::table::lines;
@@ -26,9 +26,9 @@ pub(super) fn table(results: &Results, load: Load) -> String {
         "system",
         "queued",
         "memory of all nodes, MiB",
-        "of each",
-        "filled with, messages/s",
-        "server CPU, us per message",
+        "of each node",
+        "filled at, messages/s",
+        "server CPU, µs per message",
     ];
     lines(heading.map(str::to_owned).into(), rows)
 }

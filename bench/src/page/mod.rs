@@ -1,5 +1,6 @@
 //! The page for people, made from the results alone.
 
+mod excerpts;
 mod fsyncs;
 mod memory;
 mod rates;
@@ -21,6 +22,13 @@ use crate::loads::Load;
 use crate::results::{Results, Run};
 use crate::system::System;
 
+/// The published results, as seen from `bench/`.
+pub(crate) const RESULTS: &str = "results.json";
+/// The published page.
+pub(crate) const PAGE: &str = "RESULTS.md";
+const GIB: f64 = (1 << 30) as f64;
+
+/// Writes the page. With the published one, it also writes the excerpts that other pages quote.
 pub(crate) fn write(results: &Path, page: &Path) -> Result<()> {
     let loaded = Results::load(results)?;
     ensure!(
@@ -28,7 +36,11 @@ pub(crate) fn write(results: &Path, page: &Path) -> Result<()> {
         "{}: nothing was measured yet",
         results.display()
     );
-    fs::write(page, text(&loaded)?).with_context(|| page.display().to_string())
+    fs::write(page, text(&loaded)?).with_context(|| page.display().to_string())?;
+    if page == Path::new(PAGE) {
+        excerpts::write(&loaded)?;
+    }
+    Ok(())
 }
 
 fn text(results: &Results) -> Result<String> {
@@ -84,7 +96,7 @@ fn machine(page: &mut String, results: &Results) -> Result<()> {
     };
     let machine = &last.machine;
     let fsync = series::Series::of(results.runs.iter().map(|run| run.machine.fsync_ms.p50));
-    let gib = machine.memory_bytes as f64 / 1024.0_f64.powi(3);
+    let gib = machine.memory_bytes as f64 / GIB;
     writeln!(page, "| | |\n| --- | --- |")?;
     writeln!(page, "| measured | {} |", dates(&results.runs)?)?;
     writeln!(
@@ -117,7 +129,7 @@ fn machine(page: &mut String, results: &Results) -> Result<()> {
     let warm_up = results.runs.iter().map(|run| run.warm_up_seconds as f64);
     writeln!(
         page,
-        "| each figure | the median of its rounds (smallest to largest); {} s each after {} s of the same load |\n",
+        "| each figure | the median of its rounds (smallest to largest); a timed load is measured for {} s, after {} s of warm-up |\n",
         seconds.shown(0),
         series::Series::of(warm_up).shown(0)
     )?;

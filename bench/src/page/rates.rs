@@ -13,7 +13,7 @@ pub(super) const RATE: Column<'_> = Column {
     figure: |figures| figures.messages_per_second,
 };
 pub(super) const CPU: Column<'_> = Column {
-    heading: "server CPU, us per message",
+    heading: "server CPU, µs per message",
     decimals: 1,
     better: Some(Better::Lower),
     figure: |figures| figures.server_cpu_us_per_message,
@@ -37,7 +37,7 @@ const MEGABYTES: Column<'_> = Column {
     figure: |figures| figures.megabytes_per_second,
 };
 const OWN_CPU: Column<'_> = Column {
-    heading: "client CPU, us per message",
+    heading: "client CPU, µs per message",
     decimals: 1,
     better: None,
     figure: |figures| figures.client_cpu_us_per_message,
@@ -49,7 +49,7 @@ const RESIDENT: Column<'_> = Column {
     figure: resident,
 };
 const LATE: Column<'_> = Column {
-    heading: "the clock's own p99 ms",
+    heading: "lateness of the load's clock, p99 ms",
     decimals: 2,
     better: None,
     figure: |figures| figures.late_ms.map(|late| late.p99),
@@ -87,7 +87,7 @@ pub(super) fn failover(results: &Results) -> String {
             && !system.does(Load::Failover)
             && super::measured(results).any(|one| one == system)
         {
-            let none = "none takes over by itself".to_owned();
+            let none = "no node takes over by itself".to_owned();
             rows.push(vec![system.title().to_owned(), none, "-".to_owned()]);
         }
     }

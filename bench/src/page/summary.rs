@@ -1,11 +1,13 @@
 //! The few figures that tell most, side by side.
 
 use super::rates::{self, CPU, P50, P99, RATE};
+use super::series::number;
 use super::table::{Better, Column, lines};
 use crate::loads::Load;
 use crate::results::Results;
+use crate::system::System;
 
-const FAILOVER: Column<'_> = Column {
+pub(super) const FAILOVER: Column<'_> = Column {
     heading: "s",
     decimals: 2,
     better: Some(Better::Lower),
@@ -23,9 +25,9 @@ const ROWS: [(&str, Load, Column<'_>); 18] = [
         Load::EndToEnd,
         RATE,
     ),
-    ("the same: server CPU, us per message", Load::EndToEnd, CPU),
+    ("the same: server CPU, µs per message", Load::EndToEnd, CPU),
     ("publish only: messages/s", Load::Publish, RATE),
-    ("the same: server CPU, us per message", Load::Publish, CPU),
+    ("the same: server CPU, µs per message", Load::Publish, CPU),
     ("64 synchronous publishers: messages/s", Load::Sync64, RATE),
     ("one synchronous confirm: p50 ms", Load::Sync1, P50),
     ("the same: p99 ms", Load::Sync1, P99),
@@ -38,7 +40,7 @@ const ROWS: [(&str, Load, Column<'_>); 18] = [
         MEMORY,
     ),
     (
-        "a million messages with a time to live each: memory, MiB",
+        "a million messages with a time to live each: memory of all nodes, MiB",
         Load::Ttl,
         MEMORY,
     ),
@@ -48,7 +50,7 @@ const ROWS: [(&str, Load, Column<'_>); 18] = [
         MEMORY,
     ),
     (
-        "the same, ready and taken: server CPU, us per message",
+        "the same, from publish to acknowledgement: server CPU, µs per message",
         Load::Delayed,
         CPU,
     ),
@@ -65,6 +67,29 @@ const ROWS: [(&str, Load, Column<'_>); 18] = [
     ),
     ("drain by priorities: messages/s", Load::Priorities, RATE),
 ];
+
+/// Ticketrail beside some other systems, in the rows where one of them was measured.
+pub(super) fn beside(results: &Results, others: &[System]) -> String {
+    let mut heading = vec![String::new(), System::Ticketrail.title().to_owned()];
+    heading.extend(others.iter().map(|system| system.title().to_owned()));
+    let mut rows = Vec::new();
+    for (name, load, column) in ROWS {
+        let median = |system: &System| column.series(results, load, *system).median();
+        let Some(ours) = median(&System::Ticketrail) else {
+            continue;
+        };
+        if others.iter().all(|system| median(system).is_none()) {
+            continue;
+        }
+        let mut row = vec![name.to_owned(), number(ours, column.decimals)];
+        row.extend(others.iter().map(|system| match median(system) {
+            Some(theirs) => format!("{} ({:.2})", number(theirs, column.decimals), theirs / ours),
+            None => "-".to_owned(),
+        }));
+        rows.push(row);
+    }
+    lines(heading, rows)
+}
 
 pub(super) fn table(results: &Results) -> String {
     let systems: Vec<_> = super::measured(results).collect();

@@ -63,9 +63,11 @@ pub(super) fn table(results: &Results, load: Load, columns: &[Column<'_>]) -> St
             heading.push("ratio".to_owned());
         }
     }
+    heading.push("rounds".to_owned());
     let mut rows = Vec::new();
     for system in System::ALL {
-        if results.figures(system, load).is_empty() {
+        let rounds = results.figures(system, load).len();
+        if rounds == 0 {
             continue;
         }
         let mut row = vec![system.title().to_owned()];
@@ -76,6 +78,7 @@ pub(super) fn table(results: &Results, load: Load, columns: &[Column<'_>]) -> St
                 row.push(ratio);
             }
         }
+        row.push(rounds.to_string());
         rows.push(row);
     }
     lines(heading, rows)

@@ -3,49 +3,55 @@
 pub(super) const TITLE: &str = "\
 # Beside other brokers
 
-One machine, the same load, the same program for all: [README.md](README.md) tells how to run it again. This page is
-made from `results.json` by that program; nothing in it is written by hand.
+One program measured all systems with the same loads on one machine. It also wrote this page, from `results.json`.
+[README.md](README.md) explains how to run it.
 
 ";
 
 pub(super) const SHORT: &str = "\
-Medians; in brackets the ratio to Ticketrail; the best in bold, whatever it promises. **Of these, RabbitMQ and NATS with
-`sync always` promise what Ticketrail does: a majority has a confirmed message on its disks.** What each does is
-[counted](#fsyncs-as-strace-counts-them), not believed.
+Each figure is a median. Its ratio to Ticketrail follows in brackets. The best broker is in bold, whatever it promises.
+
+**Only RabbitMQ and NATS with `sync always` promise the same as Ticketrail: a confirmed message is on the disks of a majority.**
+The program [counts the fsyncs](#fsyncs-as-strace-counts-them) of each system to check this.
 ";
 
 pub(super) const FAIR: &str = "\
-A ratio above 1 is more: good for messages/s, bad for CPU, time and memory.
+A ratio above 1 means more than Ticketrail. That is better for messages/s, and worse for CPU, time and memory.
+Memory is the resident memory at the end of a load, not a peak.
 ";
 
 pub(super) const CLIENTS: &str = "\
-Clients are the Rust libraries of each system's users, in one process on the same machine, with what their manuals
-recommend: connections spread over all nodes (RabbitMQ: to the node that leads the queue, which was faster; Ticketrail's
-producers go to the leader by themselves), publisher confirms that are awaited later, many messages under way; RabbitMQ
-acknowledges with `multiple`, NATS pulls in batches from one durable consumer, Redis gets pipelines of XADD and of XACK with
-XREADGROUP (WAIT stands behind each batch; larger ones were no faster), and its stream is trimmed once a second to the oldest unacknowledged entry. Ticketrail's producer is idempotent:
-what it sends again is stored once. Bodies are noise, so compression gains nothing.
+The clients are the usual Rust libraries of the systems. They run in one process on the same machine, and follow the advice of
+their manuals:
+
+- **All** keep many messages under way, and await confirms later. Their connections are spread over all nodes. Bodies are random
+  bytes, so compression gains nothing.
+- **Ticketrail**'s producers find the leader by themselves. They are idempotent: a message that is sent again is stored once.
+- **RabbitMQ**'s clients connect to the node that leads the queue, because that is faster. They acknowledge with `multiple`.
+- **NATS**'s consumers pull in batches from one durable consumer.
+- **Redis** gets pipelines of XADD, and of XACK with XREADGROUP. WAIT follows each batch; larger batches are no faster. Once a
+  second the stream is trimmed to the oldest unacknowledged entry.
 ";
 
 pub(super) const NOT_COMPARABLE: &str = "\
 ## What is not comparable, and why
 
-- **One machine.** All nodes and the load share its cores and its disk: a node's fsync waits for those of its peers, and no
-  network is in between. So this compares what the systems cost; it does not tell how fast three machines are.
-- **Confirms.** Ticketrail and RabbitMQ confirm after fsyncs of a majority, NATS only with `sync_interval: always`. NATS by
-  default trusts that not all nodes lose power together. Redis has no majority: `WAIT` is not part of a decision, and a
-  failover may lose what it confirmed.
-- **Acknowledgements.** In Ticketrail, RabbitMQ and NATS they are replicated like messages; here no client waits for
-  that (RabbitMQ and NATS would need another call for it). Redis answers each, and keeps acknowledged entries until they are
-  trimmed.
-- **Delivery before the confirm.** Redis hands a message to a consumer when it is on the primary's disk, before a replica
-  has it; the others deliver what a majority has.
-- **1,000 messages a second** one by one are near the most that a system which syncs for each of them can do on a slow
-  disk: there the table of the paced load shows a queue, not a way.
-- **Duplicates.** Ticketrail's publishers are idempotent; those of the others are not, as each is by default.
-- **Memory.** Redis holds all messages in memory by design. The page cache, which NATS, RabbitMQ and Ticketrail use, is
-  not counted for any.
-- **Redis in the failover test.** One node, or a primary with replicas but without Sentinel: nobody takes over by itself.
-- **Versions.** RabbitMQ and Redis are those of the Debian release that this ran on, not their newest.
-- **Short runs.** Seconds, not days: compaction and long backlogs are hardly in it.
+- **One machine.** All nodes and the load share its cores and its disk. A node's fsync waits for those of its peers, and there
+  is no network between them. So this page compares what the systems cost. It does not show how fast three machines are.
+- **Confirms.** Ticketrail and RabbitMQ confirm after the fsyncs of a majority. NATS does so only with `sync_interval: always`;
+  by default it assumes that not all nodes lose power together. Redis has no majority: `WAIT` is not part of a decision, and a
+  failover may lose confirmed messages.
+- **Acknowledgements.** Ticketrail, RabbitMQ and NATS replicate them like messages. No client here waits for that (RabbitMQ and
+  NATS would need another call for it). Redis answers each one, and keeps acknowledged entries until they are trimmed.
+- **Delivery before the confirm.** Redis delivers a message when it is on the primary's disk, before a replica has it. The
+  others deliver a message when a majority has it.
+- **1,000 messages a second**, one by one, are near the limit of a system that syncs for each of them on a slow disk. Its
+  latency under that load is then mostly time spent waiting in line.
+- **Duplicates.** Ticketrail's publishers are idempotent by default. Those of the others are not.
+- **Memory.** Redis keeps all messages in memory by design. NATS, RabbitMQ and Ticketrail use the page cache, which is not
+  counted.
+- **Redis in the failover test.** It runs as one node, or as a primary with replicas but without Sentinel. No node takes over by
+  itself.
+- **Versions.** RabbitMQ and Redis are the versions of this machine's Debian release, not the newest ones.
+- **Short runs.** A load lasts seconds, not days. Compaction and long backlogs hardly affect the figures.
 ";
