@@ -21,109 +21,47 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod allowance;
 mod apply;
-mod apply_context;
-mod attempts;
-mod capacity;
-#[cfg(test)]
-mod careful_delivery;
+mod checkpoint;
+mod collections;
 pub mod command;
-mod consumer_group;
-#[cfg(test)]
-mod consumer_stories;
-mod dead_letter;
-mod deadlines;
-pub mod digest;
-mod due;
-mod effort;
-mod ending;
-#[cfg(test)]
-mod ending_stories;
-pub mod event;
-pub mod exchange;
-mod expiry;
-mod grant;
-mod held_bytes;
-mod history;
-mod holders;
-pub mod id;
-pub mod job;
-#[cfg(test)]
-mod job_stories;
-mod label_rows;
-#[cfg(test)]
-mod label_stories;
-pub mod labels;
-mod late_settlement;
-mod lease;
-mod letters;
-#[cfg(test)]
-mod limit_stories;
-pub mod limits;
-mod line;
-pub mod live;
-mod live_counts;
+mod context;
+mod data;
+mod dead_letters;
+mod deletion;
+mod delivery;
+pub mod exchanges;
+mod group;
 mod messages;
-mod namespace;
-pub mod outcome;
-mod overdue;
-mod parked;
-mod peek;
-#[cfg(test)]
-mod priority_stories;
-mod producer;
-#[cfg(test)]
-mod program_stories;
 mod queue;
-mod ready;
-mod requests;
-mod restore;
-mod retry;
-mod room;
-#[cfg(test)]
-mod routing_stories;
-pub mod row;
-mod runs;
-mod save;
-mod schedule;
-mod session;
-pub mod settings;
-mod settled;
-mod single_active;
-mod small_map;
-mod spans;
 pub mod state;
-mod take_over;
 #[cfg(test)]
-mod test_script;
-#[cfg(test)]
-mod time_stories;
-mod tracked;
-mod turns;
-pub mod version;
+mod stories;
+mod timers;
 pub mod view;
 
+pub use checkpoint::overdue::Overdue;
+pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps};
-pub use dead_letter::DeathReason;
-pub use event::{Event, GivenUp};
-pub use exchange::{
-    Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
-};
-pub use grant::Grant;
-pub use history::{Death, History};
-pub use holders::{HolderCount, HolderView};
-pub use id::*;
-pub use job::{JobPlace, JobRow, JobState, JobTask};
-pub use labels::{Labelled, Labels};
-pub use live::{LiveBodies, LiveRun, SurveyCursor};
-pub use outcome::{Outcome, Rejection, SettleStatus};
-pub use overdue::Overdue;
-pub use restore::{RestoreError, Restoring};
-pub use row::{Counters, Row, RowKey};
-pub use settings::{
+pub use data::event::{Event, GivenUp};
+pub use data::history::{Death, History};
+pub use data::id::*;
+pub use data::job::{JobPlace, JobRow, JobState, JobTask};
+pub use data::labels::{Labelled, Labels};
+pub use data::outcome::{Outcome, Rejection, SettleStatus};
+pub use data::row::{Counters, Row, RowKey};
+pub use data::settings::{
     DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
 };
+pub use data::version::STATE_VERSION;
+pub use data::{digest, event, id, job, labels, limits, outcome, row, settings, version};
+pub use dead_letters::give_up::DeathReason;
+pub use exchanges as exchange;
+pub use exchanges::{
+    Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
+};
+pub use queue::grant::Grant;
 pub use state::{EntryEffects, Halt, State};
-pub use version::STATE_VERSION;
+pub use view::holders::{HolderCount, HolderView};
+pub use view::survey::{LiveBodies, LiveRun, SurveyCursor};
 pub use view::{MessageState, Peeked, QueueView, SessionView};

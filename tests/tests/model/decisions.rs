@@ -22,7 +22,7 @@ use ticketrail_tests::release::Release;
 const EPISODES_MIN: u64 = 40;
 /// The rows are looked at after so many entries.
 const ROWS_EVERY: usize = 50;
-const ADVICE: &str = "give the change a version in crates/core/src/version.rs, and decide as before until the state has it";
+const ADVICE: &str = "give the change a version in crates/core/src/data/version.rs, and decide as before until the state has it";
 
 fn messages(command: &Command) -> usize {
     match command {
@@ -168,7 +168,7 @@ fn each_version_decides_as_its_release_did() {
 /// The model shares these constants, and no episode has a million queues: nobody else would see one of them change.
 #[test]
 fn the_limits_of_the_core_are_those_of_the_release() {
-    let source = include_str!("../../../crates/core/src/limits.rs");
+    let source = include_str!("../../../crates/core/src/data/limits.rs");
     let now: Vec<&str> = source
         .lines()
         .filter(|line| line.starts_with("pub const"))

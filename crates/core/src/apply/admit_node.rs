@@ -2,9 +2,9 @@
 
 use super::{Answer, check};
 use crate::command::AdmitNode;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::NodeRow;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::NodeRow;
 use crate::state::State;
 
 impl State {
@@ -33,7 +33,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use crate::command::{AdmitNode, RetireNode};
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
 
     fn admit(node: u64, disk: u128) -> Command {

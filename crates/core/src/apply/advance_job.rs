@@ -5,15 +5,15 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::{AdvanceJob, Letter, MessageAt};
-use crate::dead_letter::Move;
-use crate::exchange::Asked;
-use crate::id::{JobId, Offset, QueueId, WallTime};
-use crate::job::{JobPlace, JobState, JobTask};
-use crate::letters::LetterState;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::ParkedRow;
-use crate::settings::DeadLetter;
+use crate::data::id::{JobId, Offset, QueueId, WallTime};
+use crate::data::job::{JobPlace, JobState, JobTask};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::ParkedRow;
+use crate::data::settings::DeadLetter;
+use crate::dead_letters::give_up::Move;
+use crate::dead_letters::letters::LetterState;
+use crate::exchanges::Asked;
 use crate::state::State;
 
 /// What a step needs to know of its job.
@@ -156,7 +156,7 @@ impl State {
         &mut self,
         at: MessageAt,
         targets: &[QueueId],
-        death: Option<(crate::dead_letter::DeathReason, WallTime)>,
+        death: Option<(crate::dead_letters::give_up::DeathReason, WallTime)>,
         by: Move,
     ) {
         if let Some((queue, context)) = self.change(at.queue) {

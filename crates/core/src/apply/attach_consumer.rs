@@ -4,17 +4,17 @@ use alloc::borrow::Cow;
 
 use super::set_prefetch::check_prefetch_bytes;
 use super::{Answer, check, check_name};
-use crate::apply_context::Timer;
 use crate::command::AttachConsumer;
-use crate::event::Event;
-use crate::id::{Owner, QueueId};
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::{Alone, SessionRow};
-use crate::session::Session;
-use crate::settings::QueueSettings;
+use crate::context::Timer;
+use crate::data::event::Event;
+use crate::data::id::{Owner, QueueId};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{Alone, SessionRow};
+use crate::data::settings::QueueSettings;
+use crate::data::version::{ENDING_QUEUES, PRIORITIES};
+use crate::delivery::session::Session;
 use crate::state::State;
-use crate::version::{ENDING_QUEUES, PRIORITIES};
 
 impl State {
     pub(super) fn attach_consumer(&mut self, command: &AttachConsumer) -> Answer {
@@ -185,7 +185,7 @@ fn is_older(owner: Owner, than: Owner) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

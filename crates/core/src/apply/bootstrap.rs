@@ -2,9 +2,9 @@
 
 use super::Answer;
 use crate::command::Bootstrap;
-use crate::digest;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::digest;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {
@@ -28,7 +28,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::CancelDelayed;
-use crate::id::{MessageId, QueueId};
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::id::{MessageId, QueueId};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {

@@ -2,9 +2,9 @@
 
 use super::Answer;
 use crate::command::{ChangeJob, JobChange};
-use crate::id::JobId;
-use crate::job::JobState;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::id::JobId;
+use crate::data::job::JobState;
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {

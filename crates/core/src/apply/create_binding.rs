@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::CreateBinding;
-use crate::exchange::{
+use crate::data::id::ExchangeId;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{BindingRow, RouteTarget};
+use crate::exchanges::{
     Binding, BindingRule, Destination, ExchangeType, HeaderMatch, wrong_pattern,
 };
-use crate::id::ExchangeId;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::{BindingRow, RouteTarget};
 use crate::state::State;
 
 impl State {

@@ -2,11 +2,11 @@
 
 use super::{Answer, check_name};
 use crate::command::CreateExchange;
-use crate::exchange::{Exchange, ExchangeSettings};
-use crate::id::ExchangeId;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::ExchangeRow;
+use crate::data::id::ExchangeId;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::ExchangeRow;
+use crate::exchanges::{Exchange, ExchangeSettings};
 use crate::state::State;
 
 impl State {

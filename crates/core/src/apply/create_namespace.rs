@@ -2,11 +2,11 @@
 
 use super::{Answer, check_name};
 use crate::command::CreateNamespace;
-use crate::limits;
-use crate::namespace::Namespace;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::NamespaceRow;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::NamespaceRow;
 use crate::state::State;
+use crate::state::namespace::Namespace;
 
 impl State {
     pub(super) fn create_namespace(&mut self, command: &CreateNamespace) -> Answer {
@@ -34,7 +34,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
 
     fn command(name: &str) -> Command {

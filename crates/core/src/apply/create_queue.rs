@@ -4,14 +4,14 @@ use alloc::boxed::Box;
 
 use super::{Answer, check_name, check_settings};
 use crate::command::CreateQueue;
-use crate::id::{Fence, Offset, QueueId, SessionId};
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::id::{Fence, Offset, QueueId, SessionId};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{Counters, QueueRow};
+use crate::data::settings::QueueSettings;
+use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
-use crate::row::{Counters, QueueRow};
-use crate::settings::QueueSettings;
 use crate::state::State;
-use crate::version::CAREFUL_DELIVERY;
 
 impl State {
     pub(super) fn create_queue(&mut self, command: &CreateQueue) -> Answer {
@@ -114,7 +114,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 
@@ -222,7 +222,7 @@ mod tests {
     fn the_time_is_remembered_once_all_replicas_know_how() {
         let mut script = Script::with_queues(&["before"]);
         script.run(Command::SetVersion(crate::command::SetVersion {
-            version: crate::version::CREATION_TIMES,
+            version: crate::data::version::CREATION_TIMES,
         }));
         script.run(create("after", QueueSettings::default()));
         script.run(Command::CreateNamespace(crate::command::CreateNamespace {

@@ -2,10 +2,10 @@
 
 use super::Answer;
 use crate::command::DeleteBinding;
-use crate::exchange::Binding;
-use crate::id::ExchangeId;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::LabelsOf;
+use crate::data::id::ExchangeId;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::LabelsOf;
+use crate::exchanges::Binding;
 use crate::state::State;
 use crate::view::BindingPlace;
 
@@ -29,7 +29,7 @@ impl State {
         Ok((id, number.ok_or(Rejection::BindingNotFound)?))
     }
 
-    pub(super) fn remove_binding(&mut self, exchange: ExchangeId, number: u64) {
+    pub(crate) fn remove_binding(&mut self, exchange: ExchangeId, number: u64) {
         let there = self.exchanges.get_mut(&exchange);
         if let Some(binding) = there.and_then(|exchange| exchange.remove(number)) {
             self.arrows.remove(exchange, number, binding.to);

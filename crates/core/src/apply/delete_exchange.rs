@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use super::Answer;
 use crate::command::DeleteExchange;
-use crate::id::ExchangeId;
-use crate::limits::IN_USE_TOLD_MAX;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::{LabelsOf, RowKey};
+use crate::data::id::ExchangeId;
+use crate::data::limits::IN_USE_TOLD_MAX;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{LabelsOf, RowKey};
 use crate::state::State;
 
 impl State {

@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::DeleteNamespace;
-use crate::id::JobId;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::row::LabelsOf;
+use crate::data::id::JobId;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::LabelsOf;
 use crate::state::State;
 
 impl State {
@@ -47,7 +47,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
 
     fn command(name: &str) -> Command {

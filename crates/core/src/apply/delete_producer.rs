@@ -2,7 +2,7 @@
 
 use super::Answer;
 use crate::command::DeleteProducer;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {

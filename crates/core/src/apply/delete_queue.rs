@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use super::Answer;
-use crate::apply_context::Timer;
 use crate::command::DeleteQueue;
-use crate::event::{Event, SessionEnd};
-use crate::id::{ExchangeId, QueueId, SessionId};
-use crate::outcome::{Outcome, Rejection};
+use crate::context::Timer;
+use crate::data::event::{Event, SessionEnd};
+use crate::data::id::{ExchangeId, QueueId, SessionId};
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{LabelsOf, RouteTarget};
 use crate::queue::Queue;
-use crate::row::{LabelsOf, RouteTarget};
 use crate::state::State;
 
 impl State {
@@ -93,7 +93,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

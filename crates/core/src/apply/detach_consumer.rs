@@ -2,10 +2,10 @@
 
 use super::Answer;
 use crate::command::DetachConsumer;
-use crate::event::SessionEnd;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::event::SessionEnd;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::version::LASTING_NAMES;
 use crate::state::State;
-use crate::version::LASTING_NAMES;
 
 impl State {
     pub(super) fn detach_consumer(&mut self, command: &DetachConsumer) -> Answer {
@@ -39,7 +39,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

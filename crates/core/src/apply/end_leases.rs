@@ -3,14 +3,14 @@
 use alloc::vec::Vec;
 
 use super::Answer;
-use crate::apply_context::ApplyContext;
 use crate::command::{EndLeases, Holder};
-use crate::id::{Offset, QueueId, saturating_u32};
-use crate::limits;
-use crate::outcome::Outcome;
+use crate::context::ApplyContext;
+use crate::data::id::{Offset, QueueId, saturating_u32};
+use crate::data::limits;
+use crate::data::outcome::Outcome;
+use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
 use crate::state::State;
-use crate::version::CAREFUL_DELIVERY;
 
 impl State {
     pub(super) fn end_leases_of(&mut self, command: &EndLeases) -> Answer {

@@ -3,10 +3,10 @@
 use super::Answer;
 use super::advance_job::{Route, RouteSteps, check_letters};
 use crate::command::{ForwardDeadLetters, Letter};
-use crate::dead_letter::Move;
-use crate::event::GivenUp;
-use crate::letters::LetterState;
-use crate::outcome::Outcome;
+use crate::data::event::GivenUp;
+use crate::data::outcome::Outcome;
+use crate::dead_letters::give_up::Move;
+use crate::dead_letters::letters::LetterState;
 use crate::state::State;
 
 impl State {

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use super::Answer;
 use crate::command::NodeBooted;
-use crate::id::{Owner, SessionId};
-use crate::outcome::Outcome;
+use crate::data::id::{Owner, SessionId};
+use crate::data::outcome::Outcome;
 use crate::state::State;
 
 impl State {
@@ -31,7 +31,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

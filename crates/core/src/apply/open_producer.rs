@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::{Answer, check, check_name};
 use crate::command::{OpenProducer, ProducerPast};
-use crate::id::ProducerId;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::producer::{Producer, use_step};
-use crate::row::ProducerRow;
+use crate::data::id::ProducerId;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::ProducerRow;
+use crate::data::version::LASTING_NAMES;
 use crate::state::State;
-use crate::version::LASTING_NAMES;
+use crate::state::producer::{Producer, use_step};
 
 impl State {
     pub(super) fn open_producer(&mut self, command: &OpenProducer) -> Answer {
@@ -174,7 +174,7 @@ fn opened(id: ProducerId, epoch: u32, last_sequence: u64) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

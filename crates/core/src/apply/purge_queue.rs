@@ -1,15 +1,15 @@
 //! `PurgeQueue`.
 
 use super::Answer;
-use crate::apply_context::ApplyContext;
 use crate::command::{PurgeQueue, PurgeRest};
-use crate::consumer_group::ConsumerGroup;
-use crate::id::Offset;
-use crate::limits;
-use crate::outcome::Outcome;
+use crate::context::ApplyContext;
+use crate::data::id::Offset;
+use crate::data::limits;
+use crate::data::outcome::Outcome;
+use crate::data::version::DEAD_LETTERS;
+use crate::group::ConsumerGroup;
 use crate::queue::Queue;
 use crate::state::State;
-use crate::version::DEAD_LETTERS;
 
 impl State {
     pub(super) fn purge_queue(&mut self, command: &PurgeQueue) -> Answer {
@@ -117,7 +117,7 @@ impl ConsumerGroup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::Receive;
-use crate::grant::Grant;
-use crate::id::{LeaseTime, Offset};
-use crate::limits;
-use crate::outcome::Outcome;
+use crate::data::id::{LeaseTime, Offset};
+use crate::data::limits;
+use crate::data::outcome::Outcome;
+use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
-use crate::room::Room;
+use crate::queue::credit::Room;
+use crate::queue::grant::Grant;
 use crate::state::State;
-use crate::version::CAREFUL_DELIVERY;
 
 impl State {
     pub(super) fn receive(&mut self, command: &Receive) -> Answer {
@@ -66,7 +66,7 @@ impl State {
     }
 }
 
-fn check_receive(command: &Receive) -> Result<(), crate::outcome::Rejection> {
+fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejection> {
     check(
         (1..=limits::RECEIVE_MESSAGES_MAX).contains(&command.max_messages),
         "max_messages",
@@ -104,7 +104,7 @@ fn show(queue: &Queue, max: u64, now: LeaseTime) -> Vec<Grant> {
 mod tests {
     use super::*;
     use crate::command::{Publish, PublishRun};
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 
@@ -149,7 +149,7 @@ mod tests {
             atomic: true,
             runs: vec![PublishRun {
                 exchange: "".into(),
-                priority: crate::limits::PRIORITY_DEFAULT,
+                priority: crate::data::limits::PRIORITY_DEFAULT,
                 routing_key: "q".into(),
                 count,
                 bytes: u64::from(count) * each,

@@ -2,8 +2,8 @@
 
 use super::{Answer, check};
 use crate::command::RetireNode;
-use crate::outcome::Outcome;
-use crate::row::NodeRow;
+use crate::data::outcome::Outcome;
+use crate::data::row::NodeRow;
 use crate::state::State;
 
 impl State {
@@ -22,7 +22,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use crate::command::RetireNode;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

@@ -2,7 +2,7 @@
 
 use super::Answer;
 use crate::command::SessionsLost;
-use crate::outcome::Outcome;
+use crate::data::outcome::Outcome;
 use crate::state::State;
 
 impl State {
@@ -15,7 +15,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

@@ -1,14 +1,14 @@
 //! `SetPrefetch`.
 
 use super::{Answer, check};
-use crate::apply_context::ApplyContext;
 use crate::command::SetPrefetch;
-use crate::id::SessionId;
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
+use crate::context::ApplyContext;
+use crate::data::id::SessionId;
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::version::PRIORITIES;
 use crate::queue::Queue;
 use crate::state::State;
-use crate::version::PRIORITIES;
 
 impl State {
     pub(super) fn set_prefetch(&mut self, command: &SetPrefetch) -> Answer {
@@ -70,7 +70,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

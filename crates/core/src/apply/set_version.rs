@@ -3,7 +3,7 @@
 
 use super::Answer;
 use crate::command::SetVersion;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {
@@ -21,7 +21,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

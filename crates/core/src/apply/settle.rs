@@ -3,17 +3,17 @@
 use alloc::vec::Vec;
 
 use super::{Answer, check};
-use crate::apply_context::ApplyContext;
 use crate::command::{Settle, SettleKind, SettleRange};
-use crate::dead_letter::DeathReason;
-use crate::id::{Fence, Offset, SessionId, saturating_u32};
-use crate::limits;
-use crate::outcome::{Outcome, SettleException, SettleStatus};
+use crate::context::ApplyContext;
+use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, SettleException, SettleStatus};
+use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::dead_letters::give_up::DeathReason;
+use crate::delivery::retry::LastLease;
+use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
-use crate::retry::LastLease;
-use crate::settled::fence_minus_offset;
 use crate::state::State;
-use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES};
 
 impl State {
     pub(super) fn settle(&mut self, command: &Settle) -> Answer {
@@ -274,7 +274,7 @@ fn add_exception(exceptions: &mut Vec<SettleException>, next: SettleException) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

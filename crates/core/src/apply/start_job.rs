@@ -4,11 +4,11 @@ use alloc::boxed::Box;
 
 use super::{Answer, check, check_target};
 use crate::command::StartJob;
-use crate::id::{JobId, Offset, QueueId};
-use crate::job::{JobPlace, JobRow, JobState, JobTask};
-use crate::limits;
-use crate::outcome::{Outcome, Rejection};
-use crate::settings::DeadLetter;
+use crate::data::id::{JobId, Offset, QueueId};
+use crate::data::job::{JobPlace, JobRow, JobState, JobTask};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::settings::DeadLetter;
 use crate::state::State;
 
 impl State {

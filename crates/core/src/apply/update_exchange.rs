@@ -2,7 +2,7 @@
 
 use super::Answer;
 use crate::command::UpdateExchange;
-use crate::outcome::Outcome;
+use crate::data::outcome::Outcome;
 use crate::state::State;
 
 impl State {

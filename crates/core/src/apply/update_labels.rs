@@ -2,9 +2,9 @@
 
 use super::Answer;
 use crate::command::UpdateLabels;
-use crate::labels::Labels;
-use crate::limits::ALL_LABELS_BYTES_MAX;
-use crate::outcome::{Outcome, Rejection};
+use crate::data::labels::Labels;
+use crate::data::limits::ALL_LABELS_BYTES_MAX;
+use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
 impl State {

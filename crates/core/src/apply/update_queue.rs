@@ -2,10 +2,10 @@
 
 use super::{Answer, check_settings};
 use crate::command::UpdateQueue;
-use crate::outcome::{Outcome, Rejection};
-use crate::settings::{QueueChanges, QueueSettings};
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::settings::{QueueChanges, QueueSettings};
+use crate::data::version::CAREFUL_DELIVERY;
 use crate::state::State;
-use crate::version::CAREFUL_DELIVERY;
 
 impl State {
     pub(super) fn update_queue(&mut self, command: &UpdateQueue) -> Answer {
@@ -95,7 +95,7 @@ fn changed(there: &QueueSettings, changes: &QueueChanges) -> QueueSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

@@ -14,8 +14,8 @@ const LIMITS_PAGE: &str = "docs/limits.md";
 const OPERATIONS: &str = "docs/operations.md";
 /// Where the limits are.
 const LIMITS: [&str; 3] = [
-    "crates/core/src/limits.rs",
     "crates/broker/src/input/limits.rs",
+    "crates/core/src/data/limits.rs",
     "crates/server/src/limits.rs",
 ];
 /// Where tests are.

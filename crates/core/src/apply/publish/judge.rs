@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 
 use super::check;
 use super::router::Queues;
-use crate::capacity::{Coming, Together};
 use crate::command::{ProducerSequence, Publish, PublishRun};
-use crate::id::MessageId;
-use crate::outcome::{RefusedItem, Rejection};
-use crate::producer::Producer;
-use crate::row::share;
+use crate::data::id::MessageId;
+use crate::data::outcome::{RefusedItem, Rejection};
+use crate::data::row::share;
+use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::queue::capacity::{Coming, Together};
 use crate::state::State;
-use crate::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::state::producer::Producer;
 
 /// What becomes of neighbouring messages of one run.
 pub(super) enum Verdict {

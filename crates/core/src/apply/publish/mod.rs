@@ -14,16 +14,16 @@ use self::judge::{Judge, Verdict};
 use self::router::{Queues, Router};
 use super::{Answer, check};
 use crate::command::{Publish, PublishRequest, PublishRun};
-use crate::exchange::MessageHeaders;
-use crate::id::{BodyRef, MessageId, Position, QueueId, saturating_u32};
-use crate::limits;
-use crate::namespace::Namespace;
-use crate::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
-use crate::producer::window;
+use crate::data::id::{BodyRef, MessageId, Position, QueueId, saturating_u32};
+use crate::data::limits;
+use crate::data::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
+use crate::data::row::{Run, share};
+use crate::data::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
+use crate::exchanges::MessageHeaders;
 use crate::queue::Arrival;
-use crate::row::{Run, share};
 use crate::state::State;
-use crate::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
+use crate::state::namespace::Namespace;
+use crate::state::producer::window;
 
 impl State {
     pub(super) fn publish(
@@ -371,7 +371,7 @@ fn add_accepted(accepted: &mut Vec<AcceptedRange>, next: AcceptedRange) {
 mod tests {
     use super::*;
     use crate::command::ProducerSequence;
-    use crate::test_script::*;
+    use crate::stories::script::*;
     use crate::*;
     use std::vec;
 

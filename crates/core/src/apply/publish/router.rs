@@ -4,12 +4,12 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 use crate::command::PublishRun;
-use crate::exchange::{Asked, MessageHeaders};
-use crate::id::{Position, QueueId};
-use crate::limits;
-use crate::namespace::Namespace;
-use crate::outcome::Rejection;
+use crate::data::id::{Position, QueueId};
+use crate::data::limits;
+use crate::data::outcome::Rejection;
+use crate::exchanges::{Asked, MessageHeaders};
 use crate::state::State;
+use crate::state::namespace::Namespace;
 
 /// Where messages go, each once. Most go to one queue.
 #[derive(Clone, PartialEq, Eq)]

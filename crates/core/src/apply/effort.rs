@@ -1,0 +1,178 @@
+//! How much work a command is, so that a leader does not put many dear ones into one entry. It is an estimate, by a state that may be some
+//! entries old, and no answer depends on it.
+
+use alloc::collections::BTreeSet;
+
+use crate::command::{Command, Letter, Publish, Settle};
+use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
+use crate::data::limits::{self, ENTRY_EFFORT_MAX};
+use crate::data::row::RouteTarget;
+use crate::exchanges::{Asked, Destination, MessageHeaders};
+use crate::queue::Queue;
+use crate::state::State;
+
+/// Nothing is counted further than to a whole entry.
+const COUNTED_MAX: usize = ENTRY_EFFORT_MAX as usize;
+/// A delayed message is sought by halving its queue.
+const SEARCH: u64 = 5;
+/// All labels of a thing are packed anew when one of them changes.
+const LABELS: u64 = 100;
+
+impl State {
+    /// About how many messages, bindings or leases a command touches one by one, if it is applied at `now`. Each takes some microseconds.
+    /// `headers` are those of its messages, as if it were the first of an entry.
+    #[must_use]
+    pub fn effort(&self, command: &Command, headers: &dyn MessageHeaders, now: LeaseTime) -> u64 {
+        let named =
+            |namespace: &str, name: &str| self.queues.get(&self.find_queue(namespace, name).ok()?);
+        let messages =
+            |namespace, name| named(namespace, name).map_or(0, |queue| queue.group.messages());
+        let effort = match command {
+            Command::Publish(c) => self.effort_to_publish(c, headers),
+            Command::Settle(c) => self.effort_to_settle(c, now),
+            Command::Receive(c) => messages(&c.namespace, &c.queue).min(c.max_messages.into()),
+            Command::AttachConsumer(c) => messages(&c.namespace, &c.queue)
+                .min(c.prefetch.into())
+                .max(self.held_count(c.session)),
+            Command::SetPrefetch(c) => self.held_count(c.session).max(c.prefetch.into()),
+            Command::DetachConsumer(c) => self.held_count(c.session),
+            Command::EndLeases(_) => limits::LEASES_ENDED_MAX as u64,
+            Command::UpdateQueue(c) => messages(&c.namespace, &c.queue),
+            Command::PurgeQueue(c) => messages(&c.namespace, &c.queue),
+            Command::DeleteQueue(c) => {
+                named(&c.namespace, &c.queue).map_or(0, |queue| self.effort_to_delete(queue))
+            }
+            Command::DeleteExchange(c) => self
+                .exchange(&c.namespace, &c.exchange)
+                .map_or(0, |exchange| exchange.bindings),
+            Command::DeleteNamespace(c) => self
+                .namespaces
+                .get(&c.namespace)
+                .map_or(0, |space| space.producers.len() as u64),
+            Command::CancelDelayed(c) => {
+                let queues = c.queue.as_ref().map_or(self.context.scheduled.len(), |_| 1);
+                SEARCH * c.messages.len() as u64 * queues as u64
+            }
+            Command::CreateBinding(c) => match c.binding.to {
+                Destination::Exchange(_) => {
+                    self.effort_to_find_cycle(&c.namespace, &c.binding.exchange)
+                }
+                Destination::Queue(_) => 0,
+            },
+            Command::UpdateExchange(c) => self.effort_to_find_cycle(&c.namespace, &c.exchange),
+            Command::CreateLabelled(c) => {
+                LABELS + self.effort(&c.creation.clone().into(), headers, now)
+            }
+            Command::UpdateLabels(_) => LABELS,
+            Command::ForwardDeadLetters(c) => effort_to_move(&c.letters),
+            Command::AdvanceJob(c) => effort_to_move(&c.letters),
+            Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {
+                self.context.sessions.len() as u64
+            }
+            Command::Bootstrap(_)
+            | Command::SetVersion(_)
+            | Command::CreateNamespace(_)
+            | Command::CreateQueue(_)
+            | Command::CreateExchange(_)
+            | Command::DeleteBinding(_)
+            | Command::StartJob(_)
+            | Command::ChangeJob(_)
+            | Command::OpenProducer(_)
+            | Command::DeleteProducer(_)
+            | Command::AdmitNode(_) => 0,
+        };
+        effort.clamp(1, ENTRY_EFFORT_MAX)
+    }
+
+    fn effort_to_publish(&self, publish: &Publish, headers: &dyn MessageHeaders) -> u64 {
+        let Some(namespace) = self.namespaces.get(&publish.namespace) else {
+            return 0;
+        };
+        let (mut effort, mut end) = (0, 0_u32);
+        for run in &publish.runs {
+            let mut item = end;
+            end = end.saturating_add(run.count);
+            let Some(exchange) = namespace.exchanges.get(&run.exchange) else {
+                effort +=
+                    self.effort_to_put(namespace.route(&run.routing_key).as_slice(), run.count);
+                continue;
+            };
+            while item < end {
+                let read = move || headers.headers(0, item);
+                let mut asked = Asked::new(&read);
+                let left = ENTRY_EFFORT_MAX.saturating_sub(effort) as usize;
+                let Some(routed) =
+                    self.route(*exchange, &run.routing_key, &mut asked, left, |_, _| {})
+                else {
+                    return ENTRY_EFFORT_MAX;
+                };
+                let alike = if asked.were_asked_for() {
+                    1
+                } else {
+                    end - item
+                };
+                effort += self
+                    .effort_to_put(&routed.queues, alike)
+                    .max(routed.steps as u64);
+                item += alike;
+            }
+        }
+        effort
+    }
+
+    /// Neighbours are stored together, granted in turns, and push others out one by one.
+    fn effort_to_put(&self, queues: &[QueueId], count: u32) -> u64 {
+        let each = |id: &QueueId| match self.has_limit(*id) {
+            true => count,
+            false => count.div_ceil(limits::ROUND_ROBIN_QUANTUM),
+        };
+        queues.iter().map(each).map(u64::from).sum()
+    }
+
+    /// Its messages, and all leases of holders whose renewal is made anew.
+    fn effort_to_settle(&self, settle: &Settle, now: LeaseTime) -> u64 {
+        let mut seen = BTreeSet::new();
+        let renewed = settle.ranges.iter().filter_map(|range| {
+            let queue = self.queues.get(&range.queue)?;
+            let holder = settle
+                .session
+                .or_else(|| queue.group.lease_of(range.first_offset)?.1.session);
+            let session = self
+                .context
+                .sessions
+                .get(&holder.filter(|id| seen.insert(*id))?)?;
+            let lease_ms = session.row.lease_ms.unwrap_or(queue.settings.lease_ms);
+            (session.row.renewal?.until < now.plus_ms(lease_ms))
+                .then_some(session.leases.len() as u64)
+        });
+        let messages = settle.ranges.iter().map(|range| u64::from(range.count));
+        messages.chain(renewed).sum()
+    }
+
+    fn effort_to_delete(&self, queue: &Queue) -> u64 {
+        let group = &queue.group;
+        let bindings = self
+            .arrows
+            .bindings_to(RouteTarget::Queue(queue.id), (ExchangeId(0), 0));
+        let others =
+            bindings.take(COUNTED_MAX).count() + group.sessions.len() + group.attempts.len();
+        group.messages().saturating_add(others as u64)
+    }
+
+    fn effort_to_find_cycle(&self, namespace: &str, exchange: &str) -> u64 {
+        let id = self.find_exchange(namespace, exchange);
+        id.map_or(0, |id| self.arrows.looks_for_way(id, COUNTED_MAX) as u64)
+    }
+
+    fn held_count(&self, id: SessionId) -> u64 {
+        self.context
+            .sessions
+            .get(&id)
+            .map_or(0, |session| session.held)
+    }
+}
+
+/// Each letter leaves a queue, and mostly comes to one other.
+fn effort_to_move(letters: &[Letter]) -> u64 {
+    2 * letters.len() as u64
+}

@@ -1,0 +1,155 @@
+//! Messages of a backup whose time to live has ended since it was taken. They would expire with the first entry of the new cluster.
+
+use crate::data::id::{Offset, WallTime};
+use crate::queue::Queue;
+use crate::state::State;
+
+/// How many messages have outlived their time to live. Parked ones do not expire, and are not counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Overdue {
+    /// In all queues.
+    pub messages: u64,
+    /// Of these, those in queues without a dead-letter target: they are dropped when they expire.
+    pub without_target: u64,
+}
+
+impl State {
+    /// The messages whose time to live is over at `now`.
+    #[must_use]
+    pub fn overdue(&self, now: WallTime) -> Overdue {
+        let now = now.max(self.wall_now());
+        let mut overdue = Overdue::default();
+        for queue in self.queues.values() {
+            let mut from = Offset(0);
+            while let Some((first, count)) = queue.next_overdue(from, now) {
+                from = first.plus(count);
+                let count = count - queue.parked_in(first, from);
+                overdue.messages += count;
+                if queue.settings.dead_letter.is_none() {
+                    overdue.without_target += count;
+                }
+            }
+        }
+        overdue
+    }
+
+    /// Takes the time to live from the messages whose time is over at `now`: they stay until somebody takes them. This is no command. It is
+    /// for a state that no replica has yet, before [`State::take_over`].
+    pub fn keep_overdue(&mut self, now: WallTime) {
+        let now = now.max(self.wall_now());
+        for (id, queue) in &mut self.queues {
+            let mut from = Offset(0);
+            while let Some((first, count)) = queue.next_overdue(from, now) {
+                from = first.plus(count);
+                let times = &mut self.context.expiries;
+                queue.messages.expiries.remove(first, from, *id, times);
+                self.context.dirty.insert(*id);
+            }
+        }
+    }
+}
+
+impl Queue {
+    /// The first neighbours at or after an offset whose time is over, in whatever state.
+    fn next_overdue(&self, mut from: Offset, now: WallTime) -> Option<(Offset, u64)> {
+        loop {
+            let (first, count, expires_at) = self.messages.expiries.at_or_after(from)?;
+            if expires_at <= now {
+                return Some((first, count));
+            }
+            from = first.plus(count);
+        }
+    }
+
+    fn parked_in(&self, mut from: Offset, end: Offset) -> u64 {
+        let mut count = 0;
+        while let Some((offset, _)) = self.group.parked.first_in(from..end) {
+            (from, count) = (offset.plus(1), count + 1);
+        }
+        count
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::command::{SettleKind, Timing};
+    use crate::stories::script::*;
+    use crate::*;
+    use std::vec;
+
+    const LATER: WallTime = WallTime(10_000);
+
+    fn timed(queue: &str, count: u32, delay_ms: u64, ttl_ms: u64) -> Command {
+        let Command::Publish(mut publish) = publish(queue, count) else {
+            unreachable!("a publish is one");
+        };
+        publish.runs[0].timing = Timing {
+            delay_ms,
+            ttl_ms: Some(ttl_ms),
+            ..Timing::default()
+        };
+        Command::Publish(publish)
+    }
+
+    /// In `q` a parked, a leased, a ready and a delayed message that are overdue later, and two that are not; in `moves` two that are.
+    fn script() -> Script {
+        let mut script = Script::newest();
+        let parks = QueueSettings {
+            on_reject: OnReject::Park,
+            ..QueueSettings::default()
+        };
+        script.run(create("q", parks));
+        script.run(create("moves", dead_to("dead", 9)));
+        script.run(create("dead", QueueSettings::default()));
+        script.run(timed("q", 3, 0, 1_000));
+        script.receive("q", 2, "a");
+        script.settle(vec![range(0, 1, 1, SettleKind::Reject)]);
+        script.run(timed("q", 1, 2_000, 1_000));
+        script.run(timed("q", 1, 0, 20_000));
+        script.run(publish("q", 1));
+        script.run(timed("moves", 2, 0, 1_000));
+        script
+    }
+
+    /// Restores it, and lets so much time pass.
+    fn go_on(script: Script, ms: u64) -> State {
+        let mut state = script.state;
+        state.take_over(77).unwrap();
+        let mut state = State::restore(state.rows()).unwrap();
+        for second in 1..=ms / 1_000 {
+            let stamps = Stamps {
+                lease_now: LeaseTime(second * 1_000),
+                wall_now: WallTime(second * 1_000),
+            };
+            let (index, commands) = (state.applied_index() + 1, vec![]);
+            state
+                .apply(index, &Entry { stamps, commands }, &())
+                .unwrap();
+        }
+        state
+    }
+
+    fn given_up(state: &State) -> (u64, u64) {
+        let counters = |name| *state.queue("default", name).unwrap().counters;
+        (counters("q").expired, counters("moves").dead_lettered_out)
+    }
+
+    #[test]
+    fn those_are_counted_that_then_expire() {
+        let script = script();
+        assert_eq!(script.state.overdue(WallTime(0)), Overdue::default());
+        let overdue = script.state.overdue(LATER);
+        assert_eq!((overdue.messages, overdue.without_target), (5, 3));
+        assert_eq!(given_up(&go_on(script, LATER.0)), (3, 2));
+    }
+
+    #[test]
+    fn those_that_are_kept_stay_and_the_others_expire_at_their_time() {
+        for (ms, expired) in [(LATER.0, 0), (30_000, 1)] {
+            let mut script = script();
+            script.state.keep_overdue(LATER);
+            assert_eq!(script.state.overdue(LATER), Overdue::default());
+            assert_eq!(given_up(&go_on(script, ms)), (expired, 0));
+        }
+    }
+}

@@ -1,0 +1,464 @@
+//! The state from its rows.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+
+use crate::context::{Cleanup, Timer};
+use crate::data::history::History;
+use crate::data::id::{ExchangeId, LeaseTime, Offset, ProducerId, QueueId, SessionId};
+use crate::data::row::{
+    Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, Remembered, RouteTarget, Row,
+    RowKey, RunSeries, StoredSpan,
+};
+use crate::data::version::STATE_VERSION;
+use crate::delivery::session::Session;
+use crate::exchanges::Exchange;
+use crate::group::line::Place;
+use crate::queue::Queue;
+use crate::state::State;
+use crate::state::namespace::Namespace;
+use crate::state::producer::Producer;
+
+/// Rows that are no state: damaged, or of different states.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreError {
+    /// What is wrong.
+    pub reason: String,
+}
+
+impl fmt::Display for RestoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl core::error::Error for RestoreError {}
+
+impl State {
+    /// The state that gave these rows: same digest, same answers from now on. They may come in any
+    /// order. Its first [`State::drain_changes`] tells only what changed after.
+    ///
+    /// # Errors
+    /// [`RestoreError`] if they are not the rows of one state.
+    pub fn restore(rows: impl IntoIterator<Item = (RowKey, Row)>) -> Result<Self, RestoreError> {
+        let mut restoring = Restoring::default();
+        for (key, row) in rows {
+            restoring.row(key, row)?;
+        }
+        restoring.finish()
+    }
+}
+
+impl fmt::Debug for Restoring {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Restoring").finish_non_exhaustive()
+    }
+}
+
+/// A state in the making, row by row: see [`State::restore`].
+#[derive(Default)]
+pub struct Restoring {
+    meta: Option<MetaRow>,
+    state: State,
+    chunks: Vec<(ProducerId, u64, Vec<Remembered>)>,
+    sessions: Vec<(SessionId, Session)>,
+    messages: Vec<(QueueId, Part)>,
+    bindings: Vec<(ExchangeId, u64, BindingRow)>,
+}
+
+/// A row of a queue's messages.
+enum Part {
+    Runs(Offset, Vec<RunSeries>),
+    /// Whether they are granted alone, too.
+    Ready(Offset, Vec<StoredSpan>, bool),
+    Level(u64, Offset, Vec<StoredSpan>),
+    Priorities(Offset, Vec<StoredSpan>),
+    Left(Offset, Vec<StoredSpan>),
+    Lease(Offset, LeaseRow),
+    Returned(Offset, Vec<StoredSpan>),
+    Delayed(Offset, Vec<StoredSpan>),
+    Scheduled(Offset, Vec<StoredSpan>),
+    Expiries(Offset, Vec<StoredSpan>),
+    Parked(Offset, ParkedRow),
+    Deaths(Offset, History),
+    Settled(u64, Offset, Vec<StoredSpan>),
+    Attempt(u64, AttemptRow),
+}
+
+impl Restoring {
+    /// Takes a row.
+    ///
+    /// # Errors
+    /// If it does not fit its key or was there before; then there is no state.
+    pub fn row(&mut self, key: RowKey, row: Row) -> Result<(), RestoreError> {
+        let told = key.clone();
+        if self.sort_in(key, row) {
+            return Ok(());
+        }
+        Err(RestoreError {
+            reason: format!("row {told:?} is there twice or holds something else"),
+        })
+    }
+
+    /// Takes a row in. False if it does not fit its key or was there before.
+    fn sort_in(&mut self, key: RowKey, row: Row) -> bool {
+        let (queue, part) = match (key, row) {
+            (RowKey::Meta, Row::Meta(row)) => return self.meta.replace(row).is_none(),
+            (RowKey::Namespace(name), Row::Namespace(row)) => {
+                let namespace = Namespace {
+                    row,
+                    ..Namespace::default()
+                };
+                return self.state.namespaces.load(name, namespace);
+            }
+            (RowKey::Producer(id), Row::Producer(row)) => {
+                return self.state.producers.load(id, Producer::new(row));
+            }
+            (RowKey::ProducerChunk(id, chunk), Row::ProducerChunk(stored)) => {
+                self.chunks.push((id, chunk, stored));
+                return true;
+            }
+            (RowKey::Queue(id), Row::Queue(row)) => {
+                let mut queue = Box::new(Queue::new(id, *row));
+                queue.stored = true;
+                if queue.group.is_handing_out {
+                    self.state.context.handing_out.insert(id);
+                }
+                return self.state.queues.insert(id, queue).is_none();
+            }
+            (RowKey::Session(id), Row::Session(row)) => {
+                self.sessions.push((id, Session::new(row)));
+                return true;
+            }
+            (RowKey::Node(id), Row::Node(row)) => return self.state.nodes.load(id, row),
+            (RowKey::Job(id), Row::Job(row)) => return self.state.jobs.load(id, row),
+            (RowKey::Requests(chunk), Row::Requests(rows)) => {
+                return self.state.requests.load(chunk, rows);
+            }
+            (RowKey::Exchange(id), Row::Exchange(row)) => {
+                return self.state.exchanges.load(id, Exchange::new(row));
+            }
+            (RowKey::Binding(id, number), Row::Binding(row)) => {
+                self.bindings.push((id, number, row));
+                return true;
+            }
+            (RowKey::Labels(of), Row::Labels(row)) => return self.state.labels.load(of, row),
+            (RowKey::Runs(id, at), Row::Runs(stored)) => (id, Part::Runs(at, stored)),
+            (RowKey::ReadySpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, false)),
+            (RowKey::AloneSpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, true)),
+            (RowKey::LevelSpans(id, number, at), Row::Spans(row)) => {
+                (id, Part::Level(number, at, row))
+            }
+            (RowKey::PrioritySpans(id, at), Row::Spans(row)) => (id, Part::Priorities(at, row)),
+            (RowKey::LeftSpans(id, at), Row::Spans(row)) => (id, Part::Left(at, row)),
+            (RowKey::Lease(id, at), Row::Lease(row)) => (id, Part::Lease(at, row)),
+            (RowKey::ReturnedSpans(id, at), Row::Spans(row)) => (id, Part::Returned(at, row)),
+            (RowKey::DelayedSpans(id, at), Row::Spans(row)) => (id, Part::Delayed(at, row)),
+            (RowKey::ScheduledSpans(id, at), Row::Spans(row)) => (id, Part::Scheduled(at, row)),
+            (RowKey::ExpirySpans(id, at), Row::Spans(row)) => (id, Part::Expiries(at, row)),
+            (RowKey::Parked(id, at), Row::Parked(row)) => (id, Part::Parked(at, row)),
+            (RowKey::Deaths(id, at), Row::Deaths(deaths)) => (id, Part::Deaths(at, deaths)),
+            (RowKey::SettledSpans(id, bucket, at), Row::Spans(row)) => {
+                (id, Part::Settled(bucket, at, row))
+            }
+            (RowKey::Attempt(id, number), Row::Attempt(row)) => (id, Part::Attempt(number, row)),
+            _ => return false,
+        };
+        // Put in at once, since there may be many: their queue mostly came before them. Only a lease needs its session.
+        if !matches!(part, Part::Lease(..)) && self.state.queues.contains_key(&queue) {
+            return put_part(&mut self.state, queue, part);
+        }
+        self.messages.push((queue, part));
+        true
+    }
+
+    /// The state of all rows.
+    ///
+    /// # Errors
+    /// If they are not the rows of one state.
+    pub fn finish(mut self) -> Result<State, RestoreError> {
+        let error = |what: &str| RestoreError {
+            reason: format!("the rows are no state: {what}"),
+        };
+        let Some(meta) = self.meta else {
+            return Err(error("the row of the cluster is missing"));
+        };
+        if meta.version > STATE_VERSION {
+            let found = meta.version;
+            return Err(RestoreError {
+                reason: format!(
+                    "the state has version {found}, this program knows up to {STATE_VERSION}: start the release of the other nodes"
+                ),
+            });
+        }
+        let state = &mut self.state;
+        set_meta(state, meta);
+        for id in state.queues.keys().copied().collect::<Vec<_>>() {
+            if id >= state.next_queue || !index_queue(state, id) {
+                return Err(error("a queue has no namespace, or not its name alone"));
+            }
+            put_allowance(state, id);
+            put_ending(state, id);
+        }
+        for id in state.producers.keys().copied().collect::<Vec<_>>() {
+            if !index_producer(state, id) {
+                return Err(error("a producer has no namespace, or not its name alone"));
+            }
+        }
+        for id in state.exchanges.keys().copied().collect::<Vec<_>>() {
+            if id >= state.next_exchange || !index_exchange(state, id) {
+                return Err(error("an exchange has no namespace, or not its name alone"));
+            }
+        }
+        for (id, number, binding) in self.bindings {
+            if !put_binding(state, id, number, binding) {
+                return Err(error("a binding has no ends, or is there twice"));
+            }
+        }
+        if !state.labels_have_owners() {
+            return Err(error("labels belong to nothing"));
+        }
+        for (id, chunk, stored) in self.chunks {
+            let producer = state.producers.get_unmarked(&id);
+            if !producer.is_some_and(|producer| producer.chunks.load(chunk, stored)) {
+                return Err(error("a chunk has no producer, or is there twice"));
+            }
+        }
+        for (id, session) in self.sessions {
+            if !put_session(state, id, session) {
+                return Err(error(
+                    "a session has no queue, or not its place there alone",
+                ));
+            }
+        }
+        for (id, part) in self.messages {
+            if !put_part(state, id, part) {
+                return Err(error("a row has no queue or session, or is there twice"));
+            }
+        }
+        for queue in state.queues.values_mut() {
+            if !queue.derive(&mut state.context.live) {
+                return Err(error("the messages of a queue contradict each other"));
+            }
+        }
+        state.count_held_bytes();
+        for id in state.queues.keys().copied().collect::<Vec<_>>() {
+            state.wait_for_target(id);
+            state.note_overfull(id);
+            if let Some(queue) = state.queues.get_mut(&id) {
+                queue.first_expired(&mut state.context);
+            }
+        }
+        Ok(self.state)
+    }
+}
+
+fn set_meta(state: &mut State, meta: MetaRow) {
+    state.applied_index = meta.applied_index;
+    state.context.lease_now = meta.lease_now;
+    state.context.wall_now = meta.wall_now;
+    state.digest = meta.digest;
+    state.context.version = meta.version;
+    state.bootstrap = meta.bootstrap;
+    state.context.hash_seed = meta.bootstrap.map_or(0, |(_, seed)| seed);
+    state.next_queue = meta.next_queue;
+    state.next_exchange = meta.next_exchange;
+    state.next_job = meta.next_job;
+    state.next_message_id = meta.next_message_id;
+    state.unroutable = meta.unroutable;
+    state.requests.reprieve = meta.reprieve;
+}
+
+fn index_queue(state: &mut State, id: QueueId) -> bool {
+    let Some(queue) = state.queues.get(&id) else {
+        return false;
+    };
+    let Some(namespace) = state.namespaces.get_unmarked(&*queue.namespace) else {
+        return false;
+    };
+    let name = queue.name.clone().into();
+    namespace.queues.insert(name, id).is_none()
+}
+
+fn index_exchange(state: &mut State, id: ExchangeId) -> bool {
+    let Some(row) = state.exchanges.get(&id).map(|exchange| &exchange.row) else {
+        return false;
+    };
+    let (alternate, name) = (row.alternate, row.name.clone());
+    let Some(namespace) = state.namespaces.get_unmarked(&row.namespace) else {
+        return false;
+    };
+    let is_alone = namespace.exchanges.insert(name, id).is_none();
+    let has_alternate = alternate.is_none_or(|to| state.exchanges.get(&to).is_some());
+    state.arrows.add_alternate(id, alternate);
+    is_alone && has_alternate
+}
+
+fn put_binding(state: &mut State, id: ExchangeId, number: u64, binding: BindingRow) -> bool {
+    let to = binding.to;
+    let is_there = match to {
+        RouteTarget::Queue(queue) => state.queues.contains_key(&queue),
+        RouteTarget::Exchange(exchange) => state.exchanges.get(&exchange).is_some(),
+    };
+    let Some(exchange) = state.exchanges.get_unmarked(&id).filter(|_| is_there) else {
+        return false;
+    };
+    state.arrows.add(id, number, to);
+    state.binding_count = state.binding_count.saturating_add(1);
+    exchange.load(number, binding)
+}
+
+fn index_producer(state: &mut State, id: ProducerId) -> bool {
+    let Some(producer) = state.producers.get(&id) else {
+        return false;
+    };
+    let row = &producer.row;
+    let Some(namespace) = state.namespaces.get_unmarked(&row.namespace) else {
+        return false;
+    };
+    namespace.producers.insert(id);
+    match row.rests {
+        true => state.resting_producers = state.resting_producers.saturating_add(1),
+        false => drop(state.producer_uses.insert((row.used_at, id))),
+    }
+    if row.name.is_some() {
+        state.named_producers = state.named_producers.saturating_add(1);
+    }
+    match &row.name {
+        Some(name) => {
+            let names = &mut namespace.producer_names;
+            names.insert(name.clone(), id).is_none()
+        }
+        None => true,
+    }
+}
+
+/// The timer of a queue whose rate allowed nothing when it was stored.
+fn put_allowance(state: &mut State, id: QueueId) {
+    let queue = state.queues.get(&id);
+    let allowance = queue.and_then(|queue| queue.group.allowance.as_deref());
+    if let Some(until) = allowance.and_then(|allowance| allowance.until) {
+        state.context.timers.insert((until, Timer::Allowance(id)));
+    }
+}
+
+/// The time of a queue that ends by itself.
+fn put_ending(state: &mut State, id: QueueId) {
+    let queue = state.queues.get(&id);
+    if let Some(unused_at) = queue.and_then(|queue| queue.unused_at()) {
+        state.context.ends.insert((unused_at, id));
+    }
+}
+
+fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
+    let Some(queue) = state.queues.get_mut(&session.row.queue) else {
+        return false;
+    };
+    queue.group.sessions.insert(id);
+    if let Some(lapse) = session.row.lapse {
+        queue.group.lapsed.insert(lapse.last_fence, (id, lapse));
+    }
+    if session.row.alone == Alone::Waits {
+        let kept_free = queue.group.kept_free.as_deref_mut();
+        let Some(kept_free) = kept_free.filter(|kept_free| kept_free.consumer.is_none()) else {
+            return false;
+        };
+        let timer = Timer::KeptFree(queue.id);
+        state.context.timers.insert((kept_free.until, timer));
+        kept_free.consumer = Some(id);
+    }
+    if let Some(until) = session.row.grace_until {
+        state.context.timers.insert((until, Timer::Grace(id)));
+    }
+    if let Some(place) = Place::of(&session.row)
+        && queue.group.line.insert(place, id).is_some()
+    {
+        return false;
+    }
+    state.context.sessions.load(id, session)
+}
+
+fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
+    let Some(queue) = state.queues.get_mut(&id) else {
+        return false;
+    };
+    let (messages, group) = (&mut queue.messages, &mut queue.group);
+    let context = &mut state.context;
+    match part {
+        Part::Runs(at, stored) => messages.runs.load(at, &stored, messages.next_offset),
+        Part::Ready(at, row, alone) => group.ready.load(at, &row, alone),
+        Part::Level(number, at, row) => group.ready.load_level(number, at, &row),
+        Part::Priorities(at, row) => messages.priorities.load(at, &row),
+        Part::Left(at, row) => group.left.load(at, &row),
+        Part::Lease(at, row) => {
+            context.timers.insert((row.deadline, Timer::Lease(id, at)));
+            if let Some(holder) = row.session {
+                let session = context.sessions.get_unmarked(&holder);
+                let Some(session) = session.filter(|session| session.row.queue == id) else {
+                    return false;
+                };
+                session.held = session.held.saturating_add(u64::from(row.count));
+                session.last_fence = session.last_fence.max(row.last_fence());
+                session.leases.insert(at);
+            }
+            group.leases.load(at, row)
+        }
+        Part::Returned(at, row) => group.returned.load(at, &row),
+        Part::Delayed(at, row) => {
+            for span in &row {
+                let first = at.plus(u64::from(span.at));
+                let due = LeaseTime(span.value);
+                context.timers.insert((due, Timer::Delay(id, first)));
+            }
+            group.delayed.load(at, &row)
+        }
+        Part::Scheduled(at, row) => {
+            let (scheduled, times) = (&mut group.scheduled, &mut context.scheduled);
+            scheduled.load(at, &row, id, times)
+        }
+        Part::Expiries(at, row) => {
+            let (expiries, times) = (&mut messages.expiries, &mut context.expiries);
+            expiries.load(at, &row, id, times)
+        }
+        Part::Parked(at, row) => group.parked.load(at, row),
+        Part::Deaths(at, deaths) => messages.deaths.load(at, deaths),
+        Part::Settled(bucket, at, row) => {
+            let due = crate::group::settled::forgotten_at(bucket);
+            context.cleanups.insert((due, Cleanup::Settled(id, bucket)));
+            let settled = group.settled.entry(bucket).or_default();
+            settled.load(at, &row)
+        }
+        Part::Attempt(number, row) => {
+            let due = crate::group::attempts::forgotten_at(&row);
+            context.cleanups.insert((due, Cleanup::Attempt(id, number)));
+            group.attempts.load(number, row)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::vec;
+
+    use super::*;
+    use crate::stories::script::*;
+
+    #[test]
+    fn spans_that_overlap_are_no_state() {
+        let mut script = Script::with_queues(&["q"]);
+        script.run(publish("q", 300));
+        let mut rows = script.state.rows();
+        let queue = script.queue("q").id;
+        let key = RowKey::ReadySpans(queue, Offset(256));
+        let span = StoredSpan {
+            at: 0,
+            count: 1,
+            value: 0,
+        };
+        rows.push((key, Row::Spans(vec![span])));
+        assert!(State::restore(rows).is_err());
+    }
+}

@@ -1,0 +1,180 @@
+//! The state to its rows: all of them, or those that changed. `restore` reads them back.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use crate::data::row::{MetaRow, Row, RowKey};
+use crate::state::State;
+
+impl State {
+    /// All rows, in the order of their keys.
+    #[must_use]
+    pub fn rows(&self) -> Vec<(RowKey, Row)> {
+        let mut rows = Vec::new();
+        rows.push((RowKey::Meta, self.meta_row()));
+        for (name, namespace) in self.namespaces.iter() {
+            let row = Row::Namespace(namespace.row);
+            rows.push((RowKey::Namespace(name.clone()), row));
+        }
+        for (id, producer) in self.producers.iter() {
+            rows.push((RowKey::Producer(*id), Row::Producer(producer.row.clone())));
+            for (chunk, stored) in producer.chunks.iter() {
+                let row = Row::ProducerChunk(stored.clone());
+                rows.push((RowKey::ProducerChunk(*id, *chunk), row));
+            }
+        }
+        for (id, session) in self.context.sessions.iter() {
+            rows.push((RowKey::Session(*id), Row::Session(session.row)));
+        }
+        for queue in self.queues.values() {
+            queue.rows(&mut rows);
+        }
+        for (id, node) in self.nodes.iter() {
+            rows.push((RowKey::Node(*id), Row::Node(*node)));
+        }
+        for (id, exchange) in self.exchanges.iter() {
+            rows.push((RowKey::Exchange(*id), Row::Exchange(exchange.row.clone())));
+            for (number, binding) in exchange.bindings.iter() {
+                let row = Row::Binding(binding.clone());
+                rows.push((RowKey::Binding(*id, *number), row));
+            }
+        }
+        for (id, job) in self.jobs.iter() {
+            rows.push((RowKey::Job(*id), Row::Job(job.clone())));
+        }
+        for (chunk, requests) in self.requests.chunks.iter() {
+            let row = Row::Requests(requests.clone());
+            rows.push((RowKey::Requests(*chunk), row));
+        }
+        rows.extend(self.labels.rows());
+        rows.sort_by(|a, b| a.0.cmp(&b.0));
+        rows
+    }
+
+    /// How many queues have rows in the next [`State::drain_changes`].
+    #[must_use]
+    pub fn changed_queues(&self) -> usize {
+        self.context.dirty.len()
+    }
+
+    /// Tells the rows that are different from those at the last call (`None` = gone), each once, in any
+    /// order. What came and went in between does not appear.
+    pub fn drain_changes(&mut self, tell: impl FnMut(RowKey, Option<Row>)) {
+        self.drain_some_changes(usize::MAX, tell);
+    }
+
+    /// The same for up to `rows_max` of them; whether these were all. Entries may be applied between two calls, and a row may then be told
+    /// again. What was told adds up to a state only when a call answers true.
+    pub fn drain_some_changes(
+        &mut self,
+        rows_max: usize,
+        mut tell: impl FnMut(RowKey, Option<Row>),
+    ) -> bool {
+        // What is gone may have come again, so nothing else has room before all of that is told.
+        let all_gone = &mut self.context.gone;
+        let gone = match all_gone.len().saturating_sub(rows_max) {
+            0 => core::mem::take(all_gone),
+            later => all_gone.split_off(later),
+        };
+        let room = &mut (rows_max - gone.len());
+        let mut gone: BTreeSet<RowKey> = gone.into_iter().collect();
+        let mut tell_new = |key: RowKey, row| {
+            if !gone.is_empty() {
+                gone.remove(&key);
+            }
+            tell(key, row);
+        };
+        self.namespaces.drain_dirty(room, |name, namespace| {
+            let row = namespace.map(|namespace| Row::Namespace(namespace.row));
+            tell_new(RowKey::Namespace(name.clone()), row);
+        });
+        self.drain_producers(room, &mut tell_new);
+        self.drain_exchanges(room, &mut tell_new);
+        self.labels.drain_changes(room, &mut tell_new);
+        self.context.sessions.drain_dirty(room, |id, session| {
+            let row = session.map(|session| Row::Session(session.row));
+            tell_new(RowKey::Session(*id), row);
+        });
+        self.nodes.drain_dirty(room, |id, node| {
+            tell_new(RowKey::Node(*id), node.map(|node| Row::Node(*node)));
+        });
+        self.jobs.drain_dirty(room, |id, job| {
+            tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));
+        });
+        self.requests.chunks.drain_dirty(room, |chunk, requests| {
+            let row = requests.map(|requests| Row::Requests(requests.clone()));
+            tell_new(RowKey::Requests(*chunk), row);
+        });
+        while *room > 0
+            && let Some(id) = self.context.dirty.first()
+        {
+            let queue = self.queues.get_mut(id);
+            if queue.is_none_or(|queue| queue.drain_changes(room, &mut tell_new)) {
+                self.context.dirty.pop_first();
+            }
+        }
+        let is_all = *room > 0;
+        if is_all && core::mem::take(&mut self.meta_dirty) {
+            tell_new(RowKey::Meta, Some(self.meta_row()));
+        }
+        gone.into_iter().for_each(|key| tell(key, None));
+        is_all
+    }
+
+    /// Chunks are found by their producer, so that stays changed until they are told.
+    fn drain_producers(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+        while let Some(id) = self.producers.first_dirty() {
+            if let Some(producer) = self.producers.get_unmarked(&id) {
+                producer.chunks.drain_dirty(room, |chunk, stored| {
+                    let row = stored.map(|stored| Row::ProducerChunk(stored.clone()));
+                    tell(RowKey::ProducerChunk(id, *chunk), row);
+                });
+            }
+            if *room == 0 {
+                return;
+            }
+            *room -= 1;
+            self.producers.drain_dirty(&mut 1, |_, producer| {
+                let row = producer.map(|producer| Row::Producer(producer.row.clone()));
+                tell(RowKey::Producer(id), row);
+            });
+        }
+    }
+
+    /// The same with bindings and their exchange.
+    fn drain_exchanges(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+        while let Some(id) = self.exchanges.first_dirty() {
+            if let Some(exchange) = self.exchanges.get_unmarked(&id) {
+                exchange.bindings.drain_dirty(room, |number, binding| {
+                    let row = binding.map(|binding| Row::Binding(binding.clone()));
+                    tell(RowKey::Binding(id, *number), row);
+                });
+            }
+            if *room == 0 {
+                return;
+            }
+            *room -= 1;
+            self.exchanges.drain_dirty(&mut 1, |_, exchange| {
+                let row = exchange.map(|exchange| Row::Exchange(exchange.row.clone()));
+                tell(RowKey::Exchange(id), row);
+            });
+        }
+    }
+
+    fn meta_row(&self) -> Row {
+        Row::Meta(MetaRow {
+            applied_index: self.applied_index,
+            lease_now: self.context.lease_now,
+            wall_now: self.context.wall_now,
+            digest: self.digest,
+            version: self.context.version,
+            bootstrap: self.bootstrap,
+            next_queue: self.next_queue,
+            next_exchange: self.next_exchange,
+            next_job: self.next_job,
+            next_message_id: self.next_message_id,
+            unroutable: self.unroutable,
+            reprieve: self.requests.reprieve,
+        })
+    }
+}

@@ -1,0 +1,163 @@
+//! What whoever changes a queue needs besides it: clocks, sessions, timers, live bodies, and the events
+//! of the entry.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::collections::deadlines::QueueTimes;
+use crate::collections::tracked::Tracked;
+use crate::data::event::{Event, GivenUp};
+use crate::data::id::{LeaseTime, Offset, QueueId, SessionId, WallTime};
+use crate::data::row::RowKey;
+use crate::dead_letters::give_up::DeathReason;
+use crate::delivery::session::Session;
+use crate::messages::live_counts::LiveCounts;
+
+/// What falls due by lease time. Due at once: in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Timer {
+    /// The leases of the range that begins here end.
+    Lease(QueueId, Offset),
+    /// A delayed message is ready.
+    Delay(QueueId, Offset),
+    /// A session without connection ends.
+    Grace(SessionId),
+    /// A consumer of the queue was kept free for long enough.
+    KeptFree(QueueId),
+    /// The queue's rate allows a delivery again.
+    Allowance(QueueId),
+}
+
+/// What is forgotten by lease time. Nobody sees it happen, since whoever asks compares times; so
+/// it needs no ticks and is done when an entry comes by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cleanup {
+    /// A bucket of settled messages.
+    Settled(QueueId, u64),
+    /// A receive attempt.
+    Attempt(QueueId, u64),
+}
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct ApplyContext {
+    /// Of the state machine; 0 before bootstrap.
+    pub(crate) version: u32,
+    pub(crate) lease_now: LeaseTime,
+    pub(crate) wall_now: WallTime,
+    pub(crate) hash_seed: u64,
+    pub(crate) sessions: Tracked<SessionId, Session>,
+    /// Exact: an entry goes with its cause.
+    pub(crate) timers: BTreeSet<(LeaseTime, Timer)>,
+    /// When queues end unless somebody uses them; exact too.
+    pub(crate) ends: BTreeSet<(LeaseTime, QueueId)>,
+    /// Exact too.
+    pub(crate) cleanups: BTreeSet<(LeaseTime, Cleanup)>,
+    /// When messages that were published with a delay are ready.
+    pub(crate) scheduled: QueueTimes,
+    /// When ready messages expire.
+    pub(crate) expiries: QueueTimes,
+    /// How many more may expire in this entry.
+    pub(crate) expired_left: usize,
+    /// How many more than these, in queues that have not had their share.
+    pub(crate) expired_besides_left: usize,
+    /// How many have expired in this entry, by queue.
+    pub(crate) expired: BTreeMap<QueueId, usize>,
+    /// Queues that go on handing out when the next entry begins.
+    pub(crate) handing_out: BTreeSet<QueueId>,
+    /// How many more may be given up in this entry because queues hold too much.
+    pub(crate) shed_left: usize,
+    /// By how many publishes may still raise that.
+    pub(crate) shed_besides_left: usize,
+    pub(crate) live: LiveCounts,
+    /// Of the entry being applied.
+    pub(crate) events: Vec<Event>,
+    /// Queues that may have to hand out messages after the present command or timer.
+    pub(crate) to_hand_out: Touched,
+    /// Queues changed by the present entry.
+    pub(crate) touched: Touched,
+    /// Queues changed since rows were last drained.
+    pub(crate) dirty: BTreeSet<QueueId>,
+    /// Stored rows whose owner is gone since.
+    pub(crate) gone: Vec<RowKey>,
+    /// The first broken invariant; the node stops at the end of the entry.
+    pub(crate) broken: Option<String>,
+}
+
+impl ApplyContext {
+    /// Whether the cluster decides by this version already.
+    pub(crate) fn has(&self, version: u32) -> bool {
+        self.version >= version
+    }
+
+    /// Notes that a queue is about to change.
+    pub(crate) fn touch(&mut self, queue: QueueId) {
+        self.to_hand_out.note(queue);
+        self.touched.note(queue);
+    }
+
+    /// Tells that a queue gave messages up.
+    pub(crate) fn tell_given_up(
+        &mut self,
+        queue: QueueId,
+        count: u64,
+        reason: DeathReason,
+        fate: GivenUp,
+    ) {
+        if let Some(Event::GivenUp {
+            queue: its_queue,
+            count: its_count,
+            reason: its_reason,
+            fate: its_fate,
+        }) = self.events.last_mut()
+            && (*its_queue, *its_reason, *its_fate) == (queue, reason, fate)
+        {
+            *its_count = its_count.saturating_add(count);
+            return;
+        }
+        self.events.push(Event::GivenUp {
+            queue,
+            count,
+            reason,
+            fate,
+        });
+    }
+
+    /// Notes a broken invariant. Code goes on as if nothing happened; the entry is never answered.
+    pub(crate) fn halt(&mut self, reason: &str) {
+        if self.broken.is_none() {
+            self.broken = Some(String::from(reason));
+        }
+    }
+}
+
+/// Queues to look at once, in the order of their ids; noting one that was just noted is cheap.
+#[derive(Default)]
+pub(crate) struct Touched {
+    ids: Vec<QueueId>,
+}
+
+impl Touched {
+    fn note(&mut self, queue: QueueId) {
+        if self.ids.last() != Some(&queue) {
+            self.ids.push(queue);
+        }
+    }
+
+    /// All of them, to be given back with [`Touched::reuse`]. It is empty now.
+    pub(crate) fn take(&mut self) -> Vec<QueueId> {
+        let mut ids = core::mem::take(&mut self.ids);
+        ids.sort_unstable();
+        ids.dedup();
+        ids
+    }
+
+    /// Keeps the memory of a list that was taken, for the next ones.
+    pub(crate) fn reuse(&mut self, mut ids: Vec<QueueId>) {
+        if self.ids.is_empty() {
+            ids.clear();
+            self.ids = ids;
+        }
+    }
+}

@@ -1,0 +1,503 @@
+//! The running digest: by it replicas find out that they disagree.
+//!
+//! It folds every answer and event of every entry, in order, and the clocks after it. No
+//! cryptography: replicas may be wrong, they do not cheat.
+
+use crate::data::event::{Event, GivenUp, SessionEnd};
+use crate::data::history::Death;
+use crate::data::id::{LeaseTime, Owner, Position, WallTime};
+use crate::data::outcome::{Outcome, Rejection, SettleStatus};
+use crate::dead_letters::give_up::DeathReason;
+use crate::queue::grant::Grant;
+
+/// A digest with one more word in it.
+#[must_use]
+pub fn word(digest: u64, word: u64) -> u64 {
+    let mixed = (digest.rotate_left(5) ^ word).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    mixed ^ (mixed >> 32)
+}
+
+/// A digest with bytes in it, and how many they are.
+#[must_use]
+pub fn bytes(digest: u64, bytes: &[u8]) -> u64 {
+    let digest = word(digest, bytes.len() as u64);
+    bytes.chunks(8).fold(digest, |digest, chunk| {
+        let packed = chunk
+            .iter()
+            .fold(0, |sum, byte| sum << 8 | u64::from(*byte));
+        word(digest, packed)
+    })
+}
+
+/// The digest after an entry: from the one before it, what the entry answered and what happened.
+/// The state machine also folds in the seed of its hashes when a `Bootstrap` sets it, before the
+/// entry's own answers: `word(digest, hash_seed)`.
+#[must_use]
+pub fn after_entry(
+    before: u64,
+    index: u64,
+    clocks: (LeaseTime, WallTime),
+    outcomes: &[Outcome],
+    events: &[Event],
+) -> u64 {
+    let mut fold = Fold(before);
+    fold.word(index);
+    fold.word(clocks.0.0);
+    fold.word(clocks.1.0);
+    fold.each(outcomes, Fold::outcome);
+    fold.each(events, Fold::event);
+    fold.0
+}
+
+struct Fold(u64);
+
+impl Fold {
+    fn word(&mut self, value: u64) {
+        self.0 = word(self.0, value);
+    }
+
+    fn wide(&mut self, value: u128) {
+        self.word(value as u64);
+        self.word((value >> 64) as u64);
+    }
+
+    fn text(&mut self, text: &str) {
+        self.0 = bytes(self.0, text.as_bytes());
+    }
+
+    fn each<T>(&mut self, items: &[T], fold: impl Fn(&mut Self, &T)) {
+        self.word(items.len() as u64);
+        for item in items {
+            fold(self, item);
+        }
+    }
+
+    fn position(&mut self, position: Position) {
+        self.word(position.index);
+        self.word(u64::from(position.place));
+    }
+
+    fn owner(&mut self, owner: Owner) {
+        self.word(owner.node.0);
+        self.word(owner.boot.0);
+        self.word(owner.connection);
+    }
+
+    fn reason(&mut self, reason: DeathReason) {
+        self.word(match reason {
+            DeathReason::Rejected => 0,
+            DeathReason::MaxDeliveries => 1,
+            DeathReason::Expired => 2,
+            DeathReason::MaxLength => 3,
+        });
+    }
+
+    fn death(&mut self, death: &Death) {
+        self.text(&death.queue);
+        self.reason(death.reason);
+        self.word(death.count);
+        self.word(death.first_time.0);
+        self.word(death.last_time.0);
+        self.text(&death.routing_key);
+    }
+
+    fn grant(&mut self, grant: &Grant) {
+        self.word(grant.queue.0);
+        self.word(grant.first_offset.0);
+        self.word(u64::from(grant.count));
+        self.word(grant.first_fence.0);
+        self.word(grant.first_message_id.0);
+        self.position(grant.body.position);
+        self.word(u64::from(grant.body.item));
+        self.word(u64::from(grant.delivery_count));
+        self.word(grant.deadline.0);
+        self.word(grant.published_at.0);
+        self.each(&grant.deaths, Self::death);
+    }
+
+    fn outcome(&mut self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Done => self.word(0),
+            Outcome::Rejected(rejection) => {
+                self.word(1);
+                self.rejection(rejection);
+            }
+            Outcome::Queue {
+                id,
+                revision,
+                created,
+            } => {
+                self.word(2);
+                self.word(id.0);
+                self.word(*revision);
+                self.word(u64::from(*created));
+            }
+            Outcome::Deleted { messages, bindings } => {
+                self.word(3);
+                self.word(*messages);
+                // Before there were bindings, none was counted.
+                if *bindings > 0 {
+                    self.word(*bindings);
+                }
+            }
+            Outcome::Declared { created } => {
+                self.word(11);
+                self.word(u64::from(*created));
+            }
+            Outcome::Unbound { bindings } => {
+                self.word(12);
+                self.word(*bindings);
+            }
+            Outcome::Purged { messages, rest } => {
+                self.word(4);
+                self.word(*messages);
+                // A purge that is done counts as it did before there were others.
+                if let Some(rest) = rest {
+                    self.word(rest.queue.0);
+                    self.word(rest.below.0);
+                }
+            }
+            Outcome::PartlyDeleted { messages, bindings } => {
+                self.word(16);
+                self.word(*messages);
+                self.word(*bindings);
+            }
+            Outcome::Job { id } => {
+                self.word(10);
+                self.word(id.0);
+            }
+            Outcome::Moved { moved, left } => {
+                self.word(13);
+                self.word(*moved);
+                self.word(*left);
+            }
+            Outcome::Cancelled { missing } => {
+                self.word(14);
+                self.each(missing, |fold, id| fold.word(id.0));
+            }
+            Outcome::LeasesEnded { messages, more } => {
+                self.word(15);
+                self.word(*messages);
+                self.word(u64::from(*more));
+            }
+            Outcome::Producer {
+                id,
+                epoch,
+                last_sequence,
+            } => {
+                self.word(5);
+                self.wide(id.0);
+                self.word(u64::from(*epoch));
+                self.word(*last_sequence);
+            }
+            Outcome::Published { accepted, refused } => {
+                self.word(6);
+                self.each(accepted, |fold, range| {
+                    fold.word(u64::from(range.first_item));
+                    fold.word(u64::from(range.count));
+                    fold.word(range.first_message_id.0);
+                    fold.word(u64::from(range.queues));
+                    fold.word(u64::from(range.duplicate));
+                });
+                self.each(refused, |fold, item| {
+                    fold.word(u64::from(item.item));
+                    fold.rejection(&item.rejection);
+                });
+            }
+            Outcome::Received { grants } => {
+                self.word(7);
+                self.each(grants, Self::grant);
+            }
+            Outcome::Attached {
+                queue,
+                resumed,
+                held,
+            } => {
+                self.word(8);
+                self.word(queue.0);
+                self.word(u64::from(*resumed));
+                self.each(held, Self::grant);
+            }
+            Outcome::Settled { exceptions } => {
+                self.word(9);
+                self.each(exceptions, |fold, exception| {
+                    fold.word(u64::from(exception.range));
+                    fold.word(exception.first_offset.0);
+                    fold.word(u64::from(exception.count));
+                    fold.word(match exception.status {
+                        SettleStatus::AlreadySettled => 0,
+                        SettleStatus::LeaseLost => 1,
+                        SettleStatus::NotFound => 2,
+                        SettleStatus::Invalid => 3,
+                    });
+                });
+            }
+        }
+    }
+
+    fn rejection(&mut self, rejection: &Rejection) {
+        match rejection {
+            Rejection::NotBootstrapped => self.word(0),
+            Rejection::AlreadyBootstrapped => self.word(1),
+            Rejection::VersionTooLow { current } => {
+                self.word(2);
+                self.word(u64::from(*current));
+            }
+            Rejection::InvalidField { field, must } => {
+                self.word(3);
+                self.text(field);
+                self.text(must);
+            }
+            Rejection::InvalidName { field, must } => {
+                self.word(4);
+                self.text(field);
+                self.text(must);
+            }
+            Rejection::NamespaceNotFound { namespace } => {
+                self.word(5);
+                self.text(namespace);
+            }
+            Rejection::NamespaceNotEmpty { queues, exchanges } => {
+                self.word(6);
+                self.word(*queues);
+                if *exchanges > 0 {
+                    self.word(*exchanges);
+                }
+            }
+            Rejection::QueueNotFound { namespace, queue } => {
+                self.word(7);
+                self.text(namespace);
+                self.text(queue);
+            }
+            Rejection::QueueExists { differs } => {
+                self.word(8);
+                self.each(differs, |fold, name| fold.text(name));
+            }
+            Rejection::QueueNotEmpty { messages } => {
+                self.word(9);
+                self.word(*messages);
+            }
+            Rejection::RevisionMismatch { current } => {
+                self.word(10);
+                self.word(*current);
+            }
+            Rejection::Unroutable {
+                exchange,
+                routing_key,
+            } => {
+                self.word(11);
+                self.text(routing_key);
+                if !exchange.is_empty() {
+                    self.text(exchange);
+                }
+            }
+            Rejection::ProducerFenced { current_epoch } => {
+                self.word(12);
+                self.word(u64::from(*current_epoch));
+            }
+            Rejection::UnknownProducer => self.word(13),
+            Rejection::SequenceReused { sequence } => {
+                self.word(14);
+                self.word(*sequence);
+            }
+            Rejection::OutOfSequence { expected } => {
+                self.word(15);
+                self.word(*expected);
+            }
+            Rejection::BatchRefused => self.word(16),
+            Rejection::TooMany { what, limit } => {
+                self.word(17);
+                self.text(what);
+                self.word(*limit);
+            }
+            Rejection::SessionNotFound => self.word(18),
+            Rejection::NodeIdUsed { node, retired } => {
+                self.word(19);
+                self.word(node.0);
+                self.word(u64::from(*retired));
+            }
+            Rejection::ExchangeNotFound {
+                namespace,
+                exchange,
+            } => {
+                self.word(20);
+                self.text(namespace);
+                self.text(exchange);
+            }
+            Rejection::ExchangeExists { differs } => {
+                self.word(21);
+                self.each(differs, |fold, name| fold.text(name));
+            }
+            Rejection::ExchangeInUse { by, bindings } => {
+                self.word(22);
+                self.each(by, |fold, name| fold.text(name));
+                self.word(*bindings);
+            }
+            Rejection::BindingNotFound => self.word(23),
+            Rejection::RoutingCycle { through } => {
+                self.word(24);
+                self.each(through, |fold, name| fold.text(name));
+            }
+            Rejection::TooManyCopies { limit } => {
+                self.word(25);
+                self.word(*limit);
+            }
+            Rejection::QueueFull { queue, never_fits } => {
+                self.word(26);
+                self.text(queue);
+                self.word(u64::from(*never_fits));
+            }
+            Rejection::LimitTooLow { field, there } => {
+                self.word(27);
+                self.text(field);
+                self.word(*there);
+            }
+            Rejection::DeadLetterNotFound => self.word(28),
+            Rejection::JobNotFound { job } => {
+                self.word(29);
+                self.word(job.0);
+            }
+            Rejection::JobEnded { job } => {
+                self.word(30);
+                self.word(job.0);
+            }
+            Rejection::JobElsewhere => self.word(31),
+            Rejection::ProducerExists {
+                name,
+                last_sequence,
+            } => {
+                self.word(32);
+                self.text(name);
+                self.word(*last_sequence);
+            }
+            Rejection::ProducerNotFound { name } => {
+                self.word(33);
+                self.text(name);
+            }
+            Rejection::RequestReused => self.word(34),
+            Rejection::QueueIsExclusive { queue } => {
+                self.word(35);
+                self.text(queue);
+            }
+        }
+    }
+
+    fn event(&mut self, event: &Event) {
+        match event {
+            Event::Delivered {
+                session,
+                owner,
+                grant,
+            } => {
+                self.word(0);
+                self.wide(session.0);
+                self.owner(*owner);
+                self.grant(grant);
+            }
+            Event::LeasesLost {
+                session,
+                owner,
+                queue,
+                first_offset,
+                count,
+            } => {
+                self.word(1);
+                self.wide(session.0);
+                self.owner(*owner);
+                self.word(queue.0);
+                self.word(first_offset.0);
+                self.word(u64::from(*count));
+            }
+            Event::SessionEnded {
+                session,
+                owner,
+                why,
+            } => {
+                self.word(2);
+                self.wide(session.0);
+                self.owner(*owner);
+                self.word(match why {
+                    SessionEnd::Closed => 0,
+                    SessionEnd::GraceOver => 1,
+                    SessionEnd::QueueDeleted => 2,
+                });
+            }
+            Event::SessionMoved { session, from } => {
+                self.word(3);
+                self.wide(session.0);
+                self.owner(*from);
+            }
+            Event::Ready { queue } => {
+                self.word(4);
+                self.word(queue.0);
+            }
+            Event::GivenUp {
+                queue,
+                count,
+                reason,
+                fate,
+            } => {
+                self.word(6);
+                self.word(queue.0);
+                self.word(*count);
+                self.reason(*reason);
+                self.word(match fate {
+                    GivenUp::DeadLettered => 0,
+                    GivenUp::Parked => 1,
+                    GivenUp::Dropped => 2,
+                });
+            }
+            Event::RemovedUnused {
+                namespace,
+                name,
+                count,
+            } => {
+                self.word(7);
+                self.text(namespace);
+                self.text(name);
+                self.word(*count);
+            }
+            Event::QueueDeleted {
+                queue,
+                namespace,
+                name,
+            } => {
+                self.word(5);
+                self.word(queue.0);
+                self.text(namespace);
+                self.text(name);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::id::QueueId;
+
+    fn of(index: u64, outcomes: &[Outcome], events: &[Event]) -> u64 {
+        after_entry(1, index, (LeaseTime(2), WallTime(3)), outcomes, events)
+    }
+
+    fn deleted(messages: u64, bindings: u64) -> Outcome {
+        Outcome::Deleted { messages, bindings }
+    }
+
+    #[test]
+    fn everything_counts() {
+        let digests = [
+            of(1, &[], &[]),
+            of(2, &[], &[]),
+            of(1, &[Outcome::Done], &[]),
+            of(1, &[deleted(0, 0)], &[]),
+            of(1, &[deleted(1, 0)], &[]),
+            of(1, &[deleted(0, 1)], &[]),
+            of(1, &[], &[Event::Ready { queue: QueueId(1) }]),
+            of(1, &[], &[Event::Ready { queue: QueueId(2) }]),
+        ];
+        let distinct: alloc::collections::BTreeSet<u64> = digests.into_iter().collect();
+        assert_eq!(distinct.len(), digests.len());
+        assert_eq!(of(1, &[Outcome::Done], &[]), of(1, &[Outcome::Done], &[]));
+    }
+}

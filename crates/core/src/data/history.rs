@@ -1,0 +1,123 @@
+//! What a dead letter went through.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::data::id::{JobId, QueueId, WallTime};
+use crate::data::limits;
+use crate::dead_letters::give_up::DeathReason;
+
+/// See the top of the file. Messages that never died have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    /// One line for each queue and reason; from version 2 on the last death is in the last one.
+    pub deaths: Vec<Death>,
+    /// The queues that it left since a consumer gave it up the last time: because its time was over, or there was no room. It is not
+    /// sent to one of these again, or it might go round for ever.
+    pub round: Vec<QueueId>,
+    /// The job that sent it to where it is. In the queue that gave it up last it is no dead letter from then on.
+    pub redriven_by: Option<JobId>,
+}
+
+/// One line of a dead letter's history: what happened in one queue for one reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Death {
+    /// Name of the queue that gave it up.
+    pub queue: String,
+    /// Why.
+    pub reason: DeathReason,
+    /// How often, from 1.
+    pub count: u64,
+    /// The first time.
+    pub first_time: WallTime,
+    /// The last time.
+    pub last_time: WallTime,
+    /// Key that the message carried in that queue.
+    pub routing_key: String,
+}
+
+impl History {
+    /// Notes that a queue gave it up. `in_order` from version 2 on.
+    pub(crate) fn add(
+        &mut self,
+        (id, queue): (QueueId, &str),
+        reason: DeathReason,
+        at: WallTime,
+        in_order: bool,
+    ) {
+        if reason.is_by_consumer() {
+            self.round.clear();
+        } else {
+            self.round.push(id);
+        }
+        self.redriven_by = None;
+        let mut lines = self.deaths.iter();
+        let known = lines.position(|death| death.queue == queue && death.reason == reason);
+        if let Some(k) = known {
+            if let Some(death) = self.deaths.get_mut(k) {
+                death.count = death.count.saturating_add(1);
+                death.last_time = at;
+            }
+            if in_order {
+                let death = self.deaths.remove(k);
+                self.deaths.push(death);
+            }
+            return;
+        }
+        if self.deaths.len() >= limits::DEATHS_MAX {
+            self.deaths.remove(0);
+        }
+        self.deaths.push(Death {
+            queue: queue.into(),
+            reason,
+            count: 1,
+            first_time: at,
+            last_time: at,
+            // On the default exchange the key is the queue's name.
+            routing_key: queue.into(),
+        });
+    }
+
+    /// Takes the last death back; its reason and time.
+    pub(crate) fn undo_last(&mut self) -> Option<(DeathReason, WallTime)> {
+        let last = self.deaths.last_mut()?;
+        let told = (last.reason, last.last_time);
+        last.count = last.count.saturating_sub(1);
+        if last.count == 0 {
+            self.deaths.pop();
+        }
+        Some(told)
+    }
+
+    /// Whether it is a dead letter in the queue of this name: somebody may have sent it back there.
+    pub(crate) fn is_dead_in(&self, queue: &str) -> bool {
+        let last = self.deaths.last();
+        last.is_some_and(|death| self.redriven_by.is_none() || death.queue != queue)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_history_keeps_one_line_per_queue_and_reason_and_the_newest_lines() {
+        let mut history = History::default();
+        let mut add = |name: &str, at, in_order| {
+            let queue = (QueueId(1), name);
+            history.add(queue, DeathReason::Rejected, WallTime(at), in_order);
+            history.deaths.clone()
+        };
+        for n in 0..=limits::DEATHS_MAX as u64 {
+            add(&std::format!("q{n}"), n, false);
+        }
+        let deaths = add("q1", 99, false);
+        assert_eq!(deaths.len(), limits::DEATHS_MAX);
+        assert_eq!(deaths[0].queue, "q1");
+        assert_eq!((deaths[0].count, deaths[0].last_time), (2, WallTime(99)));
+        // From version 2 on the last death is in the last line.
+        let deaths = add("q1", 100, true);
+        let last = deaths.last().unwrap();
+        assert_eq!((last.count, last.first_time), (3, WallTime(1)));
+    }
+}

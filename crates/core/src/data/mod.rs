@@ -1,0 +1,15 @@
+//! Plain data that every other folder may use: numbers with a meaning, limits, versions, settings, answers, events and stored rows.
+//!
+//! Nothing here knows the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
+
+pub mod digest;
+pub mod event;
+pub(crate) mod history;
+pub mod id;
+pub mod job;
+pub mod labels;
+pub mod limits;
+pub mod outcome;
+pub mod row;
+pub mod settings;
+pub mod version;

@@ -1,0 +1,273 @@
+//! What an owner chooses for a queue.
+
+use alloc::{string::String, vec::Vec};
+
+use crate::data::limits;
+
+/// Settings of a work queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueSettings {
+    /// Lease of a delivery where the consumer does not say, 1..=[`limits::LEASE_MS_MAX`] ms.
+    pub lease_ms: u64,
+    /// Deliveries after which a failed message is given up; 0 = never. `None` is
+    /// [`limits::MAX_DELIVERIES_DEFAULT`] with a dead-letter target, else never.
+    pub max_deliveries: Option<u32>,
+    /// Delay before a nacked or expired message is ready again; `None` = [`RetryBackoff::DEFAULT`].
+    pub retry_backoff: Option<RetryBackoff>,
+    /// Where given-up messages go; `None` = what ran out of deliveries is parked, and what expired or found no room is dropped.
+    pub dead_letter: Option<DeadLetter>,
+    /// What becomes of rejected messages where there is no target.
+    pub on_reject: OnReject,
+    /// How long messages wait for a consumer at most, 1..=[`limits::TTL_MS_MAX`] ms from when they are ready for the first time;
+    /// `None` = for ever. It holds for what comes from then on.
+    pub message_ttl_ms: Option<u64>,
+    /// The most messages, at least 1; `None` = any number.
+    pub max_messages: Option<u64>,
+    /// The most bytes of messages, at least 1; `None` = any number. The last one may be over it if it is a dead letter.
+    pub max_bytes: Option<u64>,
+    /// What happens where there would be more.
+    pub overflow: Overflow,
+    /// How fast messages are granted at most.
+    pub rate: Option<Rate>,
+    /// Only one consumer at a time gets messages.
+    pub single_active_consumer: bool,
+    /// The queue is deleted when it was not used for so long, [`limits::IDLE_EXPIRY_MS_MIN`]..=[`limits::IDLE_EXPIRY_MS_MAX`] ms; `None` = never.
+    pub idle_expiry_ms: Option<u64>,
+    /// Publishing goes on, granting stops.
+    pub paused: bool,
+}
+
+/// What happens when a queue would hold more than its owner wants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Overflow {
+    /// New messages are refused.
+    #[default]
+    RejectPublish,
+    /// The oldest ones that are ready are removed and counted.
+    DropHead,
+    /// They become dead letters.
+    DeadLetterHead,
+}
+
+/// A speed: so many messages in 1,000 seconds, 1..=[`limits::RATE_MAX`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Rate(pub u64);
+
+impl Default for QueueSettings {
+    fn default() -> Self {
+        Self {
+            lease_ms: limits::LEASE_MS_DEFAULT,
+            max_deliveries: None,
+            retry_backoff: None,
+            dead_letter: None,
+            on_reject: OnReject::Drop,
+            message_ttl_ms: None,
+            max_messages: None,
+            max_bytes: None,
+            overflow: Overflow::RejectPublish,
+            rate: None,
+            single_active_consumer: false,
+            idle_expiry_ms: None,
+            paused: false,
+        }
+    }
+}
+
+impl QueueSettings {
+    /// The deliveries in force; 0 = never given up.
+    #[must_use]
+    pub fn deliveries_max(&self) -> u32 {
+        let default = match self.dead_letter {
+            Some(_) => limits::MAX_DELIVERIES_DEFAULT,
+            None => 0,
+        };
+        self.max_deliveries.unwrap_or(default)
+    }
+
+    /// The backoff in force.
+    #[must_use]
+    pub fn backoff(&self) -> RetryBackoff {
+        self.retry_backoff.unwrap_or(RetryBackoff::DEFAULT)
+    }
+
+    /// After how many deliveries a message is granted alone, so that what breaks its consumer takes nothing else
+    /// with it: for the second half of what is allowed, but never for the first one. With a single one all are granted together,
+    /// as their owner wanted one try and not one at a time.
+    pub(crate) fn deliveries_shared(&self) -> u32 {
+        match self.deliveries_max() {
+            0 => limits::SHARED_DELIVERIES_DEFAULT,
+            max => max.div_ceil(2).saturating_sub(1).max(1),
+        }
+    }
+
+    /// Names of the settings in which a declaration differs from these. One that it leaves to its default is the same as
+    /// every default that a release filled in.
+    #[must_use]
+    pub fn differences(&self, wanted: &Self) -> Vec<&'static str> {
+        let same_deliveries = match wanted.max_deliveries {
+            Some(max) => self.deliveries_max() == max,
+            None => matches!(
+                self.max_deliveries,
+                None | Some(limits::MAX_DELIVERIES_DEFAULT)
+            ),
+        };
+        let same_backoff = match wanted.retry_backoff {
+            Some(backoff) => self.backoff() == backoff,
+            None => matches!(self.retry_backoff, None | Some(RetryBackoff::NO_WAIT)),
+        };
+        let settings = [
+            ("lease_ms", self.lease_ms == wanted.lease_ms),
+            ("max_deliveries", same_deliveries),
+            ("retry_backoff", same_backoff),
+            ("dead_letter", self.dead_letter == wanted.dead_letter),
+            ("on_reject", self.on_reject == wanted.on_reject),
+            (
+                "message_ttl_ms",
+                self.message_ttl_ms == wanted.message_ttl_ms,
+            ),
+            ("max_messages", self.max_messages == wanted.max_messages),
+            ("max_bytes", self.max_bytes == wanted.max_bytes),
+            ("overflow", self.overflow == wanted.overflow),
+            ("rate", self.rate == wanted.rate),
+            (
+                "single_active_consumer",
+                self.single_active_consumer == wanted.single_active_consumer,
+            ),
+            (
+                "idle_expiry_ms",
+                self.idle_expiry_ms == wanted.idle_expiry_ms,
+            ),
+            ("paused", self.paused == wanted.paused),
+        ];
+        let differing = settings.into_iter().filter(|(_, is_same)| !is_same);
+        differing.map(|(name, _)| name).collect()
+    }
+
+    /// What version 1 made of settings that their owner left open, or that it did not know.
+    pub(crate) fn fill_in_version_1(&mut self) {
+        let max = limits::MAX_DELIVERIES_DEFAULT;
+        self.max_deliveries.get_or_insert(max);
+        self.retry_backoff.get_or_insert(RetryBackoff::NO_WAIT);
+        let known = self.clone();
+        *self = Self {
+            lease_ms: known.lease_ms,
+            max_deliveries: known.max_deliveries,
+            retry_backoff: known.retry_backoff,
+            dead_letter: known.dead_letter.filter(DeadLetter::is_queue),
+            on_reject: known.on_reject,
+            paused: known.paused,
+            ..Self::default()
+        };
+    }
+}
+
+/// What becomes of a message that a consumer rejects where the queue has no dead-letter target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnReject {
+    /// It is removed and counted.
+    #[default]
+    Drop,
+    /// It is parked.
+    Park,
+}
+
+/// Growing delays between deliveries: delivery `n` failed, the next waits
+/// `min(base * factor^(n-1), max)`, then less up to `jitter_percent` of it, derived from the message's
+/// place in its queue (in version 1 from its id) so that every replica and every replay agrees; neighbours
+/// have it in common. With `first_at_once` nothing waits after the first, and `n` counts from the second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RetryBackoff {
+    /// First delay, 1..=[`limits::DELAY_MS_MAX`] ms; 0 only in [`RetryBackoff::NO_WAIT`].
+    pub base_ms: u64,
+    /// Growth per delivery in hundredths: 200 doubles. 100..=10,000.
+    pub factor_percent: u32,
+    /// Longest delay, `base_ms`..=[`limits::DELAY_MS_MAX`] ms.
+    pub max_ms: u64,
+    /// 0..=100.
+    pub jitter_percent: u32,
+    /// The first retry does not wait.
+    pub first_at_once: bool,
+}
+
+impl RetryBackoff {
+    /// Every retry is made at once.
+    pub const NO_WAIT: Self = Self {
+        base_ms: 0,
+        factor_percent: 100,
+        max_ms: 0,
+        jitter_percent: 0,
+        first_at_once: false,
+    };
+
+    /// Where a queue's owner does not say: at once, then after 1 s, doubling to 1 min. So an outage of a
+    /// few seconds of what all consumers need costs no message its life.
+    pub const DEFAULT: Self = Self {
+        base_ms: 1_000,
+        factor_percent: 200,
+        max_ms: 60_000,
+        jitter_percent: 25,
+        first_at_once: true,
+    };
+}
+
+/// Where messages go, in the same namespace: the target of dead letters, or of those that are sent on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadLetter {
+    /// The exchange; empty is the default one. For dead letters it need not exist yet, nor the queue: until it does, they are parked.
+    pub exchange: String,
+    /// On the default exchange, the name of the queue. On others `None` is the key that each message was published with.
+    pub routing_key: Option<String>,
+}
+
+impl DeadLetter {
+    /// To a queue by its name.
+    #[must_use]
+    pub fn queue(name: &str) -> Self {
+        Self {
+            exchange: String::new(),
+            routing_key: Some(name.into()),
+        }
+    }
+
+    /// The name of the queue, where that is the target and not an exchange.
+    #[must_use]
+    pub fn to_queue(&self) -> Option<&str> {
+        let key = self.routing_key.as_deref();
+        key.filter(|_| self.exchange.is_empty())
+    }
+
+    fn is_queue(&self) -> bool {
+        self.to_queue().is_some()
+    }
+}
+
+/// A change of settings: `None` leaves a setting as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct QueueChanges {
+    /// See [`QueueSettings::lease_ms`].
+    pub lease_ms: Option<u64>,
+    /// See [`QueueSettings::max_deliveries`].
+    pub max_deliveries: Option<Option<u32>>,
+    /// See [`QueueSettings::retry_backoff`].
+    pub retry_backoff: Option<Option<RetryBackoff>>,
+    /// See [`QueueSettings::dead_letter`].
+    pub dead_letter: Option<Option<DeadLetter>>,
+    /// See [`QueueSettings::on_reject`].
+    pub on_reject: Option<OnReject>,
+    /// See [`QueueSettings::message_ttl_ms`].
+    pub message_ttl_ms: Option<Option<u64>>,
+    /// See [`QueueSettings::max_messages`].
+    pub max_messages: Option<Option<u64>>,
+    /// See [`QueueSettings::max_bytes`].
+    pub max_bytes: Option<Option<u64>>,
+    /// See [`QueueSettings::overflow`].
+    pub overflow: Option<Overflow>,
+    /// See [`QueueSettings::rate`].
+    pub rate: Option<Option<Rate>>,
+    /// See [`QueueSettings::single_active_consumer`].
+    pub single_active_consumer: Option<bool>,
+    /// See [`QueueSettings::idle_expiry_ms`].
+    pub idle_expiry_ms: Option<Option<u64>>,
+    /// See [`QueueSettings::paused`].
+    pub paused: Option<bool>,
+}

@@ -1,0 +1,395 @@
+//! What becomes of a message that a queue gave up: it moves to the dead-letter target, or is parked: until
+//! that is there and has room, or where there is none until somebody decides (`apply/advance_job`). What a consumer rejected may be
+//! dropped and counted instead; so is what expired or found no room.
+//!
+//! Where the target is an exchange the message is parked, too: only who can read it knows its key and headers. Whoever leads does that at
+//! once, and says so by `ForwardDeadLetters`.
+
+use crate::data::event::GivenUp;
+use crate::data::history::History;
+use crate::data::id::{JobId, Offset, QueueId, WallTime};
+use crate::data::limits;
+use crate::data::row::{ParkedRow, Run};
+use crate::data::settings::OnReject;
+use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
+use crate::delivery::retry::LastLease;
+use crate::queue::capacity::Load;
+use crate::queue::{Arrival, Queue};
+use crate::state::State;
+
+/// Why a queue gave a message up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum DeathReason {
+    /// A consumer rejected it.
+    Rejected,
+    /// It failed as often as the queue allows.
+    MaxDeliveries,
+    /// Its time was over.
+    Expired,
+    /// The queue held more than it should.
+    MaxLength,
+}
+
+impl DeathReason {
+    /// Whether a consumer had it, and could not do anything with it.
+    pub(crate) fn is_by_consumer(self) -> bool {
+        matches!(self, Self::Rejected | Self::MaxDeliveries)
+    }
+}
+
+/// Where a given-up message goes.
+#[derive(Clone, Copy)]
+enum Fate {
+    Move(QueueId),
+    Park,
+    Drop,
+}
+
+impl From<Fate> for GivenUp {
+    fn from(fate: Fate) -> Self {
+        match fate {
+            Fate::Move(_) => Self::DeadLettered,
+            Fate::Park => Self::Parked,
+            Fate::Drop => Self::Dropped,
+        }
+    }
+}
+
+/// Who moves a message, which decides how it is counted, and what it is from then on.
+#[derive(Clone, Copy)]
+pub(crate) enum Move {
+    /// The queue, to its dead-letter target.
+    DeadLetter,
+    /// Somebody who sends it back or elsewhere, by this job.
+    Redrive(JobId),
+    /// Somebody who takes that back.
+    Undo,
+}
+
+impl State {
+    /// What becomes of a message that a queue gives up. Nothing but its owner's word removes one: a rejection, a time to live or a limit.
+    fn fate(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Fate {
+        let Some(target) = &queue.settings.dead_letter else {
+            let is_kept = match reason {
+                DeathReason::MaxDeliveries => true,
+                DeathReason::Rejected => queue.settings.on_reject == OnReject::Park,
+                DeathReason::Expired | DeathReason::MaxLength => false,
+            };
+            return match is_kept && self.has(CAREFUL_DELIVERY) {
+                true => Fate::Park,
+                false => Fate::Drop,
+            };
+        };
+        let namespace = self.namespaces.get(&*queue.namespace);
+        let name = target.to_queue();
+        let there = name.and_then(|name| namespace?.route(name));
+        let Some(target) = there.and_then(|id| self.queues.get(&id)) else {
+            return Fate::Park;
+        };
+        if !reason.is_by_consumer() && queue.goes_round(offset, target.id) {
+            return Fate::Drop;
+        }
+        match target.takes_letter(queue.id) {
+            true => Fate::Move(target.id),
+            false => Fate::Park,
+        }
+    }
+
+    /// Gives up neighbouring messages, which are in no state now. `last` is how they were leased, if a lease ended just now.
+    pub(crate) fn give_up(
+        &mut self,
+        id: QueueId,
+        first: Offset,
+        count: u64,
+        last: Option<LastLease>,
+        reason: DeathReason,
+    ) {
+        let at = self.context.wall_now;
+        let mut is_parked = false;
+        for offset in (0..count).map(|k| first.plus(k)) {
+            let Some(queue) = self.queues.get(&id) else {
+                let context = &mut self.context;
+                return context.halt("a message was given up without its queue");
+            };
+            let fate = self.fate(queue, offset, reason);
+            match fate {
+                Fate::Drop => self.remove_given_up(id, offset, reason),
+                Fate::Move(target) => {
+                    let death = Some((reason, at));
+                    self.move_message(id, offset, &[target], death, Move::DeadLetter);
+                }
+                Fate::Park => {
+                    is_parked = true;
+                    if let Some((queue, context)) = self.change(id) {
+                        queue.park(offset, ParkedRow { reason, at });
+                        if let Some(last) = last {
+                            queue.remember_lease(offset, 1, last, context);
+                        }
+                    }
+                }
+            }
+            if self.has(CAREFUL_DELIVERY) {
+                self.context.tell_given_up(id, 1, reason, fate.into());
+            }
+        }
+        if is_parked {
+            self.wait_for_target(id);
+        }
+    }
+
+    /// Drops a message that is in no state now, and counts it.
+    pub(crate) fn remove_given_up(&mut self, id: QueueId, offset: Offset, reason: DeathReason) {
+        if let Some((queue, context)) = self.change(id) {
+            queue.forget(offset, 1, context);
+            let gone = match reason {
+                DeathReason::Expired => &mut queue.counters.expired,
+                _ => &mut queue.counters.dropped,
+            };
+            *gone = gone.saturating_add(1);
+        }
+    }
+
+    /// Moves a message that is in no state now to the end of other queues, or of its own, in one step: it is never in
+    /// both and never in none. It keeps its priority and its history.
+    pub(crate) fn move_message(
+        &mut self,
+        id: QueueId,
+        offset: Offset,
+        targets: &[QueueId],
+        death: Option<(DeathReason, WallTime)>,
+        by: Move,
+    ) {
+        let in_order = self.has(DEAD_LETTERS);
+        let Some((queue, context)) = self.change(id) else {
+            return;
+        };
+        let Some(message) = queue.messages.get(offset) else {
+            return context.halt("a dead letter has no run");
+        };
+        let priority = queue.messages.priority(offset);
+        let mut history = queue.messages.deaths.remove(&offset).unwrap_or_default();
+        if let Some((reason, at)) = death {
+            history.add((id, &queue.name), reason, at, in_order);
+        }
+        history.note_move(by);
+        queue.forget(offset, 1, context);
+        let out = match by {
+            Move::DeadLetter => &mut queue.counters.dead_lettered_out,
+            Move::Redrive(_) | Move::Undo => &mut queue.counters.moved,
+        };
+        *out = out.saturating_add(1);
+        context.live.note_move(message.body);
+        let run = Run {
+            count: 1,
+            first_message_id: message.id,
+            body: message.body,
+            published_at: message.published_at,
+            bytes: message.bytes,
+            shared: message.shared || targets.len() > 1,
+        };
+        for target in targets {
+            let Some((queue, context)) = self.change(*target) else {
+                return self.context.halt("a dead-letter target is gone");
+            };
+            let messages = &mut queue.messages;
+            messages
+                .deaths
+                .insert(messages.next_offset, history.clone());
+            let arrival = Arrival {
+                priority,
+                ready_at: None,
+                expires_at: queue.expires_at(None, context.wall_now),
+            };
+            queue.append(run, &arrival, context);
+            queue.note_arrival(context);
+            let came = match by {
+                Move::DeadLetter => &mut queue.counters.dead_lettered_in,
+                Move::Redrive(_) | Move::Undo => &mut queue.counters.redriven_in,
+            };
+            *came = came.saturating_add(1);
+        }
+    }
+
+    /// The first parked message of a queue, and what becomes of it now. None where those that are there stay.
+    fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Fate)> {
+        let queue = self.queues.get(&id)?;
+        let (offset, row) = queue.group.parked.first_in(..)?;
+        // Version 1 dropped what had no target any more; now it stays.
+        let stays = queue.settings.dead_letter.is_none() && self.has(CAREFUL_DELIVERY);
+        let fate = match stays {
+            true => Fate::Park,
+            false => self.fate(queue, offset, row.reason),
+        };
+        (!matches!(fate, Fate::Park)).then_some((offset, row, fate))
+    }
+
+    /// Lets the first parked message of a queue go. False if none of them can.
+    pub(crate) fn unpark_one(&mut self, id: QueueId) -> bool {
+        let Some((offset, row, fate)) = self.next_unparked(id) else {
+            self.unparking.remove(&id);
+            self.wait_for_target(id);
+            return false;
+        };
+        if let Some((queue, _)) = self.change(id) {
+            queue.group.parked.remove(offset);
+        }
+        match fate {
+            Fate::Move(target) => {
+                let death = Some((row.reason, row.at));
+                self.move_message(id, offset, &[target], death, Move::DeadLetter);
+            }
+            Fate::Drop | Fate::Park => self.remove_given_up(id, offset, row.reason),
+        }
+        self.look_at_parking(id);
+        true
+    }
+
+    /// Finds out anew what the parked messages of a queue wait for.
+    pub(crate) fn wait_for_target(&mut self, id: QueueId) {
+        let Some(queue) = self.queues.get(&id) else {
+            return;
+        };
+        if queue.group.parked.is_empty() {
+            return;
+        }
+        if self.next_unparked(id).is_some() {
+            self.unparking.insert(id);
+            return;
+        }
+        self.unparking.remove(&id);
+        let Some(target) = &queue.settings.dead_letter else {
+            return;
+        };
+        let Some(name) = target.to_queue() else {
+            self.forwarding.insert(id);
+            return;
+        };
+        if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
+            match namespace.waiting.get_mut(name) {
+                Some(waiting) => {
+                    waiting.insert(id);
+                }
+                None => {
+                    let waiting = [id].into_iter().collect();
+                    namespace.waiting.insert(name.into(), waiting);
+                }
+            }
+        }
+    }
+
+    /// Parked messages of a queue went: another one may be the first now, or none.
+    pub(crate) fn look_at_parking(&mut self, id: QueueId) {
+        let queue = self.queues.get(&id);
+        match queue.is_some_and(|queue| queue.group.parked.is_empty()) {
+            true => self.stop_waiting(id),
+            false => self.wait_for_target(id),
+        }
+    }
+
+    /// The parked messages of a queue wait for nothing any more.
+    pub(crate) fn stop_waiting(&mut self, id: QueueId) {
+        let was_called = self.unparking.remove(&id);
+        self.forwarding.remove(&id);
+        let Some(queue) = self.queues.get(&id) else {
+            return;
+        };
+        let target = queue.settings.dead_letter.as_ref();
+        let Some(name) = target.and_then(|target| target.to_queue()) else {
+            return;
+        };
+        let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) else {
+            return;
+        };
+        if let Some(waiting) = namespace.waiting.get_mut(name) {
+            waiting.remove(&id);
+            if waiting.is_empty() {
+                namespace.waiting.remove(name);
+            }
+        }
+        if let Some(target) = namespace.route(name).filter(|_| was_called) {
+            self.call_next(target);
+        }
+    }
+
+    /// If a queue takes dead letters, the first of those that wait for it goes on. Only that one: there may be very many, and room for a single
+    /// letter. The next one is called when the queue got a letter and takes more, or when who was called has none left.
+    pub(crate) fn call_next(&mut self, target: QueueId) {
+        if let Some(queue) = self.queues.get(&target)
+            && let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace)
+            && let Some(waiting) = namespace.waiting.get_mut(&*queue.name)
+            && let Some(first) = waiting.first().copied()
+            && queue.takes_letter(first)
+        {
+            waiting.remove(&first);
+            self.unparking.insert(first);
+            if waiting.is_empty() {
+                namespace.waiting.remove(&*queue.name);
+            }
+        }
+    }
+}
+
+impl Queue {
+    /// Keeps a message that is in no state now, granted to nobody.
+    pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow) {
+        let bytes = self.messages.bytes_of(offset, 1);
+        self.group.parked.insert(offset, row, bytes);
+    }
+
+    pub(crate) fn load_of(&self, offset: Offset) -> Load {
+        Load {
+            messages: 1,
+            bytes: self.messages.bytes_of(offset, 1),
+        }
+    }
+
+    /// Whether a message was in a queue before, or in so many that some are forgotten, and no consumer gave it up since: it might go round for ever.
+    pub(crate) fn goes_round(&self, offset: Offset, target: QueueId) -> bool {
+        let history = self.messages.deaths.get(&offset);
+        let has_been_there = |history: &History| {
+            history.round.contains(&target) || history.round.len() >= limits::DEATHS_MAX
+        };
+        target == self.id || history.is_some_and(has_been_there)
+    }
+}
+
+impl History {
+    fn note_move(&mut self, by: Move) {
+        self.redriven_by = match by {
+            Move::Redrive(job) => {
+                self.round.clear();
+                Some(job)
+            }
+            Move::DeadLetter | Move::Undo => None,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::command::{SetVersion, SettleKind, UpdateQueue};
+    use crate::stories::script::*;
+    use crate::{Command, QueueChanges, Stamps};
+    use std::vec;
+
+    #[test]
+    fn what_version_1_was_about_to_drop_stays() {
+        let mut script = Script::new();
+        script.run(create("q", dead_to("missing", 9)));
+        script.run(publish("q", 1));
+        script.receive("q", 1, "a");
+        script.settle(vec![range(0, 1, 1, SettleKind::Reject)]);
+        let no_target = Command::UpdateQueue(UpdateQueue {
+            namespace: "default".into(),
+            queue: "q".into(),
+            changes: QueueChanges {
+                dead_letter: Some(None),
+                ..QueueChanges::default()
+            },
+            revision: None,
+        });
+        let raise = Command::SetVersion(SetVersion { version: 2 });
+        script.entry(Stamps::default(), vec![no_target, raise]);
+        assert_eq!(script.counts("q"), [0, 0, 0, 1]);
+    }
+}

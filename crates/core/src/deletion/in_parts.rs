@@ -1,0 +1,99 @@
+//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function here answers none,
+//! and changes nothing, where all can go at once. Rows are noted as gone part by part, or the last command would have to list them all.
+
+use alloc::vec::Vec;
+
+use crate::data::event::SessionEnd;
+use crate::data::id::{ExchangeId, QueueId, saturating_u32};
+use crate::data::limits::DELETED_PER_COMMAND_MAX;
+use crate::data::outcome::Outcome;
+use crate::data::row::{RouteTarget, RowKey};
+use crate::data::version::SHORT_ENTRIES;
+use crate::state::State;
+
+const PART: u64 = DELETED_PER_COMMAND_MAX as u64;
+
+impl State {
+    pub(crate) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
+        self.delete_some_leases(id)
+            .or_else(|| self.end_some_sessions(id))
+            .or_else(|| self.delete_some_bindings_to(id))
+    }
+
+    pub(crate) fn delete_part_of_exchange(&mut self, id: ExchangeId) -> Option<Outcome> {
+        let numbers = self.exchanges.get(&id)?.bindings.keys();
+        for number in self.part_of(numbers.copied())? {
+            self.remove_binding(id, number);
+            if self
+                .exchanges
+                .get_unmarked(&id)?
+                .bindings
+                .hand_over_removal(&number)
+            {
+                self.context.gone.push(RowKey::Binding(id, number));
+            }
+        }
+        Some(deleted(0, PART))
+    }
+
+    pub(crate) fn delete_part_of_namespace(&mut self, name: &str) -> Option<Outcome> {
+        let producers = self.namespaces.get(name)?.producers.iter();
+        for producer in self.part_of(producers.copied())? {
+            self.forget_producer(producer);
+        }
+        Some(deleted(0, 0))
+    }
+
+    pub(crate) fn delete_some_bindings_to(&mut self, id: QueueId) -> Option<Outcome> {
+        let bindings = self
+            .arrows
+            .bindings_to(RouteTarget::Queue(id), (ExchangeId(0), 0));
+        for (exchange, number) in self.part_of(bindings)? {
+            self.remove_binding(exchange, number);
+        }
+        Some(deleted(0, PART))
+    }
+
+    fn end_some_sessions(&mut self, id: QueueId) -> Option<Outcome> {
+        let sessions = self.queues.get(&id)?.group.sessions.iter();
+        for session in self.part_of(sessions.copied())? {
+            self.end_session(session, SessionEnd::QueueDeleted, true);
+        }
+        Some(deleted(0, 0))
+    }
+
+    fn delete_some_leases(&mut self, id: QueueId) -> Option<Outcome> {
+        if !self.has(SHORT_ENTRIES) || self.queues.get(&id)?.group.in_flight <= PART {
+            return None;
+        }
+        let mut left = saturating_u32(PART);
+        while left > 0 {
+            let (queue, context) = self.change(id)?;
+            let (first, lease) = queue.group.leases.first()?;
+            let (first, count) = (*first, lease.count.min(left));
+            let lease = queue.end_leases(first, first, count, context)?;
+            if queue.group.leases.hand_over_removal(&first) {
+                context.gone.push(RowKey::Lease(id, first));
+            }
+            queue.forget(first, u64::from(count), context);
+            queue.counters.purged = queue.counters.purged.saturating_add(u64::from(count));
+            if let Some(holder) = lease.session
+                && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
+            {
+                self.tell_lost(holder, owner, id, first, count);
+            }
+            left -= count;
+        }
+        Some(deleted(PART, 0))
+    }
+
+    /// The first ones of too many.
+    fn part_of<T>(&self, mut all: impl Iterator<Item = T>) -> Option<Vec<T>> {
+        let part = all.by_ref().take(DELETED_PER_COMMAND_MAX).collect();
+        (self.has(SHORT_ENTRIES) && all.next().is_some()).then_some(part)
+    }
+}
+
+fn deleted(messages: u64, bindings: u64) -> Outcome {
+    Outcome::PartlyDeleted { messages, bindings }
+}

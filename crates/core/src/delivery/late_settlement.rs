@@ -1,0 +1,234 @@
+//! Settlements that come after their lease ended, while nobody else got the message since: what a slow worker did
+//! counts, and is not done again. It may have the message again itself, when its job takes longer than a lease.
+
+use crate::command::SettleKind;
+use crate::data::id::{Fence, Offset, QueueId, SessionId, saturating_u32};
+use crate::data::limits::PRIORITY_DEFAULT;
+use crate::dead_letters::give_up::DeathReason;
+use crate::delivery::retry::LastLease;
+use crate::group::ConsumerGroup;
+use crate::group::settled::fence_minus_offset;
+use crate::state::State;
+
+/// How neighbouring messages were leased last.
+struct LastLeases {
+    count: u64,
+    fence_minus_offset: u64,
+    /// Who has them, or had them, as far as that is known.
+    holder: Option<SessionId>,
+    /// They are leased now.
+    are_held: bool,
+}
+
+impl State {
+    /// Settles neighbouring messages from `at` on, up to `max`, that are not leased under the claimed fences: how many. None where
+    /// that changes nothing, for the receipt is not current. `settler` had the claimed leases, if it is known who that was.
+    pub(crate) fn settle_late(
+        &mut self,
+        id: QueueId,
+        at: Offset,
+        max: u64,
+        claimed: u64,
+        settler: Option<SessionId>,
+        kind: SettleKind,
+    ) -> Option<u64> {
+        let group = &self.queues.get(&id)?.group;
+        let last = group.last_leases(at)?;
+        let is_last = last.fence_minus_offset == claimed;
+        let counts = is_last || last.is_of(settler, at, claimed);
+        let count = last.count.min(max);
+        match kind {
+            SettleKind::Extend { .. } => None,
+            // It is back already.
+            SettleKind::Nack { .. } | SettleKind::Release { .. } => is_last.then_some(count),
+            SettleKind::Ack | SettleKind::Reject if !counts => None,
+            SettleKind::Reject if group.parked.get(at).is_some() => Some(1),
+            SettleKind::Ack | SettleKind::Reject => {
+                if last.are_held {
+                    self.end_newer_leases(id, at, count, claimed);
+                }
+                self.remove_late(id, at, count, claimed, kind)
+            }
+        }
+    }
+
+    /// Acknowledges or rejects messages that nobody holds; how many.
+    fn remove_late(
+        &mut self,
+        id: QueueId,
+        at: Offset,
+        max: u64,
+        claimed: u64,
+        kind: SettleKind,
+    ) -> Option<u64> {
+        let (queue, context) = self.change(id)?;
+        let is_parked = queue.group.parked.get(at).is_some();
+        let count = queue.group.take_out(at, max, context);
+        if count == 0 {
+            context.halt("a message that was leased before is in no state");
+            return None;
+        }
+        if kind == SettleKind::Ack {
+            queue.forget(at, count, context);
+            let acknowledged = &mut queue.counters.acknowledged;
+            *acknowledged = acknowledged.saturating_add(count);
+        } else {
+            self.reject_late(id, at, count, claimed);
+        }
+        let (queue, context) = self.change(id)?;
+        let first_fence = Fence(claimed.wrapping_add(at.0));
+        let group = &mut queue.group;
+        group.remember_given_up(at, count, first_fence, context);
+        if is_parked {
+            self.look_at_parking(id);
+        }
+        Some(count)
+    }
+
+    /// Ends leases that their holder does not need, since it is done with the messages under older ones. It is told, for it may
+    /// not have begun them anew. The messages are ready for this moment, of whatever priority, as if the older leases had been the
+    /// last.
+    fn end_newer_leases(&mut self, id: QueueId, at: Offset, count: u64, claimed: u64) {
+        let Some((queue, context)) = self.change(id) else {
+            return;
+        };
+        let Some(start) = queue.group.lease_of(at).map(|(start, _)| *start) else {
+            return;
+        };
+        let messages = saturating_u32(count);
+        let Some(lease) = queue.end_leases(start, at, messages, context) else {
+            return;
+        };
+        let last = LastLease {
+            deliveries: lease.delivery_count,
+            fence_minus_offset: claimed,
+        };
+        queue.remember_lease(at, count, last, context);
+        let ready = &mut queue.group.ready;
+        ready.put(at, count, PRIORITY_DEFAULT, false);
+        if let Some(holder) = lease.session
+            && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
+        {
+            self.tell_lost(holder, owner, id, at, messages);
+        }
+    }
+
+    /// Gives up messages that are in no state.
+    fn reject_late(&mut self, id: QueueId, first: Offset, count: u64, claimed: u64) {
+        for offset in (0..count).map(|k| first.plus(k)) {
+            let Some((queue, _)) = self.change(id) else {
+                return;
+            };
+            let group = &mut queue.group;
+            let last = LastLease {
+                deliveries: group.returned.get(offset).unwrap_or(0),
+                fence_minus_offset: claimed,
+            };
+            group.returned.remove(offset, offset.plus(1));
+            group.left.remove(offset, offset.plus(1));
+            self.give_up(id, offset, 1, Some(last), DeathReason::Rejected);
+        }
+    }
+}
+
+impl ConsumerGroup {
+    /// Up to where neighbours from `at` on were leased last alike, or never.
+    pub(crate) fn leased_alike(&self, at: Offset, end: Offset) -> Offset {
+        let alike_until = match self.last_leases(at) {
+            Some(last) => Some(at.plus(last.count)),
+            None => self.left.at_or_after(at).map(|(next, _)| next),
+        };
+        alike_until.map_or(end, |alike_until| end.min(alike_until))
+    }
+
+    /// How a message was leased last, and neighbours like it; none where it never was.
+    fn last_leases(&self, at: Offset) -> Option<LastLeases> {
+        if let Some((first, lease)) = self.lease_of(at) {
+            let end = first.plus(u64::from(lease.count));
+            return Some(LastLeases {
+                count: end.0.saturating_sub(at.0),
+                fence_minus_offset: fence_minus_offset(lease.first_fence, *first),
+                holder: lease.session,
+                are_held: true,
+            });
+        }
+        let (first, span) = self.left.at_or_after(at)?;
+        if first != at {
+            return None;
+        }
+        let (holder, together) = self.who_let_lapse(Fence(span.value.wrapping_add(at.0)));
+        Some(LastLeases {
+            count: span.count.min(together),
+            fence_minus_offset: span.value,
+            holder,
+            are_held: false,
+        })
+    }
+}
+
+impl LastLeases {
+    /// Whether the leases are those of `settler`, which had the message `at` before under the claimed fence.
+    fn is_of(&self, settler: Option<SessionId>, at: Offset, claimed: u64) -> bool {
+        let fence = claimed.wrapping_add(at.0);
+        let last = self.fence_minus_offset.wrapping_add(at.0);
+        settler.is_some() && settler == self.holder && (1..last).contains(&fence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::vec;
+
+    use crate::command::SettleKind;
+    use crate::stories::script::*;
+    use crate::*;
+
+    #[test]
+    fn what_no_lease_had_says_nothing_of_its_neighbours() {
+        let mut script = Script::newest();
+        script.run(create("q", QueueSettings::default()));
+        script.run(attach("q", 1, 2));
+        script.run(publish("q", 2));
+        let told = script.settle_as(Some(1), vec![range(0, 2, 0, SettleKind::Ack)]);
+        assert_eq!(told, vec!["0 LeaseLost"]);
+        assert_eq!(script.queue("q").counters.acknowledged, 1);
+    }
+
+    #[test]
+    fn a_late_ack_counts_beside_a_message_that_was_granted_again() {
+        let mut script = Script::newest();
+        script.run(create("q", QueueSettings::default()));
+        script.run(publish("q", 2));
+        script.receive("q", 2, "a");
+        script.pass(limits::LEASE_MS_DEFAULT);
+        script.receive("q", 1, "b");
+        let delay_ms = Some(0);
+        script.settle(vec![range(0, 1, 3, SettleKind::Nack { delay_ms })]);
+        let late = range(0, 2, 1, SettleKind::Ack);
+        assert_eq!(script.settle(vec![late]), vec!["0 LeaseLost"]);
+        assert_eq!(script.counts("q"), [1, 0, 0, 0]);
+    }
+
+    #[test]
+    fn a_late_ack_counts_beside_a_message_that_somebody_else_had() {
+        let mut script = Script::newest();
+        let settings = QueueSettings {
+            retry_backoff: Some(RetryBackoff::NO_WAIT),
+            ..QueueSettings::default()
+        };
+        script.run(create("q", settings));
+        script.run(publish("q", 2));
+        script.run(attach("q", 1, 2));
+        script.run(prefetch(1, 0));
+        script.pass(limits::LEASE_MS_DEFAULT);
+        // Message 0 is granted to somebody under fence 3, and 1 to the consumer again under fence 4.
+        script.receive("q", 1, "a");
+        script.run(prefetch(1, 1));
+        assert_eq!(script.events, vec!["s1 gets 1@4 x2"]);
+        script.run(prefetch(1, 0));
+        script.pass(limits::LEASE_MS_DEFAULT);
+        let late = vec![range(0, 2, 1, SettleKind::Ack)];
+        assert_eq!(script.settle_as(Some(1), late), vec!["0 LeaseLost"]);
+        assert_eq!(script.counts("q"), [1, 0, 0, 0]);
+    }
+}

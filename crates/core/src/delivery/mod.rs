@@ -1,0 +1,8 @@
+//! Deliveries across the whole state: queues hand out after each command and timer (`hand_out`), failed messages are retried (`retry`),
+//! sessions end (`session`), and late settlements still count (`late_settlement`).
+//!
+//! The folder `group` decides which consumer is next, and `queue` makes the grant.
+
+pub(crate) mod late_settlement;
+pub(crate) mod retry;
+pub(crate) mod session;

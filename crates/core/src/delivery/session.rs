@@ -1,0 +1,277 @@
+//! A consumer's session: what it may take, how its connection is lost and how it ends.
+
+use alloc::collections::BTreeSet;
+
+use crate::context::Timer;
+use crate::data::event::{Event, SessionEnd};
+use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, saturating_u32};
+use crate::data::limits;
+use crate::data::row::SessionRow;
+use crate::data::version::SHORT_ENTRIES;
+use crate::state::State;
+use crate::view::SessionView;
+
+/// The stored part, and what is derived from the queue's leases.
+pub(crate) struct Session {
+    pub(crate) row: SessionRow,
+    /// Messages that it holds.
+    pub(crate) held: u64,
+    /// Their bytes; 0 where it may hold any.
+    pub(crate) held_bytes: u128,
+    /// Where its leases begin.
+    pub(crate) leases: BTreeSet<Offset>,
+    /// The fence that it got last; exact while it holds that.
+    pub(crate) last_fence: Fence,
+}
+
+impl Session {
+    pub(crate) fn new(row: SessionRow) -> Self {
+        Self {
+            row,
+            held: 0,
+            held_bytes: 0,
+            leases: BTreeSet::new(),
+            last_fence: Fence(0),
+        }
+    }
+
+    pub(crate) fn connected(&self) -> bool {
+        self.row.grace_until.is_none()
+    }
+
+    /// How many more messages it may hold. It gets none of them while it holds one that was granted alone.
+    pub(crate) fn room(&self) -> u64 {
+        if !self.connected() {
+            return 0;
+        }
+        let prefetch = u64::from(self.row.prefetch);
+        let most = match self.row.lapse {
+            Some(_) => prefetch.min(1),
+            None => prefetch,
+        };
+        most.saturating_sub(self.held)
+    }
+
+    pub(crate) fn view(&self, session: SessionId) -> SessionView {
+        SessionView {
+            session,
+            queue: self.row.queue,
+            owner: self.row.owner,
+            connected: self.connected(),
+            prefetch: self.row.prefetch,
+            held: self.held,
+            client: self.row.client,
+        }
+    }
+}
+
+impl State {
+    /// Tells a consumer that it lost leases; together with the leases just before them.
+    pub(crate) fn tell_lost(
+        &mut self,
+        session: SessionId,
+        owner: Owner,
+        queue: QueueId,
+        first_offset: Offset,
+        count: u32,
+    ) {
+        if let Some(Event::LeasesLost {
+            session: before,
+            owner: its_owner,
+            queue: its_queue,
+            first_offset: its_first,
+            count: its_count,
+        }) = self.context.events.last_mut()
+            && (*before, *its_owner, *its_queue) == (session, owner, queue)
+            && its_first.plus(u64::from(*its_count)) == first_offset
+            && let Some(total) = its_count.checked_add(count)
+        {
+            *its_count = total;
+            return;
+        }
+        self.context.events.push(Event::LeasesLost {
+            session,
+            owner,
+            queue,
+            first_offset,
+            count,
+        });
+    }
+
+    /// A session's connection is gone: it gets nothing more, and its grace begins.
+    pub(crate) fn disconnect(&mut self, id: SessionId) {
+        let until = self.context.lease_now.plus_ms(limits::SESSION_GRACE_MS);
+        let Some(session) = self.context.sessions.get_mut(&id) else {
+            return;
+        };
+        session.row.grace_until = Some(until);
+        let queue = session.row.queue;
+        self.context.timers.insert((until, Timer::Grace(id)));
+        if let Some((queue, context)) = self.change(queue) {
+            queue.group.leave_line(id, context);
+        }
+    }
+
+    /// Takes up to `max` messages from a session whose grace is over, as failed deliveries. How many,
+    /// and whether it holds nothing any more.
+    pub(crate) fn expire_held(&mut self, id: SessionId, max: usize) -> (usize, bool) {
+        let mut taken = 0;
+        while let Some(session) = self.context.sessions.get(&id)
+            && let Some(first) = session.leases.first().copied()
+        {
+            let (owner, queue) = (session.row.owner, session.row.queue);
+            let room = max.saturating_sub(taken) as u64;
+            if room == 0 {
+                return (taken, false);
+            }
+            let lease = self.queues.get(&queue);
+            let lease = lease.and_then(|queue| queue.group.leases.get(&first));
+            let count = lease.map_or(0, |lease| u64::from(lease.count).min(room));
+            self.take_from_ended(id, owner, queue, first, saturating_u32(count), false);
+            if self.context.broken.is_some() {
+                return (taken, false);
+            }
+            taken = taken.saturating_add(count as usize);
+        }
+        (taken, true)
+    }
+
+    /// Whether a session's last connection ended with a goodbye.
+    pub(crate) fn left_in_order(&self, id: SessionId) -> bool {
+        let session = self.context.sessions.get(&id);
+        session.is_some_and(|session| session.row.left_in_order)
+    }
+
+    /// Takes the message from a session that it got first, as a failed delivery: it alone may have been begun.
+    pub(crate) fn fail_first_held(&mut self, id: SessionId) {
+        let Some(session) = self.context.sessions.get(&id) else {
+            return;
+        };
+        let (owner, queue) = (session.row.owner, session.row.queue);
+        if let Some(first) = self.first_held(id) {
+            self.take_from_ended(id, owner, queue, first, 1, false);
+        }
+    }
+
+    /// The message that a session got first.
+    pub(crate) fn first_held(&self, id: SessionId) -> Option<Offset> {
+        let session = self.context.sessions.get(&id)?;
+        let group = &self.queues.get(&session.row.queue)?.group;
+        let leases = session.leases.iter();
+        let leases =
+            leases.filter_map(|first| Some((group.leases.get(first)?.first_fence, *first)));
+        leases.min().map(|(_, first)| first)
+    }
+
+    /// Whether a session holds too much to give it back at once.
+    pub(crate) fn ends_in_parts(&self, id: SessionId) -> bool {
+        let session = self
+            .context
+            .sessions
+            .get(&id)
+            .filter(|_| self.has(SHORT_ENTRIES));
+        session.is_some_and(|session| session.held > limits::DELETED_PER_COMMAND_MAX as u64)
+    }
+
+    /// Lets such a session get nothing more, and give back a part without penalty. It keeps `kept`, at which one of its ranges begins.
+    pub(crate) fn give_back_part(&mut self, id: SessionId, kept: Option<Offset>) {
+        let Some(session) = self.context.sessions.get(&id) else {
+            return;
+        };
+        let (row, mut left) = (session.row, limits::DELETED_PER_COMMAND_MAX);
+        let starts: alloc::vec::Vec<Offset> =
+            session.leases.iter().copied().take(left + 1).collect();
+        if let Some((queue, context)) = self.change(row.queue) {
+            queue.set_prefetch(id, 0, row.prefetch_bytes, context);
+        }
+        for start in starts {
+            let Some((queue, context)) = self.change(row.queue) else {
+                return;
+            };
+            let skip = u32::from(kept == Some(start));
+            let count = queue
+                .group
+                .leases
+                .get(&start)
+                .map_or(0, |lease| lease.count - skip);
+            let (first, count) = (
+                start.plus(skip.into()),
+                count.min(saturating_u32(left as u64)),
+            );
+            if count > 0
+                && let Some(lease) = queue.end_leases(start, first, count, context)
+            {
+                queue.take_back(first, &lease, 0, context);
+                self.tell_lost(id, row.owner, row.queue, first, count);
+                left -= count as usize;
+            }
+        }
+    }
+
+    /// Ends a session. What it held goes back without penalty, or as failed deliveries.
+    pub(crate) fn end_session(&mut self, id: SessionId, why: SessionEnd, release: bool) {
+        let there = self.context.sessions.get(&id);
+        if let Some(queue) = there.map(|session| session.row.queue)
+            && let Some((queue, context)) = self.change(queue)
+        {
+            let group = &mut queue.group;
+            let session = group.leave_line(id, context);
+            if let Some(lapse) = session.and_then(|session| session.row.lapse) {
+                group.lapsed.remove(&lapse.last_fence);
+            }
+            group.sessions.remove(&id);
+            if group.active.as_deref() == Some(&id) {
+                group.active = None;
+                group.became_ready = true;
+            }
+        }
+        let Some(session) = self.context.sessions.remove(&id) else {
+            return;
+        };
+        if let Some(until) = session.row.grace_until {
+            self.context.timers.remove(&(until, Timer::Grace(id)));
+        }
+        let (owner, queue_id) = (session.row.owner, session.row.queue);
+        for first in &session.leases {
+            let lease = self.queues.get(&queue_id);
+            let lease = lease.and_then(|queue| queue.group.leases.get(first));
+            let count = lease.map_or(0, |lease| lease.count);
+            self.take_from_ended(id, owner, queue_id, *first, count, release);
+        }
+        if let Some((queue, context)) = self.change(queue_id) {
+            queue.note_end_of_session(context);
+        }
+        self.context.events.push(Event::SessionEnded {
+            session: id,
+            owner,
+            why,
+        });
+    }
+
+    fn take_from_ended(
+        &mut self,
+        session: SessionId,
+        owner: Owner,
+        id: QueueId,
+        first: Offset,
+        count: u32,
+        release: bool,
+    ) {
+        let Some((queue, context)) = self.change(id) else {
+            return;
+        };
+        let Some(lease) = queue.end_leases(first, first, count, context) else {
+            return;
+        };
+        if release {
+            queue.take_back(first, &lease, 0, context);
+        } else {
+            let expired = &mut queue.counters.leases_expired;
+            *expired = expired.saturating_add(u64::from(count));
+        }
+        self.tell_lost(session, owner, id, first, count);
+        if !release {
+            self.fail(id, first, &lease, None);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Which exchanges lead where: by their bindings, and to their alternate exchanges.
+
+use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use crate::data::id::ExchangeId;
+use crate::data::row::RouteTarget;
+
+/// Stands for the way to an alternate exchange where others have a binding's number.
+const ALTERNATE: u64 = u64::MAX;
+
+/// All arrows, by where they lead to.
+#[derive(Default)]
+pub(crate) struct Arrows(BTreeSet<(RouteTarget, ExchangeId, u64)>);
+
+impl Arrows {
+    pub(crate) fn add(&mut self, from: ExchangeId, number: u64, to: RouteTarget) {
+        self.0.insert((to, from, number));
+    }
+
+    pub(crate) fn remove(&mut self, from: ExchangeId, number: u64, to: RouteTarget) {
+        self.0.remove(&(to, from, number));
+    }
+
+    pub(crate) fn add_alternate(&mut self, from: ExchangeId, to: Option<ExchangeId>) {
+        if let Some(to) = to {
+            self.add(from, ALTERNATE, RouteTarget::Exchange(to));
+        }
+    }
+
+    pub(crate) fn remove_alternate(&mut self, from: ExchangeId, to: Option<ExchangeId>) {
+        if let Some(to) = to {
+            self.remove(from, ALTERNATE, RouteTarget::Exchange(to));
+        }
+    }
+
+    /// Bindings that lead to a target, by exchange and number, from one on.
+    pub(crate) fn bindings_to(
+        &self,
+        to: RouteTarget,
+        from: (ExchangeId, u64),
+    ) -> impl Iterator<Item = (ExchangeId, u64)> {
+        let all = self.0.range((to, from.0, from.1)..);
+        let all = all.take_while(move |(found, ..)| *found == to);
+        let all = all.map(|(_, exchange, number)| (*exchange, *number));
+        all.filter(|(_, number)| *number != ALTERNATE)
+    }
+
+    /// Exchanges that lead to another one, each once.
+    pub(crate) fn sources(&self, to: ExchangeId) -> impl Iterator<Item = ExchangeId> {
+        let to = RouteTarget::Exchange(to);
+        let mut arrows = self.0.range((to, ExchangeId(0), 0)..);
+        let mut last = None;
+        core::iter::from_fn(move || {
+            let mut arrow = arrows.next()?;
+            if last == Some(arrow.1) {
+                // One exchange may have a great many bindings to it: they are passed over.
+                arrows = self
+                    .0
+                    .range((to, ExchangeId(arrow.1.0.checked_add(1)?), 0)..);
+                arrow = arrows.next()?;
+            }
+            last = (arrow.0 == to).then_some(arrow.1);
+            last
+        })
+    }
+
+    /// How many arrows the search for a [`Arrows::way`] to an exchange may look at, counted up to `max`.
+    pub(crate) fn looks_for_way(&self, to: ExchangeId, max: usize) -> usize {
+        if self.sources(to).next().is_none() {
+            return 0;
+        }
+        let first = (RouteTarget::Exchange(ExchangeId(0)), ExchangeId(0), 0);
+        self.0.range(first..).take(max).count()
+    }
+
+    /// The exchanges on a way from one to another, both included; none if there is no way.
+    pub(crate) fn way(&self, from: ExchangeId, to: ExchangeId) -> Option<Vec<ExchangeId>> {
+        // Backwards, since exchanges are few beside the queues that they lead to.
+        let mut leads_to: BTreeMap<ExchangeId, ExchangeId> = BTreeMap::from([(to, to)]);
+        let mut open = Vec::from([to]);
+        while !leads_to.contains_key(&from) {
+            let at = open.pop()?;
+            for source in self.sources(at) {
+                if let Entry::Vacant(entry) = leads_to.entry(source) {
+                    entry.insert(at);
+                    open.push(source);
+                }
+            }
+        }
+        let mut way = Vec::from([from]);
+        let mut at = from;
+        while at != to {
+            at = *leads_to.get(&at)?;
+            way.push(at);
+        }
+        Some(way)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn exchange(id: u64) -> RouteTarget {
+        RouteTarget::Exchange(ExchangeId(id))
+    }
+
+    #[test]
+    fn ways_are_found_by_bindings_and_alternates() {
+        let mut arrows = Arrows::default();
+        arrows.add(ExchangeId(1), 0, exchange(2));
+        arrows.add(ExchangeId(1), 1, exchange(2));
+        arrows.add_alternate(ExchangeId(2), Some(ExchangeId(3)));
+        let way = |arrows: &Arrows, from, to| {
+            let way = arrows.way(ExchangeId(from), ExchangeId(to));
+            way.map(|way| way.iter().map(|id| id.0).collect::<Vec<_>>())
+        };
+        assert_eq!(way(&arrows, 1, 3), Some(Vec::from([1, 2, 3])));
+        assert_eq!(way(&arrows, 3, 1), None);
+        assert_eq!(way(&arrows, 2, 2), Some(Vec::from([2])));
+        let sources: Vec<_> = arrows.sources(ExchangeId(2)).collect();
+        assert_eq!(sources, [ExchangeId(1)]);
+        arrows.remove_alternate(ExchangeId(2), Some(ExchangeId(3)));
+        assert_eq!(way(&arrows, 1, 3), None);
+        let bindings: Vec<_> = arrows
+            .bindings_to(exchange(2), (ExchangeId(1), 1))
+            .collect();
+        assert_eq!(bindings, [(ExchangeId(1), 1)]);
+    }
+}

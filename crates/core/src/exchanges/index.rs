@@ -1,0 +1,175 @@
+//! Which bindings of an exchange take a message, by their numbers: at the cost of the key and of those that do, however many
+//! others there are.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use core::ops::ControlFlow;
+
+use super::headers::HeaderIndex;
+use super::route::Asked;
+use super::topic::PatternTree;
+use super::{BindingRule, ExchangeType};
+use crate::collections::small_map::SmallMap;
+use crate::collections::tracked::Tracked;
+use crate::data::row::BindingRow;
+
+/// Numbers of bindings.
+pub(super) type Numbers = SmallMap<u64, ()>;
+
+/// See the top of the file.
+pub(super) enum BindingIndex {
+    Direct(BTreeMap<Box<str>, Numbers>),
+    /// All of them.
+    Fanout,
+    Topic(PatternTree),
+    Headers(HeaderIndex),
+}
+
+impl BindingIndex {
+    pub(super) fn new(kind: ExchangeType) -> Self {
+        match kind {
+            ExchangeType::Direct => Self::Direct(BTreeMap::new()),
+            ExchangeType::Fanout => Self::Fanout,
+            ExchangeType::Topic => Self::Topic(PatternTree::default()),
+            ExchangeType::Headers => Self::Headers(HeaderIndex::default()),
+        }
+    }
+
+    pub(super) fn add(&mut self, number: u64, rule: &BindingRule) {
+        match self {
+            Self::Direct(keys) => match keys.get_mut(rule.key.as_str()) {
+                Some(numbers) => drop(numbers.insert(number, ())),
+                None => {
+                    let mut numbers = Numbers::default();
+                    numbers.insert(number, ());
+                    keys.insert(rule.key.as_str().into(), numbers);
+                }
+            },
+            Self::Fanout => {}
+            Self::Topic(patterns) => patterns.add(&rule.key, number),
+            Self::Headers(headers) => headers.add(number, rule),
+        }
+    }
+
+    pub(super) fn remove(&mut self, number: u64, rule: &BindingRule) {
+        match self {
+            Self::Direct(keys) => {
+                if let Some(numbers) = keys.get_mut(rule.key.as_str()) {
+                    numbers.remove(&number);
+                    if numbers.len() == 0 {
+                        keys.remove(rule.key.as_str());
+                    }
+                }
+            }
+            Self::Fanout => {}
+            Self::Topic(patterns) => patterns.remove(&rule.key, number),
+            Self::Headers(headers) => headers.remove(number, rule),
+        }
+    }
+
+    /// Tells the bindings that take a message, out of all of them, each once and the oldest first, until that is enough.
+    pub(super) fn each(
+        &self,
+        all: &Tracked<u64, BindingRow>,
+        key: &str,
+        headers: &mut Asked<'_>,
+        tell: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        match self {
+            Self::Direct(keys) => {
+                let numbers = keys.get(key).into_iter();
+                let mut numbers = numbers.flat_map(SmallMap::iter);
+                numbers.try_for_each(|(number, ())| tell(*number))
+            }
+            Self::Fanout => all.keys().try_for_each(|number| tell(*number)),
+            Self::Topic(patterns) => patterns.taking(key).into_iter().try_for_each(tell),
+            Self::Headers(index) => {
+                let headers = headers.get();
+                let candidates = index.candidates(headers).into_iter();
+                let fits = |number: &u64| {
+                    let binding = all.get(number);
+                    binding.is_some_and(|binding| binding.rule.fits(headers))
+                };
+                candidates.filter(fits).try_for_each(tell)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::string::{String, ToString};
+    use std::time::{Duration, Instant};
+    use std::vec;
+    use std::vec::Vec;
+
+    use super::*;
+    use crate::data::id::QueueId;
+    use crate::data::row::{ExchangeRow, RouteTarget};
+    use crate::exchanges::{Exchange, HeaderMatch};
+
+    const BINDINGS: u64 = 100_000;
+
+    fn key(customer: u64) -> String {
+        std::format!("shop.{}.{customer}.created", customer % 10)
+    }
+
+    /// An exchange with a binding for each customer.
+    fn bound(kind: ExchangeType) -> Exchange {
+        let mut exchange = Exchange::new(ExchangeRow {
+            namespace: "default".into(),
+            name: "x".into(),
+            kind,
+            alternate: None,
+            next_binding: 0,
+            unroutable: 0,
+            created_at: None,
+        });
+        for customer in 0..BINDINGS {
+            let mut rule = BindingRule::default();
+            match kind {
+                ExchangeType::Topic => rule.key = std::format!("shop.*.{customer}.#"),
+                ExchangeType::Headers => rule.headers = vec![header(customer)],
+                _ => rule.key = key(customer),
+            }
+            let to = RouteTarget::Queue(QueueId(1));
+            exchange.add(BindingRow { to, rule });
+        }
+        exchange
+    }
+
+    fn header(customer: u64) -> HeaderMatch {
+        HeaderMatch {
+            name: "customer".into(),
+            value: Some(customer.to_string().into_bytes()),
+        }
+    }
+
+    #[test]
+    fn routing_stays_fast_with_a_hundred_thousand_bindings() {
+        for kind in [
+            ExchangeType::Direct,
+            ExchangeType::Topic,
+            ExchangeType::Headers,
+        ] {
+            let exchange = bound(kind);
+            let begun = Instant::now();
+            for customer in (0..10_000).map(|n| n * 7_919 % BINDINGS) {
+                let read = || {
+                    let HeaderMatch { name, value } = header(customer);
+                    vec![(name, value.unwrap())]
+                };
+                let mut taking = Vec::new();
+                let mut headers = Asked::new(&read);
+                let (index, all) = (&exchange.index, &exchange.bindings);
+                let told = index.each(all, &key(customer), &mut headers, &mut |number| {
+                    taking.push(number);
+                    ControlFlow::Continue(())
+                });
+                assert_eq!((told, taking), (ControlFlow::Continue(()), vec![customer]));
+                // To look at each binding for each message would take minutes.
+                assert!(begun.elapsed() < Duration::from_secs(20), "{kind:?}");
+            }
+        }
+    }
+}

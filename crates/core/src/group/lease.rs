@@ -1,0 +1,336 @@
+//! How leases begin, change and end. Neighbouring messages that are leased alike are one range, though they
+//! may have been granted one after the other.
+
+use alloc::vec::Vec;
+
+use crate::context::{ApplyContext, Timer};
+use crate::data::id::{Fence, LeaseTime, Offset, SessionId, saturating_u32};
+use crate::data::limits::RENEWAL_PART;
+use crate::data::row::{LeaseRow, Renewal};
+use crate::delivery::session::Session;
+use crate::group::ConsumerGroup;
+use crate::group::settled::fence_minus_offset;
+
+impl ConsumerGroup {
+    /// How many of `max` messages from `first` on were granted equally often before, and how often.
+    pub(crate) fn delivered_alike(&self, first: Offset, max: u32) -> (u32, u32) {
+        match self.returned.at_or_after(first) {
+            None => (max, 0),
+            Some((at, span)) if at == first => (max.min(saturating_u32(span.count)), span.value),
+            Some((at, _)) => (max.min(saturating_u32(at.0.saturating_sub(first.0))), 0),
+        }
+    }
+
+    /// Leases the messages that are next.
+    pub(crate) fn lease_next(
+        &mut self,
+        first: Offset,
+        lease: LeaseRow,
+        alone: bool,
+        context: &mut ApplyContext,
+    ) {
+        let count = u64::from(lease.count);
+        self.ready.take_next(count, alone);
+        if lease.delivery_count > 1 {
+            self.returned.remove(first, first.plus(count));
+        }
+        if self.left.len() > 0 {
+            self.left.remove(first, first.plus(count));
+        }
+        self.next_fence = Fence(self.next_fence.0.saturating_add(count));
+        self.in_flight = self.in_flight.saturating_add(count);
+        let session = lease.session;
+        if let Some(session) = session.and_then(|id| context.sessions.get_unmarked(&id)) {
+            session.held = session.held.saturating_add(count);
+            session.last_fence = lease.last_fence();
+        }
+        self.put_lease(first, lease, context);
+    }
+
+    /// The lease range that holds a message.
+    pub(crate) fn lease_of(&self, at: Offset) -> Option<(&Offset, &LeaseRow)> {
+        let before = self.leases.last_in(..=at);
+        before.filter(|(first, lease)| first.plus(u64::from(lease.count)) > at)
+    }
+
+    /// The lease range that holds `from`, or the next one.
+    pub(crate) fn leased_at_or_after(&self, from: Offset) -> Option<(Offset, u64)> {
+        let holding = self.lease_of(from);
+        let found = holding.or_else(|| self.leases.first_in(from..));
+        found.map(|(first, row)| (*first, u64::from(row.count)))
+    }
+
+    /// Adds a lease range, or lets the one right before it grow if it is of the same kind.
+    fn put_lease(&mut self, first: Offset, lease: LeaseRow, context: &mut ApplyContext) {
+        if self.joins_lease(first, &lease) {
+            return;
+        }
+        let timer = Timer::Lease(self.queue, first);
+        context.timers.insert((lease.deadline, timer));
+        if let Some(session) = lease
+            .session
+            .and_then(|id| context.sessions.get_unmarked(&id))
+        {
+            session.leases.insert(first);
+        }
+        self.leases.insert(first, lease);
+    }
+
+    fn joins_lease(&mut self, first: Offset, next: &LeaseRow) -> bool {
+        let Some((start, total)) = self.lease_to_join(first, next) else {
+            return false;
+        };
+        if let Some(before) = self.leases.get_mut(&start) {
+            before.count = total;
+        }
+        true
+    }
+
+    /// Where the range begins that a lease would go on with, and how many they are together.
+    fn lease_to_join(&self, first: Offset, next: &LeaseRow) -> Option<(Offset, u32)> {
+        let (start, before) = self.leases.last_in(..first)?;
+        let alike = start.plus(u64::from(before.count)) == first
+            && fence_minus_offset(before.first_fence, *start)
+                == fence_minus_offset(next.first_fence, first)
+            && before.session == next.session
+            && before.deadline == next.deadline
+            && before.delivery_count == next.delivery_count
+            && before.granted_at == next.granted_at;
+        alike.then_some((*start, before.count.checked_add(next.count)?))
+    }
+
+    /// Cuts `count` leases from `from` on out of the range that begins at `start`, and gives them
+    /// back as a range of their own; the messages are in no state now.
+    fn cut_lease(
+        &mut self,
+        start: Offset,
+        from: Offset,
+        count: u32,
+        context: &mut ApplyContext,
+    ) -> Option<LeaseRow> {
+        let whole = *self.leases.get(&start)?;
+        let skip = saturating_u32(from.0.checked_sub(start.0)?);
+        let rest = whole.count.checked_sub(skip)?.checked_sub(count)?;
+        if skip == 0 {
+            self.leases.remove(&start);
+            let timer = Timer::Lease(self.queue, start);
+            context.timers.remove(&(whole.deadline, timer));
+            if let Some(session) = whole
+                .session
+                .and_then(|id| context.sessions.get_unmarked(&id))
+            {
+                session.leases.remove(&start);
+            }
+        } else if let Some(left) = self.leases.get_mut(&start) {
+            left.count = skip;
+        }
+        let shifted = |by: u32, count: u32| LeaseRow {
+            count,
+            first_fence: Fence(whole.first_fence.0.saturating_add(u64::from(by))),
+            ..whole
+        };
+        if rest > 0 {
+            let first = from.plus(u64::from(count));
+            self.put_lease(first, shifted(skip.saturating_add(count), rest), context);
+        }
+        Some(shifted(skip, count))
+    }
+
+    /// Ends `count` leases from `from` on, all in the range that begins at `start`; `bytes` tells their size. The messages
+    /// are in no state now: the caller moves them on.
+    pub(crate) fn end_leases(
+        &mut self,
+        start: Offset,
+        from: Offset,
+        count: u32,
+        bytes: &dyn Fn() -> u128,
+        context: &mut ApplyContext,
+    ) -> Option<LeaseRow> {
+        let Some(ended) = self.cut_lease(start, from, count, context) else {
+            context.halt("a lease is not where it was seen");
+            return None;
+        };
+        self.in_flight = self.in_flight.saturating_sub(u64::from(count));
+        if let Some(id) = ended.session {
+            self.note_end(id, &ended, bytes, context);
+        }
+        Some(ended)
+    }
+
+    /// Gives `count` leases from `from` on, all in the range that begins at `start`, a new end.
+    pub(crate) fn extend_leases(
+        &mut self,
+        start: Offset,
+        from: Offset,
+        count: u32,
+        deadline: LeaseTime,
+        context: &mut ApplyContext,
+    ) {
+        // A whole range that stays by itself is changed in its place: a renewal may meet very many.
+        if let Some(whole) = self.leases.get(&start).copied()
+            && (start, whole.count) == (from, count)
+            && self
+                .lease_to_join(start, &LeaseRow { deadline, ..whole })
+                .is_none()
+            && let Some(lease) = self.leases.get_mut(&start)
+        {
+            lease.deadline = deadline;
+            let timer = Timer::Lease(self.queue, start);
+            context.timers.remove(&(whole.deadline, timer));
+            context.timers.insert((deadline, timer));
+            return;
+        }
+        match self.cut_lease(start, from, count, context) {
+            Some(lease) => self.put_lease(from, LeaseRow { deadline, ..lease }, context),
+            None => context.halt("a lease is not where it was seen"),
+        }
+    }
+
+    /// A consumer settled or extended a lease: those that it got later it has not begun, and they last as long from now on. That
+    /// is noted with the session, a little longer than it must be, so that most settlements change nothing;
+    /// a lease finds it there when its own time is over.
+    pub(crate) fn renew_after(
+        &mut self,
+        id: SessionId,
+        fence: Fence,
+        lease_ms: u64,
+        context: &mut ApplyContext,
+    ) {
+        let Some(session) = context.sessions.get(&id) else {
+            return;
+        };
+        let needed = context.lease_now.plus_ms(lease_ms);
+        let before = session.row.renewal;
+        let is_fresh = before.is_some_and(|renewal| renewal.until >= needed);
+        let until = match before {
+            Some(renewal) if is_fresh && renewal.after <= fence => return,
+            Some(renewal) if is_fresh => renewal.until,
+            _ => needed.plus_ms(lease_ms / RENEWAL_PART),
+        };
+        if let Some(before) = before.filter(|before| before.after < fence) {
+            self.keep_renewal(id, before, fence, context);
+        }
+        if let Some(session) = context.sessions.get_mut(&id) {
+            let after = fence;
+            session.row.renewal = Some(Renewal { after, until });
+        }
+    }
+
+    /// A renewal from a time when the session's leases were longer does not hold for those that it gets from now on.
+    pub(crate) fn end_renewal(
+        &mut self,
+        id: SessionId,
+        renewal: Renewal,
+        context: &mut ApplyContext,
+    ) {
+        self.keep_renewal(id, renewal, self.next_fence, context);
+        if let Some(session) = context.sessions.get_mut(&id) {
+            session.row.renewal = None;
+        }
+    }
+
+    /// Leases that a renewal covered and the next one does not, since they are older than the message that was settled: a worker
+    /// that does several things at a time still has them.
+    fn keep_renewal(
+        &mut self,
+        id: SessionId,
+        renewal: Renewal,
+        fence: Fence,
+        context: &mut ApplyContext,
+    ) {
+        let Some(session) = context.sessions.get(&id) else {
+            return;
+        };
+        let mut passed_over: Vec<(Offset, u32, u32)> = Vec::new();
+        for first in &session.leases {
+            if let Some(lease) = self.leases.get(first)
+                && lease.first_fence <= fence
+                && lease.deadline < renewal.until
+            {
+                passed_over.push((*first, renewal.passes_over(lease), lease.count));
+            }
+        }
+        for (first, skip, count) in passed_over {
+            let from = first.plus(u64::from(skip));
+            if skip < count {
+                self.extend_leases(first, from, count - skip, renewal.until, context);
+            }
+        }
+    }
+}
+
+impl LeaseRow {
+    /// The fence of the last message.
+    pub(crate) fn last_fence(&self) -> Fence {
+        let further = u64::from(self.count.saturating_sub(1));
+        Fence(self.first_fence.0.saturating_add(further))
+    }
+}
+
+impl Session {
+    /// When a lease of this session ends, its renewals considered.
+    pub(crate) fn deadline_of(&self, fence: Fence, deadline: LeaseTime) -> LeaseTime {
+        match self.row.renewal {
+            Some(renewal) if fence > renewal.after => deadline.max(renewal.until),
+            _ => deadline,
+        }
+    }
+}
+
+impl Renewal {
+    /// How many messages of a lease range it does not cover: the first ones, which were granted before.
+    pub(crate) fn passes_over(&self, lease: &LeaseRow) -> u32 {
+        let older = (self.after.0.saturating_add(1)).saturating_sub(lease.first_fence.0);
+        saturating_u32(older).min(lease.count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::vec;
+
+    use crate::command::{SettleKind, UpdateQueue};
+    use crate::stories::script::*;
+    use crate::*;
+
+    fn with_lease(lease_ms: u64) -> Script {
+        let mut script = Script::newest();
+        let settings = QueueSettings {
+            lease_ms,
+            ..QueueSettings::default()
+        };
+        script.run(create("q", settings));
+        script
+    }
+
+    #[test]
+    fn a_shorter_lease_holds_from_the_next_grant_on() {
+        let mut script = with_lease(limits::LEASE_MS_MAX);
+        script.run(attach("q", 1, 1));
+        script.run(publish("q", 1));
+        script.settle(vec![range(0, 1, 1, SettleKind::Ack)]);
+        script.run(Command::UpdateQueue(UpdateQueue {
+            namespace: "default".into(),
+            queue: "q".into(),
+            changes: QueueChanges {
+                lease_ms: Some(1_000),
+                ..QueueChanges::default()
+            },
+            revision: None,
+        }));
+        script.run(publish("q", 1));
+        assert_eq!(script.pass(1_000), vec!["s1 loses 1", "s1 gets 1@3 x2"]);
+    }
+
+    #[test]
+    fn leases_that_were_extended_together_are_renewed_each_for_itself() {
+        let mut script = with_lease(10_000);
+        script.run(publish("q", 4));
+        script.run(attach("q", 1, 4));
+        let lease_ms = 1_000;
+        script.settle(vec![range(0, 3, 1, SettleKind::Extend { lease_ms })]);
+        script.pass(900);
+        script.settle(vec![range(3, 1, 4, SettleKind::Ack)]);
+        assert_eq!(script.pass(100), vec!["s1 loses 0", "q1 ready"]);
+    }
+}

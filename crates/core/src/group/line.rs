@@ -1,0 +1,128 @@
+//! The consumers of a queue that have room, in the order in which they get messages.
+//!
+//! Who let leases lapse stands behind all others, and who holds a message that was granted alone between them. Among these those of a
+//! higher priority come first, and among equals the one that waits for the longest time.
+
+use core::cmp::Reverse;
+use core::ops::RangeInclusive;
+
+use crate::context::ApplyContext;
+use crate::data::id::SessionId;
+use crate::data::row::{Alone, SessionRow};
+use crate::delivery::session::Session;
+use crate::group::ConsumerGroup;
+
+/// Whose turn it may be.
+const TAKERS: u8 = 0;
+/// Consumers that hold a message which was granted alone, and get nothing for now.
+const RESTING: u8 = 1;
+/// Consumers that let leases lapse.
+const LATE: u8 = 2;
+/// The upper bits of a turn say in which of these parts it is.
+const PART_SHIFT: u32 = 62;
+
+/// A consumer's place in line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place {
+    part: u8,
+    priority: Reverse<i32>,
+    turn: u64,
+}
+
+impl Place {
+    /// None while a consumer is not in line.
+    pub(crate) fn of(row: &SessionRow) -> Option<Self> {
+        let turn = row.turn?;
+        Some(Self {
+            part: (turn >> PART_SHIFT) as u8,
+            priority: Reverse(row.priority),
+            turn,
+        })
+    }
+
+    /// All places of a part.
+    fn all_of(part: u8) -> RangeInclusive<Self> {
+        let place = |priority, turn| Self {
+            part,
+            priority: Reverse(priority),
+            turn,
+        };
+        place(i32::MAX, 0)..=place(i32::MIN, u64::MAX)
+    }
+}
+
+impl ConsumerGroup {
+    /// Puts a consumer behind its equals in line if it has room and is not in it.
+    pub(crate) fn join_line(&mut self, id: SessionId, context: &mut ApplyContext) {
+        let can = |session: &Session| session.row.turn.is_none() && session.room() > 0;
+        if !context.sessions.get(&id).is_some_and(can) {
+            return;
+        }
+        if let Some(session) = context.sessions.get_mut(&id) {
+            let part = match (session.row.lapse, session.row.alone) {
+                (Some(_), _) => LATE,
+                (None, Alone::Holds) => RESTING,
+                (None, _) => TAKERS,
+            };
+            session.row.turn = Some(self.next_turn | u64::from(part) << PART_SHIFT);
+            self.next_turn = self.next_turn.saturating_add(1);
+            if let Some(place) = Place::of(&session.row) {
+                self.line.insert(place, id);
+            }
+        }
+    }
+
+    /// Takes a consumer out of the line, and gives it. If it was kept free, another one must be.
+    pub(crate) fn leave_line<'a>(
+        &mut self,
+        id: SessionId,
+        context: &'a mut ApplyContext,
+    ) -> Option<&'a mut Session> {
+        if self.kept_free() == Some(id) {
+            self.keep_none_free(context);
+        }
+        let session = context.sessions.get_mut(&id)?;
+        if let Some(place) = Place::of(&session.row) {
+            self.line.remove(&place);
+            session.row.turn = None;
+        }
+        Some(session)
+    }
+
+    /// Those in line from the first to the last, but for who gets nothing for now.
+    pub(crate) fn in_line(&self) -> impl Iterator<Item = SessionId> {
+        let parts = [TAKERS, LATE].into_iter();
+        let places = parts.flat_map(|part| self.line.range(Place::all_of(part)));
+        places.map(|(_, id)| *id)
+    }
+
+    /// Those in line whose turn it may be.
+    pub(crate) fn takers(&self, context: &ApplyContext) -> impl Iterator<Item = SessionId> {
+        let places = match self.active.as_deref() {
+            Some(active) => {
+                let session = context.sessions.get(active);
+                let place = session.and_then(|session| Place::of(&session.row));
+                let place = place.filter(|place| place.part != RESTING);
+                place.map(|place| place..=place)
+            }
+            None => {
+                let first = self.line.first_key_value();
+                let is_late = first.is_some_and(|(first, _)| first.part == LATE);
+                Some(Place::all_of(if is_late { LATE } else { TAKERS }))
+            }
+        };
+        let found = places.map(|places| self.line.range(places));
+        found.into_iter().flatten().map(|(_, id)| *id)
+    }
+
+    /// Whether nobody beside a consumer of this priority, which was just taken out of the line, has turns before it has all that it
+    /// can take.
+    pub(crate) fn nobody_else_takes(&self, priority: i32) -> bool {
+        let behind_equals = Place {
+            part: TAKERS,
+            priority: Reverse(priority),
+            turn: u64::MAX,
+        };
+        self.active.is_some() || self.line.range(..behind_equals).next().is_none()
+    }
+}

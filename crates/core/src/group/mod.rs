@@ -1,0 +1,351 @@
+//! Who gets the messages of a queue: consumers that share them. Each message is in exactly one of `ready`,
+//! `leases`, `delayed`, `scheduled` and `parked`, by its offset; what it is, nobody knows here.
+//!
+//! The methods move messages; why they move is decided by the commands (`apply`) and by what falls due
+//! (`due`). Which message is next, is in `ready`; whose turn it is, in `line`, `turns` and `single_active`; how leases begin and end,
+//! in `lease`; what is remembered for those who ask again, in `settled` and `attempts`.
+
+pub(crate) mod attempts;
+pub(crate) mod lease;
+pub(crate) mod line;
+pub(crate) mod parked;
+pub(crate) mod ready;
+pub(crate) mod settled;
+pub(crate) mod single_active;
+pub(crate) mod turns;
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use crate::collections::deadlines::Deadlines;
+use crate::collections::spans::Spans;
+use crate::collections::tracked::Tracked;
+use crate::context::{ApplyContext, Cleanup, Timer};
+use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId};
+use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow, Row, RowKey};
+use crate::group::line::Place;
+use crate::group::parked::Parked;
+use crate::group::ready::Ready;
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct ConsumerGroup {
+    /// Whose messages they are.
+    pub(crate) queue: QueueId,
+    pub(crate) next_fence: Fence,
+    pub(crate) next_turn: u64,
+    pub(crate) next_attempt: u64,
+    pub(crate) ready: Ready,
+    pub(crate) leases: Tracked<Offset, LeaseRow>,
+    /// Messages under the leases.
+    pub(crate) in_flight: u64,
+    /// Deliveries of messages that are not in flight, where there were any.
+    pub(crate) returned: Spans<u32>,
+    /// What the last fences of messages that are not in flight are beyond their offsets, where there were any: by them
+    /// late settlements are known.
+    pub(crate) left: Spans<u64>,
+    /// Messages that wait for a retry.
+    pub(crate) delayed: Spans<LeaseTime>,
+    /// Messages that were published with a delay, which is not over.
+    pub(crate) scheduled: Deadlines,
+    pub(crate) parked: Parked,
+    /// Settled messages that are remembered, by bucket of lease time: see `settled`.
+    pub(crate) settled: BTreeMap<u64, Spans<u64>>,
+    pub(crate) attempts: Tracked<u64, AttemptRow>,
+    pub(crate) attempts_by_id: BTreeMap<Vec<u8>, u64>,
+    /// Consumers that can take messages, in the order in which they get some.
+    pub(crate) line: BTreeMap<Place, SessionId>,
+    /// The next turn is that of messages which are granted alone: see `turns`.
+    pub(crate) alone_next: bool,
+    /// Boxed, as are the next ones: few of many queues have them.
+    pub(crate) kept_free: Option<Box<KeptFree>>,
+    /// Deliveries that the queue's rate allows: see `allowance`.
+    pub(crate) allowance: Option<Box<Allowance>>,
+    /// Who alone gets messages, in a queue with a single active consumer.
+    pub(crate) active: Option<Box<SessionId>>,
+    /// Consumers that let leases lapse and were not heard of since, by the last fence of these.
+    pub(crate) lapsed: BTreeMap<Fence, (SessionId, Lapse)>,
+    /// All consumers.
+    pub(crate) sessions: BTreeSet<SessionId>,
+    /// Something became ready in the present entry.
+    pub(crate) became_ready: bool,
+    /// Messages that consumers got in the present entry.
+    pub(crate) handed_out: u32,
+    /// See [`QueueRow::is_handing_out`].
+    pub(crate) is_handing_out: bool,
+}
+
+/// A consumer in line that takes nothing more, to be free for a message that is granted alone: see `turns`.
+#[derive(Clone, Copy)]
+pub(crate) struct KeptFree {
+    /// It holds something. None where somebody was kept free in vain the last time.
+    pub(crate) consumer: Option<SessionId>,
+    /// Until when it is, or was.
+    pub(crate) until: LeaseTime,
+}
+
+impl ConsumerGroup {
+    pub(crate) fn new(queue: QueueId, row: &QueueRow) -> Self {
+        Self {
+            queue,
+            next_fence: row.next_fence,
+            next_turn: row.next_turn,
+            next_attempt: row.next_attempt,
+            alone_next: row.alone_next,
+            is_handing_out: row.is_handing_out,
+            kept_free: row.kept_free_until.map(|until| {
+                let consumer = None;
+                Box::new(KeptFree { consumer, until })
+            }),
+            allowance: row.allowance.map(Box::new),
+            active: row.active.map(Box::new),
+            ..Self::default()
+        }
+    }
+
+    /// Messages in any state.
+    pub(crate) fn messages(&self) -> u64 {
+        self.ready
+            .len()
+            .saturating_add(self.in_flight)
+            .saturating_add(self.waiting())
+            .saturating_add(self.parked.len())
+    }
+
+    /// Messages that are ready later, by themselves.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.delayed.len().saturating_add(self.scheduled.len())
+    }
+
+    /// Delays messages that are in no state. A span has one timer, at its first message.
+    pub(crate) fn delay(
+        &mut self,
+        first: Offset,
+        count: u64,
+        due: LeaseTime,
+        context: &mut ApplyContext,
+    ) {
+        let end = first.plus(count);
+        if self.delayed.begins_at(end, due) {
+            context.timers.remove(&(due, Timer::Delay(self.queue, end)));
+        }
+        if self.delayed.ends_before(first, due).is_none() {
+            context
+                .timers
+                .insert((due, Timer::Delay(self.queue, first)));
+        }
+        self.delayed.insert(first, count, due);
+    }
+
+    /// Takes the first `max` messages, or all, of the delayed span that begins at `first`; they are
+    /// in no state now. None if there is no such span.
+    pub(crate) fn end_delay(
+        &mut self,
+        first: Offset,
+        max: u64,
+        context: &mut ApplyContext,
+    ) -> Option<u64> {
+        let span = self.delayed.begins(first)?;
+        let count = span.count.min(max);
+        self.end_part_of_delay(first, count, span.value, context);
+        Some(count)
+    }
+
+    /// Takes messages from `at` on that are not leased out of the state that they are in, up to `max` neighbours; how many. They
+    /// are in no state now.
+    pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
+        let here = |found: Option<(Offset, u64)>| match found {
+            Some((first, count)) if first == at => count.min(max),
+            _ => 0,
+        };
+        let ready = here(self.ready.at_or_after(at));
+        if ready > 0 {
+            self.ready.remove(at, at.plus(ready));
+            return ready;
+        }
+        let delayed = self.delayed.at_or_after(at);
+        let count = here(delayed.map(|(first, span)| (first, span.count)));
+        if let Some((_, span)) = delayed.filter(|_| count > 0) {
+            self.end_part_of_delay(at, count, span.value, context);
+            return count;
+        }
+        let scheduled = self.scheduled.at_or_after(at);
+        let count = here(scheduled.map(|(first, count, _)| (first, count)));
+        if count > 0 {
+            let times = &mut context.scheduled;
+            self.scheduled.remove(at, at.plus(count), self.queue, times);
+            return count;
+        }
+        u64::from(max > 0 && self.parked.remove(at).is_some())
+    }
+
+    /// Takes neighbours out of a delayed span that holds them.
+    fn end_part_of_delay(
+        &mut self,
+        first: Offset,
+        count: u64,
+        due: LeaseTime,
+        context: &mut ApplyContext,
+    ) {
+        let end = first.plus(count);
+        let timer = |at| (due, Timer::Delay(self.queue, at));
+        // The span's timer is at its first message.
+        context.timers.remove(&timer(first));
+        if self.delayed.get(end) == Some(due) {
+            context.timers.insert(timer(end));
+        }
+        self.delayed.remove(first, end);
+    }
+
+    /// Whether nobody has or had a message that is here.
+    pub(crate) fn is_untouched(&self, at: Offset) -> bool {
+        let was_leased = self.returned.get(at).is_some() || self.left.get(at).is_some();
+        !was_leased && self.lease_of(at).is_none()
+    }
+
+    /// Tells all messages in any state, as ranges in no order.
+    pub(crate) fn each_live(&self, mut each: impl FnMut(Offset, u64)) {
+        for (_, first, count) in self.ready.iter() {
+            each(first, count);
+        }
+        for (first, lease) in self.leases.iter() {
+            each(*first, u64::from(lease.count));
+        }
+        for (first, span) in self.delayed.iter() {
+            each(first, span.count);
+        }
+        for (first, count) in self.scheduled.iter() {
+            each(first, count);
+        }
+        for offset in self.parked.offsets() {
+            each(offset, 1);
+        }
+    }
+
+    /// Takes its timers and cleanups back, for the queue's deletion.
+    pub(crate) fn cancel(&self, context: &mut ApplyContext) {
+        let queue = self.queue;
+        for (first, lease) in self.leases.iter() {
+            let timer = Timer::Lease(queue, *first);
+            context.timers.remove(&(lease.deadline, timer));
+        }
+        for (first, span) in self.delayed.iter() {
+            let timer = Timer::Delay(queue, first);
+            context.timers.remove(&(span.value, timer));
+        }
+        if let Some(kept_free) = &self.kept_free {
+            let timer = Timer::KeptFree(queue);
+            context.timers.remove(&(kept_free.until, timer));
+        }
+        let allowance = self.allowance.as_deref();
+        if let Some(until) = allowance.and_then(|allowance| allowance.until) {
+            context.timers.remove(&(until, Timer::Allowance(queue)));
+        }
+        self.scheduled.cancel(queue, &mut context.scheduled);
+        for bucket in self.settled.keys() {
+            let due = crate::group::settled::forgotten_at(*bucket);
+            let cleanup = Cleanup::Settled(queue, *bucket);
+            context.cleanups.remove(&(due, cleanup));
+        }
+        for (number, attempt) in self.attempts.iter() {
+            let due = crate::group::attempts::forgotten_at(attempt);
+            let cleanup = Cleanup::Attempt(queue, *number);
+            context.cleanups.remove(&(due, cleanup));
+        }
+    }
+
+    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
+        let queue = self.queue;
+        self.ready.rows(queue, rows);
+        for (at, lease) in self.leases.iter() {
+            rows.push((RowKey::Lease(queue, *at), Row::Lease(*lease)));
+        }
+        for (at, parked) in self.parked.rows.iter() {
+            rows.push((RowKey::Parked(queue, *at), Row::Parked(parked.row)));
+        }
+        let mut spans = |key: RowKey, row| rows.push((key, Row::Spans(row)));
+        for (at, row) in self.returned.chunks.rows() {
+            spans(RowKey::ReturnedSpans(queue, at), row);
+        }
+        for (at, row) in self.left.chunks.rows() {
+            spans(RowKey::LeftSpans(queue, at), row);
+        }
+        for (at, row) in self.delayed.chunks.rows() {
+            spans(RowKey::DelayedSpans(queue, at), row);
+        }
+        for (at, row) in self.scheduled.rows() {
+            spans(RowKey::ScheduledSpans(queue, at), row);
+        }
+        for (bucket, settled) in &self.settled {
+            for (at, row) in settled.chunks.rows() {
+                spans(RowKey::SettledSpans(queue, *bucket, at), row);
+            }
+        }
+        for (number, attempt) in self.attempts.iter() {
+            let key = RowKey::Attempt(queue, *number);
+            rows.push((key, Row::Attempt(attempt.clone())));
+        }
+    }
+
+    /// Adds the keys of rows that were there at the last drain.
+    pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
+        let queue = self.queue;
+        self.ready.stored_keys(queue, keys);
+        let mut all = |stored: Vec<Offset>, key: fn(QueueId, Offset) -> RowKey| {
+            keys.extend(stored.into_iter().map(|offset| key(queue, offset)));
+        };
+        all(self.leases.stored_keys(), RowKey::Lease);
+        all(self.parked.rows.stored_keys(), RowKey::Parked);
+        all(self.scheduled.stored_keys(), RowKey::ScheduledSpans);
+        all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
+        all(self.left.chunks.stored_keys(), RowKey::LeftSpans);
+        all(self.delayed.chunks.stored_keys(), RowKey::DelayedSpans);
+        for (bucket, settled) in &self.settled {
+            let stored = settled.chunks.stored_keys().into_iter();
+            keys.extend(stored.map(|offset| RowKey::SettledSpans(queue, *bucket, offset)));
+        }
+        let attempts = self.attempts.stored_keys().into_iter();
+        keys.extend(attempts.map(|number| RowKey::Attempt(queue, number)));
+    }
+
+    /// Tells every row that changed since the last time, and what it is now.
+    pub(crate) fn drain_changes(
+        &mut self,
+        room: &mut usize,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
+        let queue = self.queue;
+        self.ready.drain_changes(room, queue, tell);
+        self.leases.drain_dirty(room, |at, lease| {
+            let row = lease.map(|lease| Row::Lease(*lease));
+            tell(RowKey::Lease(queue, *at), row);
+        });
+        self.parked.rows.drain_dirty(room, |at, parked| {
+            let row = parked.map(|parked| Row::Parked(parked.row));
+            tell(RowKey::Parked(queue, *at), row);
+        });
+        let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));
+        let returned = &mut self.returned.chunks;
+        returned.drain_dirty(room, |at, row| spans(RowKey::ReturnedSpans(queue, at), row));
+        let left = &mut self.left.chunks;
+        left.drain_dirty(room, |at, row| spans(RowKey::LeftSpans(queue, at), row));
+        let delayed = &mut self.delayed.chunks;
+        delayed.drain_dirty(room, |at, row| spans(RowKey::DelayedSpans(queue, at), row));
+        let scheduled = &mut self.scheduled;
+        scheduled.drain_dirty(room, |at, row| {
+            spans(RowKey::ScheduledSpans(queue, at), row)
+        });
+        self.settled.retain(|bucket, settled| {
+            let chunks = &mut settled.chunks;
+            chunks.drain_dirty(room, |at, row| {
+                spans(RowKey::SettledSpans(queue, *bucket, at), row)
+            });
+            settled.len() > 0 || *room == 0
+        });
+        self.attempts.drain_dirty(room, |number, attempt| {
+            let row = attempt.map(|attempt| Row::Attempt(attempt.clone()));
+            tell(RowKey::Attempt(queue, *number), row);
+        });
+    }
+}

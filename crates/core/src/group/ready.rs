@@ -1,0 +1,335 @@
+//! Which messages are ready, and which of them are granted next: those of the highest priority, and of these the first ones in
+//! the queue.
+//!
+//! Most are granted together, as many as a consumer takes. Those that may have broken their consumers are granted
+//! *alone*: one, to a consumer that holds nothing else. Nobody else knows the order, nor how they are kept.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use crate::collections::spans::Spans;
+use crate::data::id::{Offset, QueueId};
+use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use crate::data::row::{Row, RowKey, StoredSpan};
+
+/// See the top of the file. Neighbours are told as the first of them and how many they are.
+#[derive(Default)]
+pub(crate) struct Ready {
+    /// Those of the usual priority.
+    usual: Level,
+    /// The others, by priority; none where all is usual. An empty level stays until its rows are drained.
+    #[expect(
+        clippy::box_collection,
+        reason = "there may be a million queues, and most have none"
+    )]
+    others: Option<Box<BTreeMap<u8, Level>>>,
+}
+
+/// Messages of one priority.
+#[derive(Default)]
+struct Level {
+    together: Spans<()>,
+    alone: Spans<()>,
+}
+
+/// Neighbours that are granted next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Next {
+    pub(crate) priority: u8,
+    pub(crate) first: Offset,
+    pub(crate) count: u64,
+}
+
+impl Ready {
+    /// How many messages.
+    pub(crate) fn len(&self) -> u64 {
+        let levels = self.levels().map(|(_, level)| level.len());
+        levels.fold(0, u64::saturating_add)
+    }
+
+    /// The highest priority of which messages of one kind are ready.
+    pub(crate) fn highest(&self, alone: bool) -> Option<u8> {
+        let usual = self.usual.has(alone).then_some(PRIORITY_DEFAULT);
+        let Some(others) = &self.others else {
+            return usual;
+        };
+        let mut others = others.iter().rev();
+        let other = others.find(|(_, level)| level.has(alone));
+        usual.max(other.map(|(priority, _)| *priority))
+    }
+
+    /// The first message of the lowest priority, of whatever kind.
+    pub(crate) fn lowest(&self) -> Option<Offset> {
+        let levels = self.levels().filter(|(_, level)| level.len() > 0);
+        let (_, lowest) = levels.min_by_key(|(priority, _)| *priority)?;
+        let (first, _) = lowest.at_or_after(Offset(0))?;
+        Some(first)
+    }
+
+    /// Puts messages in that are not in it, at their old places.
+    pub(crate) fn put(&mut self, first: Offset, count: u64, priority: u8, alone: bool) {
+        let level = self.level_mut(priority);
+        level.of_mut(alone).insert(first, count, ());
+    }
+
+    /// The neighbours of one kind that are granted next.
+    pub(crate) fn next(&self, alone: bool) -> Option<Next> {
+        let priority = self.highest(alone)?;
+        let (first, span) = self.level(priority)?.of(alone).first()?;
+        Some(Next {
+            priority,
+            first,
+            count: span.count,
+        })
+    }
+
+    /// Takes out the first `count` of the neighbours that are next.
+    pub(crate) fn take_next(&mut self, count: u64, alone: bool) {
+        if let Some(priority) = self.highest(alone) {
+            let level = self.level_mut(priority);
+            level.of_mut(alone).remove_front(count);
+        }
+    }
+
+    /// Takes out those of `first..end` that are in it.
+    pub(crate) fn remove(&mut self, first: Offset, end: Offset) {
+        self.usual.remove(first, end);
+        for level in self
+            .others
+            .iter_mut()
+            .flat_map(|others| others.values_mut())
+        {
+            level.remove(first, end);
+        }
+    }
+
+    /// The first neighbours at or after an offset, of any priority and kind.
+    pub(crate) fn at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
+        let found = self.levels().filter_map(|(_, level)| level.at_or_after(at));
+        found.min_by_key(|(first, _)| *first)
+    }
+
+    /// The same among those of one priority.
+    pub(crate) fn of_priority(&self, priority: u8, at: Offset) -> Option<(Offset, u64)> {
+        self.level(priority)?.at_or_after(at)
+    }
+
+    /// All of them and their priorities, in any order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u8, Offset, u64)> {
+        self.levels().flat_map(|(priority, level)| {
+            let all = level.together.iter().chain(level.alone.iter());
+            all.map(move |(first, span)| (priority, first, span.count))
+        })
+    }
+
+    fn levels(&self) -> impl Iterator<Item = (u8, &Level)> {
+        let others = self.others.iter().flat_map(|others| others.iter());
+        let others = others.map(|(priority, level)| (*priority, level));
+        core::iter::once((PRIORITY_DEFAULT, &self.usual)).chain(others)
+    }
+
+    fn level(&self, priority: u8) -> Option<&Level> {
+        match priority {
+            PRIORITY_DEFAULT => Some(&self.usual),
+            _ => self.others.as_ref()?.get(&priority),
+        }
+    }
+
+    fn level_mut(&mut self, priority: u8) -> &mut Level {
+        match priority {
+            PRIORITY_DEFAULT => &mut self.usual,
+            _ => {
+                let others = self.others.get_or_insert_default();
+                others.entry(priority).or_default()
+            }
+        }
+    }
+
+    pub(crate) fn rows(&self, queue: QueueId, rows: &mut Vec<(RowKey, Row)>) {
+        for (priority, level) in self.levels() {
+            for alone in [false, true] {
+                let spans = level.of(alone).chunks.rows();
+                let key = |at| key(queue, priority, alone, at);
+                rows.extend(spans.map(|(at, row)| (key(at), Row::Spans(row))));
+            }
+        }
+    }
+
+    /// Adds the keys of rows that were there at the last drain.
+    pub(crate) fn stored_keys(&self, queue: QueueId, keys: &mut Vec<RowKey>) {
+        for (priority, level) in self.levels() {
+            for alone in [false, true] {
+                let stored = level.of(alone).chunks.stored_keys().into_iter();
+                keys.extend(stored.map(|at| key(queue, priority, alone, at)));
+            }
+        }
+    }
+
+    /// Tells every row that changed since the last time, and what it is now.
+    pub(crate) fn drain_changes(
+        &mut self,
+        room: &mut usize,
+        queue: QueueId,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
+        self.usual
+            .drain_changes(room, queue, PRIORITY_DEFAULT, tell);
+        let Some(others) = &mut self.others else {
+            return;
+        };
+        others.retain(|priority, level| {
+            level.drain_changes(room, queue, *priority, tell);
+            level.len() > 0 || *room == 0
+        });
+        if others.is_empty() {
+            self.others = None;
+        }
+    }
+
+    /// Puts in a stored row of the usual priority. False if it cannot be.
+    pub(crate) fn load(&mut self, at: Offset, row: &[StoredSpan], alone: bool) -> bool {
+        self.usual.of_mut(alone).load(at, row)
+    }
+
+    /// The same for another priority; `number` is that of [`RowKey::LevelSpans`].
+    pub(crate) fn load_level(&mut self, number: u64, at: Offset, row: &[StoredSpan]) -> bool {
+        let priority = u8::try_from(number / 2).ok();
+        let priority = priority.filter(|p| *p <= PRIORITY_MAX && *p != PRIORITY_DEFAULT);
+        priority.is_some_and(|priority| {
+            let level = self.level_mut(priority);
+            level.of_mut(number % 2 == 1).load(at, row)
+        })
+    }
+}
+
+impl Level {
+    fn of(&self, alone: bool) -> &Spans<()> {
+        if alone { &self.alone } else { &self.together }
+    }
+
+    fn of_mut(&mut self, alone: bool) -> &mut Spans<()> {
+        if alone {
+            &mut self.alone
+        } else {
+            &mut self.together
+        }
+    }
+
+    fn len(&self) -> u64 {
+        self.together.len().saturating_add(self.alone.len())
+    }
+
+    fn has(&self, alone: bool) -> bool {
+        self.of(alone).len() > 0
+    }
+
+    fn remove(&mut self, first: Offset, end: Offset) {
+        self.together.remove(first, end);
+        if self.has(true) {
+            self.alone.remove(first, end);
+        }
+    }
+
+    fn at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
+        let found = [self.together.at_or_after(at), self.alone.at_or_after(at)];
+        let found = found.into_iter().flatten().min_by_key(|(first, _)| *first);
+        found.map(|(first, span)| (first, span.count))
+    }
+
+    fn drain_changes(
+        &mut self,
+        room: &mut usize,
+        queue: QueueId,
+        priority: u8,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
+        for alone in [false, true] {
+            let chunks = &mut self.of_mut(alone).chunks;
+            chunks.drain_dirty(room, |at, row| {
+                tell(key(queue, priority, alone, at), row.map(Row::Spans));
+            });
+        }
+    }
+}
+
+/// The row of ready messages of one priority and kind.
+fn key(queue: QueueId, priority: u8, alone: bool, at: Offset) -> RowKey {
+    match (priority, alone) {
+        (PRIORITY_DEFAULT, false) => RowKey::ReadySpans(queue, at),
+        (PRIORITY_DEFAULT, true) => RowKey::AloneSpans(queue, at),
+        _ => RowKey::LevelSpans(queue, 2 * u64::from(priority) + u64::from(alone), at),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const USUAL: u8 = PRIORITY_DEFAULT;
+
+    fn next(ready: &Ready, alone: bool) -> Option<(u8, u64, u64)> {
+        let next = ready.next(alone)?;
+        Some((next.priority, next.first.0, next.count))
+    }
+
+    #[test]
+    fn the_first_in_the_queue_are_next_whenever_they_came() {
+        let mut ready = Ready::default();
+        ready.put(Offset(5), 3, USUAL, false);
+        ready.put(Offset(0), 2, USUAL, false);
+        assert_eq!(next(&ready, false), Some((USUAL, 0, 2)));
+        ready.take_next(1, false);
+        assert_eq!(next(&ready, false), Some((USUAL, 1, 1)));
+        ready.take_next(1, false);
+        ready.take_next(2, false);
+        assert_eq!((next(&ready, false), ready.len()), (Some((USUAL, 7, 1)), 1));
+        ready.take_next(9, false);
+        assert_eq!((next(&ready, false), ready.len()), (None, 0));
+        ready.take_next(1, false);
+    }
+
+    #[test]
+    fn both_kinds_are_seen_in_the_order_of_the_queue() {
+        let mut ready = Ready::default();
+        ready.put(Offset(0), 2, USUAL, false);
+        ready.put(Offset(2), 1, USUAL, true);
+        ready.put(Offset(3), 1, USUAL, false);
+        assert_eq!(next(&ready, true), Some((USUAL, 2, 1)));
+        assert_eq!(ready.at_or_after(Offset(1)), Some((Offset(1), 1)));
+        assert_eq!(ready.at_or_after(Offset(2)), Some((Offset(2), 1)));
+        ready.remove(Offset(1), Offset(4));
+        assert_eq!((ready.len(), ready.highest(true)), (1, None));
+    }
+
+    #[test]
+    fn a_higher_priority_is_next_wherever_it_stands() {
+        let mut ready = Ready::default();
+        for (at, priority) in [USUAL, 9, 0, 9, 31].into_iter().enumerate() {
+            ready.put(Offset(at as u64), 1, priority, false);
+        }
+        assert_eq!(ready.at_or_after(Offset(1)), Some((Offset(1), 1)));
+        let mut order = Vec::new();
+        while let Some((priority, first, _)) = next(&ready, false) {
+            order.push((priority, first));
+            ready.take_next(1, false);
+        }
+        assert_eq!(order, [(31, 4), (9, 1), (9, 3), (USUAL, 0), (0, 2)]);
+        ready.drain_changes(&mut 100, QueueId(1), &mut |key, _| {
+            panic!("{key:?} was never stored")
+        });
+        assert!(ready.others.is_none());
+    }
+
+    #[test]
+    fn a_row_of_a_level_that_cannot_be_is_refused() {
+        let span = StoredSpan {
+            at: 0,
+            count: 1,
+            value: 0,
+        };
+        let load = |number| Ready::default().load_level(number, Offset(0), &[span]);
+        assert!(load(0) && load(63));
+        assert!(!load(8) && !load(9) && !load(64) && !load(u64::MAX));
+    }
+}

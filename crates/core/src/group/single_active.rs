@@ -1,0 +1,66 @@
+//! A queue with a single active consumer: one at a time gets messages, so that they are worked on in their order, and others
+//! stand by.
+//!
+//! Nobody else holds anything meanwhile, also when the setting was just switched on. A lost connection has its grace only while nobody
+//! can take over.
+
+use alloc::boxed::Box;
+
+use crate::context::{ApplyContext, Timer};
+use crate::data::id::{LeaseTime, SessionId};
+use crate::group::ConsumerGroup;
+use crate::queue::Queue;
+
+impl Queue {
+    /// Whether somebody who asks once gets messages, if any are ready.
+    pub(crate) fn is_receivable(&self, now: LeaseTime) -> bool {
+        let is_taken = self.group.active.is_some() || self.group.in_flight > 0;
+        !(self.settings.paused || self.settings.single_active_consumer && is_taken)
+            && self.allowed(now) > 0
+    }
+}
+
+impl ConsumerGroup {
+    /// Sees to it that somebody gets messages, if anybody can.
+    pub(crate) fn see_to_active(&mut self, context: &mut ApplyContext) {
+        let first = self.in_line().next();
+        match (&self.active, first) {
+            (None, Some(first)) => self.active = Some(Box::new(first)),
+            // Whoever is active and in line has a connection.
+            (Some(active), Some(_)) => end_grace(**active, context),
+            (_, None) => {}
+        }
+    }
+
+    /// Whether somebody else holds messages than the active consumer.
+    pub(crate) fn others_hold(&self, context: &ApplyContext) -> bool {
+        let active = self.active.as_deref();
+        let active = active.and_then(|id| context.sessions.get(id));
+        self.in_flight > active.map_or(0, |session| session.held)
+    }
+
+    /// A consumer let a lease end: if it is the active one, somebody else is from now on, if anybody can.
+    pub(crate) fn pass_on(&mut self, id: SessionId) {
+        let other = self.in_line().find(|other| *other != id);
+        if let (Some(active), Some(other)) = (self.active.as_deref_mut(), other)
+            && *active == id
+        {
+            *active = other;
+        }
+    }
+}
+
+/// A consumer has no time left to come back, if it lost its connection: its session ends in this entry, or as soon as its messages
+/// can go back.
+fn end_grace(id: SessionId, context: &mut ApplyContext) {
+    let now = context.lease_now;
+    let session = context.sessions.get(&id);
+    let until = session.and_then(|session| session.row.grace_until);
+    if let Some(until) = until.filter(|until| *until > now)
+        && let Some(session) = context.sessions.get_mut(&id)
+    {
+        session.row.grace_until = Some(now);
+        context.timers.remove(&(until, Timer::Grace(id)));
+        context.timers.insert((now, Timer::Grace(id)));
+    }
+}

@@ -1,0 +1,367 @@
+//! Whose turn it is to get messages, and of which kind.
+//!
+//! Consumers that have room stand in line. Who let leases lapse stands behind all others, with room for one message, until it
+//! is heard of again. While anybody else has room it gets nothing, though that one may get nothing either for now.
+//!
+//! A message that is granted *alone* goes to a consumer that holds nothing. Where all of them are busy, the first one in
+//! line is kept free for it: it gets nothing else. A job may last for hours, so this ends after a moment. Then that consumer
+//! gets the message beside what it holds, and so does the first in line for a while, without a wait: many such messages cost
+//! little. Who has one gets nothing more until it settles it, or extends it, which is a sign that it works. The higher priority comes
+//! first among them and the others, and equal ones have their turns by turns, so that neither waits for ever.
+
+use alloc::boxed::Box;
+
+use crate::context::{ApplyContext, Timer};
+use crate::data::id::{Fence, SessionId};
+use crate::data::limits::{IDLE_SOUGHT_MAX, KEPT_FREE_MS_MAX, KEPT_FREE_PAUSE_MS};
+use crate::data::row::{Alone, Lapse, LeaseRow};
+use crate::delivery::session::Session;
+use crate::group::{ConsumerGroup, KeptFree};
+
+/// Which messages somebody gets in a turn.
+#[derive(Clone, Copy)]
+pub(crate) struct Turn {
+    /// One that is granted alone, or others.
+    pub(crate) alone: bool,
+    /// Down to this priority: before lower ones, one that is granted alone is next.
+    pub(crate) least_priority: u8,
+}
+
+impl ConsumerGroup {
+    /// A consumer does not hold leases any more that it held.
+    pub(crate) fn note_end(
+        &mut self,
+        id: SessionId,
+        ended: &LeaseRow,
+        bytes: &dyn Fn() -> u128,
+        context: &mut ApplyContext,
+    ) {
+        let Some(session) = context.sessions.get_unmarked(&id) else {
+            return;
+        };
+        session.held = session.held.saturating_sub(u64::from(ended.count));
+        if session.row.prefetch_bytes.is_some() {
+            session.held_bytes = session.held_bytes.saturating_sub(bytes());
+        }
+        match session.row.alone {
+            Alone::Waits if session.held == 0 => self.keep_none_free(context),
+            // Nothing was added to the message that is granted alone, so it is the last one.
+            Alone::Holds if session.last_fence == ended.last_fence() => {
+                self.end_alone(id, context);
+            }
+            _ => {}
+        }
+        self.join_line(id, context);
+    }
+
+    /// A consumer extended leases, the last one under this fence. If that is the message that it was granted alone, it works on
+    /// it, and gets others again.
+    pub(crate) fn note_extension(
+        &mut self,
+        id: SessionId,
+        last_fence: Fence,
+        context: &mut ApplyContext,
+    ) {
+        let session = context.sessions.get(&id);
+        let holds_it = |session: &Session| {
+            session.row.alone == Alone::Holds && session.last_fence == last_fence
+        };
+        if session.is_some_and(holds_it) {
+            self.end_alone(id, context);
+        }
+    }
+
+    /// A consumer that got nothing beside a message gets others again.
+    fn end_alone(&mut self, id: SessionId, context: &mut ApplyContext) {
+        if let Some(session) = self.leave_line(id, context) {
+            session.row.alone = Alone::No;
+        }
+        self.join_line(id, context);
+    }
+
+    /// The consumer whose turn it is, and whether it gets one of the messages that are granted alone. None where nobody can take
+    /// what is ready.
+    pub(crate) fn next_turn(&mut self, context: &mut ApplyContext) -> Option<(SessionId, bool)> {
+        let (alone, others) = (self.ready.highest(true), self.ready.highest(false));
+        if alone.is_none() {
+            // What a consumer was kept free for is gone.
+            self.keep_none_free(context);
+        } else if self.alone_is_first()
+            && let Some(id) = self.next_for_alone(context)
+        {
+            return Some((id, true));
+        }
+        others?;
+        let mut takers = self.takers(context);
+        let id = takers.find(|id| Some(*id) != self.kept_free());
+        // Nobody is kept free from what has a higher priority.
+        let kept_free = self.kept_free().filter(|_| others > alone);
+        Some((id.or(kept_free)?, false))
+    }
+
+    /// Whether a message that is granted alone is next: the higher priority is, and of equal ones each kind in its turn.
+    fn alone_is_first(&self) -> bool {
+        match (self.ready.highest(true), self.ready.highest(false)) {
+            (Some(alone), Some(others)) if alone == others => self.alone_next,
+            (alone, others) => alone > others,
+        }
+    }
+
+    /// Takes a consumer out of the line for its turn.
+    pub(crate) fn begin_turn(
+        &mut self,
+        id: SessionId,
+        alone: bool,
+        context: &mut ApplyContext,
+    ) -> Turn {
+        if self.kept_free() == Some(id) {
+            self.keep_free_no_longer(context);
+        }
+        if let Some(session) = self.leave_line(id, context)
+            && alone
+        {
+            session.row.alone = Alone::Holds;
+        }
+        self.turn(alone)
+    }
+
+    /// What a `Receive` gets.
+    pub(crate) fn begin_receive(&mut self) -> Turn {
+        self.turn(self.alone_is_first())
+    }
+
+    /// A turn of one kind. Among equal ones the other kind is next.
+    fn turn(&mut self, alone: bool) -> Turn {
+        let waiting = self.ready.highest(true);
+        let has_to_wait = alone || self.alone_is_first();
+        let least_priority = match waiting.filter(|_| !has_to_wait) {
+            Some(priority) => priority + u8::from(self.alone_next),
+            None => 0,
+        };
+        self.alone_next = !alone && waiting.is_some();
+        Turn {
+            alone,
+            least_priority,
+        }
+    }
+
+    /// Who gets the next message that is granted alone. None while somebody is kept free for it.
+    fn next_for_alone(&mut self, context: &mut ApplyContext) -> Option<SessionId> {
+        let idle = self.idle_in_line(context);
+        if idle.is_some() || self.kept_free().is_some() {
+            return idle;
+        }
+        let first = self.takers(context).next()?;
+        let in_vain = self.kept_free.as_ref().map(|kept_free| kept_free.until);
+        if in_vain.is_some_and(|until| context.lease_now < until.plus_ms(KEPT_FREE_PAUSE_MS)) {
+            return Some(first);
+        }
+        self.keep_free(first, context);
+        None
+    }
+
+    /// The first one whose turn it may be that holds nothing.
+    fn idle_in_line(&self, context: &ApplyContext) -> Option<SessionId> {
+        let is_idle = |id: &SessionId| {
+            let session = context.sessions.get(id);
+            session.is_some_and(|session| session.held == 0)
+        };
+        let mut sought = self.takers(context).take(IDLE_SOUGHT_MAX);
+        sought.find(is_idle)
+    }
+
+    /// Lets a consumer in line take nothing more until it holds nothing, for so long at most.
+    fn keep_free(&mut self, id: SessionId, context: &mut ApplyContext) {
+        if let Some(session) = context.sessions.get_mut(&id) {
+            session.row.alone = Alone::Waits;
+        }
+        let until = context.lease_now.plus_ms(KEPT_FREE_MS_MAX);
+        context.timers.insert((until, Timer::KeptFree(self.queue)));
+        let consumer = Some(id);
+        self.kept_free = Some(Box::new(KeptFree { consumer, until }));
+    }
+
+    pub(crate) fn kept_free(&self) -> Option<SessionId> {
+        self.kept_free.as_ref()?.consumer
+    }
+
+    /// Whoever is kept free takes messages again, in its old place in line. What it was kept free for is next.
+    pub(crate) fn keep_none_free(&mut self, context: &mut ApplyContext) {
+        let Some(id) = self.kept_free() else {
+            return;
+        };
+        self.alone_next = true;
+        if let Some(kept_free) = self.kept_free.take() {
+            let timer = Timer::KeptFree(self.queue);
+            context.timers.remove(&(kept_free.until, timer));
+        }
+        if let Some(session) = context.sessions.get_mut(&id) {
+            session.row.alone = Alone::No;
+        }
+    }
+
+    /// A consumer was kept free for as long as one may be, or gets what has a higher priority, and still holds something. The first in
+    /// line gets the message all the same.
+    pub(crate) fn keep_free_no_longer(&mut self, context: &mut ApplyContext) {
+        let before = self.kept_free.as_deref().copied();
+        self.keep_none_free(context);
+        self.kept_free = before.map(|before| {
+            Box::new(KeptFree {
+                consumer: None,
+                until: before.until.min(context.lease_now),
+            })
+        });
+    }
+
+    /// A consumer let neighbouring leases end.
+    pub(crate) fn note_lapse(
+        &mut self,
+        id: SessionId,
+        ended: &LeaseRow,
+        context: &mut ApplyContext,
+    ) {
+        let Some(session) = self.leave_line(id, context) else {
+            return;
+        };
+        let (first, last) = (ended.first_fence, ended.last_fence());
+        let before = session.row.lapse;
+        let follows = |lapse: &Lapse| lapse.last_fence.0.checked_add(1) == Some(first.0);
+        let goes_on = before.filter(follows);
+        let lapse = Lapse {
+            first_fence: goes_on.map_or(first, |lapse| lapse.first_fence),
+            last_fence: last,
+        };
+        session.row.lapse = Some(lapse);
+        if let Some(before) = before {
+            self.lapsed.remove(&before.last_fence);
+        }
+        self.lapsed.insert(last, (id, lapse));
+        self.join_line(id, context);
+        self.pass_on(id);
+    }
+
+    /// A consumer settles or extends something: whatever it let lapse, it works.
+    pub(crate) fn hear_of(&mut self, id: SessionId, context: &mut ApplyContext) {
+        let session = context.sessions.get(&id);
+        let Some(lapse) = session.and_then(|session| session.row.lapse) else {
+            return;
+        };
+        self.lapsed.remove(&lapse.last_fence);
+        if let Some(session) = self.leave_line(id, context) {
+            session.row.lapse = None;
+        }
+        self.join_line(id, context);
+    }
+
+    /// Who let the lease of a fence lapse, if that is known, and for how many fences from there on the answer is the same.
+    pub(crate) fn who_let_lapse(&self, fence: Fence) -> (Option<SessionId>, u64) {
+        let (who, end) = match self.lapsed.range(fence..).next() {
+            Some((last, (id, lapse))) if lapse.first_fence <= fence => {
+                (Some(*id), last.0.saturating_add(1))
+            }
+            Some((_, (_, lapse))) => (None, lapse.first_fence.0),
+            None => (None, u64::MAX),
+        };
+        (who, end.saturating_sub(fence.0).max(1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::vec;
+
+    use crate::command::{PurgeQueue, SettleKind};
+    use crate::stories::script::*;
+    use crate::*;
+
+    const ACK: SettleKind = SettleKind::Ack;
+    const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
+
+    fn with_queue() -> Script {
+        let mut script = Script::newest();
+        let settings = QueueSettings {
+            retry_backoff: Some(RetryBackoff::NO_WAIT),
+            ..QueueSettings::default()
+        };
+        script.run(create("q", settings));
+        script
+    }
+
+    /// Message 0 is leased for the fifth time; next time it is granted alone.
+    fn with_worn_message() -> Script {
+        let mut script = with_queue();
+        script.run(publish("q", 1));
+        for n in 1..5 {
+            script.receive("q", 1, &std::format!("{n}"));
+            script.settle(vec![range(0, 1, n, NACK)]);
+        }
+        script.receive("q", 1, "5");
+        script
+    }
+
+    #[test]
+    fn who_hangs_is_not_trusted_for_what_somebody_else_says_again() {
+        let mut script = with_queue();
+        script.run(attach("q", 1, 1));
+        script.run(attach("q", 2, 1));
+        script.run(publish("q", 2));
+        script.run(prefetch(1, 16));
+        script.settle(vec![range(1, 1, 2, ACK)]);
+        script.run(prefetch(2, 0));
+        // The first one lets fence 1 lapse, and 3: fence 2 was never its own.
+        script.pass(2 * limits::LEASE_MS_DEFAULT);
+        let again = script.settle(vec![range(1, 1, 2, ACK)]);
+        assert_eq!(again, vec!["1 AlreadySettled"]);
+        script.run(publish("q", 15));
+        assert_eq!(script.events, vec!["q1 ready"]);
+    }
+
+    #[test]
+    fn who_takes_nothing_more_is_not_the_one_that_is_kept_free() {
+        let mut script = with_worn_message();
+        script.run(attach("q", 1, 2));
+        script.run(attach("q", 2, 2));
+        script.run(publish("q", 1));
+        script.run(publish("q", 1));
+        script.settle(vec![range(0, 1, 5, NACK)]);
+        script.run(prefetch(1, 0));
+        script.run(publish("q", 1));
+        assert_eq!(script.events, vec!["q1 ready"]);
+        script.settle(vec![range(2, 1, 7, ACK)]);
+        assert_eq!(script.events, vec!["s2 gets 0@8 x6"]);
+    }
+
+    #[test]
+    fn who_was_kept_free_gets_the_message_however_many_others_are_in_line() {
+        let mut script = with_worn_message();
+        let consumers = 2 * limits::IDLE_SOUGHT_MAX as u64;
+        for id in 1..=consumers {
+            script.run(attach("q", id, 2));
+        }
+        for _ in 1..=consumers {
+            script.run(publish("q", 1));
+        }
+        script.settle(vec![range(0, 1, 5, NACK)]);
+        script.run(publish("q", 1));
+        assert_eq!(script.events, vec!["s2 gets 129@134 x1", "q1 ready"]);
+        script.settle(vec![range(1, 1, 6, ACK)]);
+        assert_eq!(script.events, vec!["s1 gets 0@135 x6"]);
+    }
+
+    #[test]
+    fn nobody_is_kept_free_for_a_message_that_is_gone() {
+        let mut script = with_worn_message();
+        script.run(attach("q", 1, 2));
+        script.run(publish("q", 1));
+        script.settle(vec![range(0, 1, 5, NACK)]);
+        script.run(Command::PurgeQueue(PurgeQueue {
+            namespace: "default".into(),
+            queue: "q".into(),
+            include_delayed: false,
+            include_parked: false,
+            rest: None,
+        }));
+        script.run(publish("q", 1));
+        assert_eq!(script.events, vec!["s1 gets 2@7 x1"]);
+    }
+}

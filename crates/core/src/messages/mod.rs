@@ -1,0 +1,261 @@
+//! What is in a queue: of each message its id, where its bytes are, its time and size, and what only few
+//! messages have. Who gets them is none of its business.
+
+pub(crate) mod live_counts;
+pub(crate) mod runs;
+
+use alloc::vec::Vec;
+
+use crate::collections::deadlines::Deadlines;
+use crate::collections::spans::Spans;
+use crate::collections::tracked::Tracked;
+use crate::context::ApplyContext;
+use crate::data::history::{Death, History};
+use crate::data::id::{BodyRef, MessageId, Offset, QueueId, WallTime, saturating_u32};
+use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::row::{Row, RowKey, Run, RunSeries};
+use crate::data::version::PRIORITIES;
+use crate::messages::live_counts::LiveCounts;
+use crate::messages::runs::{EntryPart, Runs};
+
+/// One message as its run tells it.
+#[derive(Clone, Copy)]
+pub(crate) struct Message {
+    pub(crate) id: MessageId,
+    pub(crate) body: BodyRef,
+    pub(crate) published_at: WallTime,
+    pub(crate) bytes: u64,
+    /// Other queues may have it, too.
+    pub(crate) shared: bool,
+}
+
+/// Neighbouring messages of one run, or one dead letter.
+pub(crate) struct RunPart {
+    /// Where the run begins.
+    pub(crate) start: Offset,
+    pub(crate) run: Run,
+    pub(crate) count: u32,
+}
+
+impl RunPart {
+    /// Bytes of `count` messages of the run, from `first` on.
+    pub(crate) fn bytes(&self, first: Offset, count: u32) -> u64 {
+        let run = RunSeries::one(self.run);
+        let k = first.0.saturating_sub(self.start.0);
+        let end = k.saturating_add(u64::from(count));
+        run.bytes_before(end).saturating_sub(run.bytes_before(k))
+    }
+}
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct Messages {
+    /// Offset that the next message gets.
+    pub(crate) next_offset: Offset,
+    pub(crate) runs: Runs,
+    /// Histories of dead letters.
+    pub(crate) deaths: Tracked<Offset, History>,
+    /// The priorities of messages that have another one than the usual.
+    pub(crate) priorities: Spans<u8>,
+    /// When those expire that do, in whatever state they are.
+    pub(crate) expiries: Deadlines,
+    /// Bytes of all messages; wide, so that no claim of a publish can overflow the sum.
+    pub(crate) bytes: u128,
+}
+
+impl Messages {
+    pub(crate) fn new(next_offset: Offset) -> Self {
+        Self {
+            next_offset,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn get(&self, at: Offset) -> Option<Message> {
+        let (first, run) = self.runs.at(at)?;
+        let k = at.0.saturating_sub(first.0);
+        let bytes = RunSeries::one(run);
+        Some(Message {
+            id: MessageId(run.first_message_id.0.saturating_add(k)),
+            body: BodyRef {
+                position: run.body.position,
+                item: run.body.item.saturating_add(saturating_u32(k)),
+            },
+            published_at: run.published_at,
+            bytes: bytes.bytes_before(k.saturating_add(1)) - bytes.bytes_before(k),
+            shared: run.shared,
+        })
+    }
+
+    /// Bytes of neighbouring messages.
+    pub(crate) fn bytes_of(&self, first: Offset, count: u32) -> u128 {
+        let end = first.plus(u64::from(count));
+        let mut bytes = 0;
+        self.runs.each_run_in(first, end, |start, run| {
+            let count = run.count;
+            let part = RunPart { start, run, count };
+            let from = first.max(start);
+            let to = end.min(start.plus(u64::from(count)));
+            let count = saturating_u32(to.0.saturating_sub(from.0));
+            bytes += u128::from(part.bytes(from, count));
+            true
+        });
+        bytes
+    }
+
+    /// What a message went through; nothing but for dead letters.
+    pub(crate) fn history(&self, at: Offset) -> History {
+        self.deaths.get(&at).cloned().unwrap_or_default()
+    }
+
+    /// Only how it died.
+    pub(crate) fn deaths_of(&self, at: Offset) -> Vec<Death> {
+        let history = self.deaths.get(&at);
+        history.map_or_else(Vec::new, |history| history.deaths.clone())
+    }
+
+    pub(crate) fn priority(&self, at: Offset) -> u8 {
+        self.priorities.get(at).unwrap_or(PRIORITY_DEFAULT)
+    }
+
+    /// Tells neighbours in parts of equal priority.
+    pub(crate) fn each_priority(
+        &self,
+        first: Offset,
+        count: u64,
+        mut each: impl FnMut(u8, Offset, u64),
+    ) {
+        let end = first.plus(count);
+        let mut at = first;
+        while at < end {
+            let (priority, stop) = match self.priorities.at_or_after(at) {
+                Some((found, span)) if found == at => (span.value, at.plus(span.count)),
+                Some((found, _)) => (PRIORITY_DEFAULT, found),
+                None => (PRIORITY_DEFAULT, end),
+            };
+            let stop = stop.min(end);
+            each(priority, at, stop.0.saturating_sub(at.0));
+            at = stop;
+        }
+    }
+
+    /// How many of `max` messages from `first` on can be told together.
+    pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
+        self.part_of(self.runs.at(first)?, first, max)
+    }
+
+    /// The same, where their run is known, and where that begins.
+    pub(crate) fn part_of(
+        &self,
+        (start, run): (Offset, Run),
+        first: Offset,
+        max: u64,
+    ) -> Option<RunPart> {
+        let mut end = start.plus(u64::from(run.count)).min(first.plus(max));
+        if let Some((dead, _)) = self.deaths.first_in(first..) {
+            end = end.min((*dead).max(first.plus(1)));
+        }
+        let count = saturating_u32(end.0.saturating_sub(first.0));
+        (count > 0).then_some(RunPart { start, run, count })
+    }
+
+    /// Adds messages at the end.
+    pub(crate) fn append(&mut self, run: Run, priority: u8, context: &mut ApplyContext) {
+        let first = self.next_offset;
+        let count = u64::from(run.count);
+        if priority != PRIORITY_DEFAULT {
+            self.priorities.insert(first, count, priority);
+        }
+        self.next_offset = first.plus(count);
+        self.bytes = self.bytes.saturating_add(u128::from(run.bytes));
+        context.live.add(&EntryPart::of(&run));
+        self.runs.append(first, run, context.has(PRIORITIES));
+    }
+
+    pub(crate) fn forget(
+        &mut self,
+        queue: QueueId,
+        first: Offset,
+        end: Offset,
+        context: &mut ApplyContext,
+    ) {
+        let mut bytes: u128 = 0;
+        let forgotten = self.runs.forget(first, end, |part| {
+            bytes = bytes.saturating_add(u128::from(part.bytes));
+            context.live.sub(&part);
+        });
+        if let Err(reason) = forgotten {
+            return context.halt(reason);
+        }
+        self.bytes = self.bytes.saturating_sub(bytes);
+        while let Some(dead) = self.deaths.first_in(first..end).map(|(dead, _)| *dead) {
+            self.deaths.remove(&dead);
+        }
+        if self.priorities.len() > 0 {
+            self.priorities.remove(first, end);
+        }
+        self.expiries
+            .remove(first, end, queue, &mut context.expiries);
+    }
+
+    /// Counts stored messages `first..end` as there. False if some are not stored.
+    pub(crate) fn revive(&mut self, first: Offset, end: Offset, live: &mut LiveCounts) -> bool {
+        let bytes = &mut self.bytes;
+        self.runs.revive(first, end, |part| {
+            *bytes = bytes.saturating_add(u128::from(part.bytes));
+            live.add(&part);
+        })
+    }
+
+    pub(crate) fn rows(&self, queue: QueueId, rows: &mut Vec<(RowKey, Row)>) {
+        for (at, chunk) in self.runs.chunks.iter() {
+            let row = Row::Runs(runs::stored(*at, chunk));
+            rows.push((RowKey::Runs(queue, *at), row));
+        }
+        for (at, deaths) in self.deaths.iter() {
+            rows.push((RowKey::Deaths(queue, *at), Row::Deaths(deaths.clone())));
+        }
+        for (at, row) in self.priorities.chunks.rows() {
+            rows.push((RowKey::PrioritySpans(queue, at), Row::Spans(row)));
+        }
+        for (at, row) in self.expiries.rows() {
+            rows.push((RowKey::ExpirySpans(queue, at), Row::Spans(row)));
+        }
+    }
+
+    /// Adds the keys of rows that were there at the last drain.
+    pub(crate) fn stored_keys(&self, queue: QueueId, keys: &mut Vec<RowKey>) {
+        let chunks = self.runs.chunks.stored_keys().into_iter();
+        keys.extend(chunks.map(|at| RowKey::Runs(queue, at)));
+        let deaths = self.deaths.stored_keys().into_iter();
+        keys.extend(deaths.map(|at| RowKey::Deaths(queue, at)));
+        let priorities = self.priorities.chunks.stored_keys().into_iter();
+        keys.extend(priorities.map(|at| RowKey::PrioritySpans(queue, at)));
+        let expiries = self.expiries.stored_keys().into_iter();
+        keys.extend(expiries.map(|at| RowKey::ExpirySpans(queue, at)));
+    }
+
+    /// Tells every row that changed since the last time, and what it is now.
+    pub(crate) fn drain_changes(
+        &mut self,
+        room: &mut usize,
+        queue: QueueId,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
+        self.runs.chunks.drain_dirty(room, |at, chunk| {
+            let row = chunk.map(|chunk| Row::Runs(runs::stored(*at, chunk)));
+            tell(RowKey::Runs(queue, *at), row);
+        });
+        self.deaths.drain_dirty(room, |at, deaths| {
+            let row = deaths.map(|deaths| Row::Deaths(deaths.clone()));
+            tell(RowKey::Deaths(queue, *at), row);
+        });
+        let priorities = &mut self.priorities.chunks;
+        priorities.drain_dirty(room, |at, row| {
+            tell(RowKey::PrioritySpans(queue, at), row.map(Row::Spans))
+        });
+        self.expiries.drain_dirty(room, |at, row| {
+            tell(RowKey::ExpirySpans(queue, at), row.map(Row::Spans))
+        });
+    }
+}

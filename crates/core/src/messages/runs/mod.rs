@@ -1,0 +1,287 @@
+//! What each message of a queue is: its id, its bytes' place, its time and size.
+//!
+//! Messages of one publish are a *run*; neighbouring runs are packed into *chunks* of a few hundred
+//! bytes. A chunk is a row of the store, and stays as it is until the last of its messages has left,
+//! so that a backlog costs a few bytes a publish and taking messages off it writes nothing.
+
+mod chunk;
+mod reader;
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use crate::collections::tracked::Tracked;
+use crate::data::id::{MessageId, Offset, saturating_u32};
+use crate::data::row::{Run, RunSeries};
+
+pub(crate) use chunk::RunChunk;
+pub(crate) use reader::RunReader;
+
+/// Messages of a range that came with one entry of the log, told by [`Runs::each_in`].
+pub(crate) struct EntryPart {
+    /// Log index of the entry.
+    pub(crate) index: u64,
+    pub(crate) messages: u64,
+    /// Bytes of these.
+    pub(crate) bytes: u64,
+    /// The id of the first, where other queues may have these messages, too. Then they are of one publish.
+    pub(crate) shared: Option<MessageId>,
+}
+
+impl EntryPart {
+    /// All messages of a run.
+    pub(crate) fn of(run: &Run) -> Self {
+        Self {
+            index: run.body.position.index,
+            messages: u64::from(run.count),
+            bytes: run.bytes,
+            shared: run.shared.then_some(run.first_message_id),
+        }
+    }
+}
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct Runs {
+    pub(crate) chunks: Tracked<Offset, Box<RunChunk>>,
+}
+
+impl Runs {
+    /// Adds a run at `at`, which is the queue's next offset. With `keeps_sizes` it never becomes one with a run whose messages
+    /// have another size.
+    pub(crate) fn append(&mut self, at: Offset, run: Run, keeps_sizes: bool) {
+        let last = self.chunks.last_unmarked(..);
+        let open =
+            last.filter(|(first, chunk)| !chunk.is_closed() && first.plus(chunk.messages) == at);
+        let Some((first, chunk)) = open else {
+            self.chunks.insert(at, Box::new(RunChunk::new(run)));
+            return;
+        };
+        let first = *first;
+        if !chunk.joins(&run, keeps_sizes) {
+            if chunk.is_full() {
+                chunk.close();
+                self.chunks.insert(at, Box::new(RunChunk::new(run)));
+            } else {
+                chunk.push(run);
+            }
+        }
+        self.chunks.mark(&first);
+    }
+
+    /// The run that holds this offset, and where it begins.
+    pub(crate) fn at(&self, at: Offset) -> Option<(Offset, Run)> {
+        RunReader::new(self).at(at)
+    }
+
+    /// Tells the messages of `first..end` by the entries that they came with. False if some offset is in
+    /// no run.
+    pub(crate) fn each_in(
+        &self,
+        first: Offset,
+        end: Offset,
+        mut each: impl FnMut(EntryPart),
+    ) -> bool {
+        let mut at = first;
+        while at < end {
+            let Some((start, chunk)) = self.chunks.last_in(..=at) else {
+                return false;
+            };
+            let stop = end.min(start.plus(chunk.messages));
+            if stop <= at {
+                return false;
+            }
+            each_part(chunk, *start, at, stop, &mut each);
+            at = stop;
+        }
+        true
+    }
+
+    /// Tells the runs that hold `first..end`, each with where it begins, until `each` says no.
+    pub(crate) fn each_run_in(
+        &self,
+        first: Offset,
+        end: Offset,
+        mut each: impl FnMut(Offset, Run) -> bool,
+    ) {
+        let mut at = first;
+        while at < end {
+            let Some((start, chunk)) = self.chunks.last_in(..=at) else {
+                return;
+            };
+            let stop = end.min(start.plus(chunk.messages));
+            if stop <= at || !each_run(chunk, *start, at, stop, &mut each) {
+                return;
+            }
+            at = stop;
+        }
+    }
+
+    /// Forgets the messages `first..end`, and tells what they were as [`Runs::each_in`] does.
+    pub(crate) fn forget(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        mut each: impl FnMut(EntryPart),
+    ) -> Result<(), &'static str> {
+        let mut at = first;
+        while at < end {
+            let Some((start, chunk)) = self.chunks.last_unmarked(..=at) else {
+                return Err("a message has no run");
+            };
+            let start = *start;
+            let stop = end.min(start.plus(chunk.messages));
+            let messages = stop.0.saturating_sub(at.0);
+            if messages == 0 {
+                return Err("a message has no run");
+            }
+            let Some(live) = chunk.live.checked_sub(messages) else {
+                return Err("a message left its run twice");
+            };
+            chunk.live = live;
+            each_part(chunk, start, at, stop, &mut each);
+            if live == 0 {
+                self.chunks.remove(&start);
+            }
+            at = stop;
+        }
+        Ok(())
+    }
+
+    #[cfg(test)]
+    /// All runs, in the order of their offsets; some of their messages may have left.
+    pub(crate) fn series(&self) -> impl Iterator<Item = (Offset, RunSeries)> {
+        let chunks = self.chunks.iter();
+        chunks.flat_map(|(first, chunk)| chunk.series(*first))
+    }
+
+    /// Puts in a stored chunk; the queue's next offset is `next`. False if it cannot be.
+    pub(crate) fn load(&mut self, first: Offset, stored: &[RunSeries], next: Offset) -> bool {
+        let Some(mut chunk) = RunChunk::restored(stored) else {
+            return false;
+        };
+        match first.0.checked_add(chunk.messages) {
+            Some(end) if end == next.0 => {}
+            Some(end) if end < next.0 => chunk.close(),
+            _ => return false,
+        }
+        self.chunks.load(first, Box::new(chunk))
+    }
+
+    /// Counts stored messages `first..end` as live and tells what they are. False if there are none.
+    pub(crate) fn revive(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        each: impl FnMut(EntryPart),
+    ) -> bool {
+        let mut at = first;
+        while at < end {
+            let Some((start, chunk)) = self.chunks.last_unmarked(..=at) else {
+                return false;
+            };
+            let stop = end.min(start.plus(chunk.messages));
+            let messages = stop.0.saturating_sub(at.0);
+            chunk.live = chunk.live.saturating_add(messages);
+            if messages == 0 || chunk.live > chunk.messages {
+                return false;
+            }
+            at = stop;
+        }
+        first < end && self.each_in(first, end, each)
+    }
+
+    /// Every chunk has live messages.
+    pub(crate) fn all_live(&self) -> bool {
+        self.chunks.values().all(|chunk| chunk.live > 0)
+    }
+}
+
+/// A chunk as it is stored.
+pub(crate) fn stored(first: Offset, chunk: &RunChunk) -> Vec<RunSeries> {
+    chunk.series(first).map(|(_, series)| series).collect()
+}
+
+/// Tells the runs of the chunk that begins at `start` as far as they are in `from..to`.
+fn each_part(
+    chunk: &RunChunk,
+    start: Offset,
+    from: Offset,
+    to: Offset,
+    each: &mut impl FnMut(EntryPart),
+) {
+    for (first, series) in chunk.series(start) {
+        let end = first.plus(series.messages());
+        if end <= from {
+            continue;
+        }
+        if first >= to {
+            return;
+        }
+        let skip = from.max(first).0.saturating_sub(first.0);
+        let upto = to.min(end).0.saturating_sub(first.0);
+        if series.first.shared {
+            each_shared(&series, skip, upto, each);
+            continue;
+        }
+        each(EntryPart {
+            index: series.first.body.position.index,
+            messages: upto.saturating_sub(skip),
+            bytes: series
+                .bytes_before(upto)
+                .saturating_sub(series.bytes_before(skip)),
+            shared: None,
+        });
+    }
+}
+
+/// Tells the messages `from..to` of a series run by run, since what others have of them is known by their ids.
+fn each_shared(series: &RunSeries, from: u64, to: u64, each: &mut impl FnMut(EntryPart)) {
+    let count = u64::from(series.first.count).max(1);
+    let mut at = from;
+    while at < to {
+        let (k, into) = (at / count, at % count);
+        let stop = to.min(at - into + count);
+        let run = series.run(saturating_u32(k));
+        let alone = RunSeries::one(run);
+        let bytes = alone.bytes_before(into + stop - at);
+        each(EntryPart {
+            index: run.body.position.index,
+            messages: stop - at,
+            bytes: bytes.saturating_sub(alone.bytes_before(into)),
+            shared: Some(MessageId(run.first_message_id.0.saturating_add(into))),
+        });
+        at = stop;
+    }
+}
+
+/// Tells the single runs of the chunk that begins at `start` that are in `from..to`. False if `each`
+/// said no.
+fn each_run(
+    chunk: &RunChunk,
+    start: Offset,
+    from: Offset,
+    to: Offset,
+    each: &mut impl FnMut(Offset, Run) -> bool,
+) -> bool {
+    for (first, series) in chunk.series(start) {
+        if first.plus(series.messages()) <= from {
+            continue;
+        }
+        let count = u64::from(series.first.count).max(1);
+        let skip = from.max(first).0.saturating_sub(first.0) / count;
+        for k in skip..u64::from(series.runs) {
+            let begins = first.plus(k.saturating_mul(count));
+            if begins >= to {
+                return true;
+            }
+            if !each(begins, series.run(saturating_u32(k))) {
+                return false;
+            }
+        }
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests;

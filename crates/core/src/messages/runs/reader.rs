@@ -1,0 +1,52 @@
+//! Finds the runs of many messages. Where their offsets ascend, each chunk is unpacked once.
+
+use core::ops::Range;
+
+use super::Runs;
+use super::chunk::Unpacking;
+use crate::data::id::{Offset, saturating_u32};
+use crate::data::row::{Run, RunSeries};
+
+/// See the top of the file.
+pub(crate) struct RunReader<'a> {
+    runs: &'a Runs,
+    /// What is left of the chunk that was read last.
+    rest: Option<Unpacking<'a>>,
+    /// The runs right before that.
+    last: Option<(Offset, RunSeries)>,
+    /// Offsets that are in these two.
+    within: Range<Offset>,
+}
+
+impl<'a> RunReader<'a> {
+    pub(crate) fn new(runs: &'a Runs) -> Self {
+        Self {
+            runs,
+            rest: None,
+            last: None,
+            within: Offset(0)..Offset(0),
+        }
+    }
+
+    /// The run that holds this offset, and where it begins.
+    pub(crate) fn at(&mut self, at: Offset) -> Option<(Offset, Run)> {
+        if !self.within.contains(&at) {
+            let (first, chunk) = self.runs.chunks.last_in(..=at)?;
+            self.rest = Some(chunk.series(*first));
+            self.last = None;
+            self.within.end = first.plus(chunk.messages);
+        }
+        self.within.start = at;
+        let holds = |(first, series): &(Offset, RunSeries)| at < first.plus(series.messages());
+        if !self.last.as_ref().is_some_and(holds) {
+            self.last = self.rest.as_mut()?.find(holds);
+        }
+        let (first, series) = self.last.as_ref()?;
+        let count = u64::from(series.first.count);
+        let k = at.0.saturating_sub(first.0).checked_div(count)?;
+        Some((
+            first.plus(k.saturating_mul(count)),
+            series.run(saturating_u32(k)),
+        ))
+    }
+}

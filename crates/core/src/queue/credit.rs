@@ -1,0 +1,100 @@
+//! How much somebody may be granted in a turn.
+
+use crate::data::id::Offset;
+use crate::data::limits;
+use crate::delivery::session::Session;
+use crate::group::turns::Turn;
+use crate::messages::RunPart;
+
+/// See the top of the file.
+pub(crate) struct Room {
+    pub(crate) turn: Turn,
+    /// How many messages more.
+    pub(crate) messages: u64,
+    bytes: Option<Bytes>,
+}
+
+/// The bytes of messages that go together, where they have a bound.
+struct Bytes {
+    held: u128,
+    most: u64,
+    /// What each message takes besides its own.
+    besides: u64,
+    /// Nothing is held yet: the first message may be larger than the bound.
+    takes_any: bool,
+}
+
+impl Room {
+    /// For so many messages.
+    pub(crate) fn of(turn: Turn, messages: u64) -> Self {
+        let most = if turn.alone { 1 } else { u64::MAX };
+        Self {
+            turn,
+            messages: messages.min(most),
+            bytes: None,
+        }
+    }
+
+    /// For so many messages, but no more than fit into an answer; the first one always does.
+    pub(crate) fn in_an_answer(turn: Turn, messages: u64) -> Self {
+        let bytes = Bytes {
+            held: 0,
+            most: limits::RECEIVE_BYTES_MAX,
+            besides: limits::RECEIVE_MESSAGE_BYTES,
+            takes_any: true,
+        };
+        Self {
+            bytes: Some(bytes),
+            ..Self::of(turn, messages)
+        }
+    }
+
+    /// For what a consumer may hold beside what it holds.
+    pub(crate) fn of_consumer(turn: Turn, session: &Session) -> Self {
+        let bytes = session.row.prefetch_bytes.map(|most| Bytes {
+            held: session.held_bytes,
+            most,
+            besides: 0,
+            takes_any: session.held == 0,
+        });
+        Self {
+            bytes,
+            ..Self::of(turn, session.room())
+        }
+    }
+
+    /// What is held by now, where that has a bound.
+    pub(crate) fn held_bytes(&self) -> Option<u128> {
+        self.bytes.as_ref().map(|bytes| bytes.held)
+    }
+
+    /// Takes the room that messages of a run need, from `first` on, or as many of `count` as there is room for.
+    pub(crate) fn take(&mut self, run_part: &RunPart, first: Offset, count: u32) -> u32 {
+        let fitting = match &mut self.bytes {
+            Some(bytes) => bytes.take(run_part, first, count),
+            None => count,
+        };
+        self.messages = self.messages.saturating_sub(u64::from(fitting));
+        fitting
+    }
+}
+
+impl Bytes {
+    fn take(&mut self, run_part: &RunPart, first: Offset, count: u32) -> u32 {
+        let held_with = |n: u32| {
+            let besides = u128::from(n) * u128::from(self.besides);
+            self.held + u128::from(run_part.bytes(first, n)) + besides
+        };
+        let fits = |n: &u32| held_with(*n) <= u128::from(self.most);
+        let fitting = match fits(&count) {
+            true => count,
+            false => {
+                let most = (1..count).take_while(fits).last();
+                most.unwrap_or(0).max(u32::from(self.takes_any))
+            }
+        };
+        self.held = held_with(fitting);
+        self.takes_any &= fitting == 0;
+        fitting
+    }
+}

@@ -1,0 +1,291 @@
+//! Handing out messages: what a consumer group leases, told with what the messages are.
+//!
+//! A grant covers neighbouring ready messages of one run with equal delivery counts, or one dead
+//! letter. A lease range may cover several grants that were made one after the other; what is held is
+//! told again as grants.
+
+use alloc::vec::Vec;
+
+use crate::context::ApplyContext;
+use crate::data::event::Event;
+use crate::data::history::Death;
+use crate::data::id::{
+    BodyRef, Fence, LeaseTime, MessageId, Offset, QueueId, SessionId, WallTime, saturating_u32,
+};
+use crate::data::limits;
+use crate::data::row::LeaseRow;
+use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
+use crate::delivery::session::Session;
+use crate::messages::RunPart;
+use crate::messages::runs::RunReader;
+use crate::queue::Queue;
+use crate::queue::credit::Room;
+
+/// Neighbouring messages of one queue that were granted together: message `k` of them has
+/// `first_offset + k`, `first_fence + k`, `first_message_id + k` and `body.item + k`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Grant {
+    /// The queue's incarnation.
+    pub queue: QueueId,
+    /// Offset of the first.
+    pub first_offset: Offset,
+    /// How many, at least 1.
+    pub count: u32,
+    /// Fencing number of the first. 0 for all of them where the lease was 0 ms (peek and
+    /// release): nothing is held and nothing can be settled.
+    pub first_fence: Fence,
+    /// Id of the first.
+    pub first_message_id: MessageId,
+    /// Bytes of the first.
+    pub body: BodyRef,
+    /// How many times these were granted, this time included.
+    pub delivery_count: u32,
+    /// When the lease ends unless extended.
+    pub deadline: LeaseTime,
+    /// When they were published.
+    pub published_at: WallTime,
+    /// Death history, oldest first; empty but for dead letters. A message with one is always
+    /// granted alone (`count` 1).
+    pub deaths: Vec<Death>,
+}
+
+impl Queue {
+    /// Hands ready messages to the consumers in line: each in its turn at most a quantum, and
+    /// then to the end of the line if it has room left. Where nobody else takes any, it has all turns.
+    pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) {
+        let is_single = self.settings.single_active_consumer;
+        if is_single {
+            self.group.see_to_active(context);
+        }
+        if self.settings.paused
+            || is_single && self.group.others_hold(context)
+            || self.is_behind(context)
+        {
+            return self.group.keep_none_free(context);
+        }
+        while context.broken.is_none()
+            && self.may_grant(context)
+            && self.left_to_hand_out(context) > 0
+            && let Some((id, alone)) = self.group.next_turn(context)
+        {
+            if self.next_fits(id, alone, context) {
+                self.take_turn(id, alone, context);
+            } else {
+                self.group.leave_line(id, context);
+            }
+        }
+    }
+
+    /// How many more messages its consumers may get in this entry.
+    pub(crate) fn left_to_hand_out(&self, context: &ApplyContext) -> u64 {
+        match context.has(SHORT_ENTRIES) {
+            true => limits::HANDED_OUT_PER_ENTRY_MAX
+                .saturating_sub(self.group.handed_out)
+                .into(),
+            false => u64::MAX,
+        }
+    }
+
+    /// Hands a consumer in line what it gets in its turn.
+    fn take_turn(&mut self, id: SessionId, alone: bool, context: &mut ApplyContext) {
+        let turn = self.group.begin_turn(id, alone, context);
+        let Some(session) = context.sessions.get(&id) else {
+            return context.halt("a consumer in line has no session");
+        };
+        let mut room = Room::of_consumer(turn, session);
+        let row = session.row;
+        let lease_ms = row.lease_ms.unwrap_or(self.settings.lease_ms);
+        let deadline = context.lease_now.plus_ms(lease_ms);
+        if let Some(renewal) = row.renewal
+            && renewal.until > deadline.plus_ms(lease_ms / limits::RENEWAL_PART)
+        {
+            self.group.end_renewal(id, renewal, context);
+        }
+        if !self.group.nobody_else_takes(row.priority) {
+            let quantum = u64::from(limits::ROUND_ROBIN_QUANTUM);
+            room.messages = room.messages.min(quantum);
+        }
+        room.messages = room.messages.min(self.allowed(context.lease_now));
+        room.messages = room.messages.min(self.left_to_hand_out(context));
+        while let Some(grant) = self.grant_front(&mut room, deadline, Some(id), context) {
+            self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
+            context.events.push(Event::Delivered {
+                session: id,
+                owner: row.owner,
+                grant,
+            });
+        }
+        if let Some(bytes) = room.held_bytes()
+            && let Some(session) = context.sessions.get_unmarked(&id)
+        {
+            session.held_bytes = bytes;
+        }
+        self.group.join_line(id, context);
+    }
+
+    /// Grants those of the first ready messages that go together and that there is room for. `None` when there are none.
+    pub(crate) fn grant_front(
+        &mut self,
+        room: &mut Room,
+        deadline: LeaseTime,
+        session: Option<SessionId>,
+        context: &mut ApplyContext,
+    ) -> Option<Grant> {
+        let alone = room.turn.alone;
+        let next = self.group.ready.next(alone)?;
+        if room.messages == 0 || next.priority < room.turn.least_priority {
+            return None;
+        }
+        let first = next.first;
+        // Whoever hands out goes on as long as something is ready: that nothing can be had of it
+        // must end the entry, not the loop's hope.
+        let Some(run_part) = self.messages.run_part(first, next.count.min(room.messages)) else {
+            context.halt("a ready message has no run");
+            return None;
+        };
+        let group = &self.group;
+        let (count, delivered) = group.delivered_alike(first, run_part.count);
+        let count = room.take(&run_part, first, count);
+        if count == 0 {
+            return None;
+        }
+        let lease = LeaseRow {
+            count,
+            first_fence: group.next_fence,
+            session,
+            deadline,
+            delivery_count: delivered.saturating_add(1),
+            granted_at: match context.has(DEAD_LETTERS) {
+                true => context.lease_now,
+                false => LeaseTime(0),
+            },
+        };
+        let grant = self.grant(first, &lease, &run_part);
+        self.group.lease_next(first, lease, alone, context);
+        let count = u64::from(count);
+        self.spend(count, context.lease_now);
+        let counters = &mut self.counters;
+        counters.granted = counters.granted.saturating_add(count);
+        if delivered > 0 {
+            counters.redelivered = counters.redelivered.saturating_add(count);
+        }
+        Some(grant)
+    }
+
+    /// Shows up to `max` of the ready messages of a priority at or after `from` that go together, as if granted
+    /// with no lease.
+    pub(crate) fn show(
+        &self,
+        priority: u8,
+        from: Offset,
+        max: u64,
+        now: LeaseTime,
+    ) -> Option<Grant> {
+        let (first, ready) = self.group.ready.of_priority(priority, from)?;
+        let run_part = self.messages.run_part(first, ready.min(max))?;
+        let (count, delivered) = self.group.delivered_alike(first, run_part.count);
+        let lease = LeaseRow {
+            count,
+            first_fence: Fence(0),
+            session: None,
+            deadline: now,
+            delivery_count: delivered.saturating_add(1),
+            granted_at: now,
+        };
+        Some(self.grant(first, &lease, &run_part))
+    }
+
+    /// A lease of the first messages of a part of a run, told as a grant.
+    fn grant(&self, first: Offset, lease: &LeaseRow, run_part: &RunPart) -> Grant {
+        let k = first.0.saturating_sub(run_part.start.0);
+        let run = &run_part.run;
+        Grant {
+            queue: self.id,
+            first_offset: first,
+            count: lease.count,
+            first_fence: lease.first_fence,
+            first_message_id: MessageId(run.first_message_id.0.saturating_add(k)),
+            body: BodyRef {
+                position: run.body.position,
+                item: run.body.item.saturating_add(saturating_u32(k)),
+            },
+            delivery_count: lease.delivery_count,
+            deadline: lease.deadline,
+            published_at: run.published_at,
+            deaths: self.messages.deaths_of(first),
+        }
+    }
+
+    /// A lease range told as grants.
+    pub(crate) fn tell(
+        &self,
+        runs: &mut RunReader<'_>,
+        first: Offset,
+        lease: &LeaseRow,
+        grants: &mut Vec<Grant>,
+    ) {
+        let mut told = 0;
+        while let Some(left) = lease.count.checked_sub(told).filter(|left| *left > 0) {
+            let at = first.plus(u64::from(told));
+            let Some(run_part) = runs
+                .at(at)
+                .and_then(|run| self.messages.part_of(run, at, u64::from(left)))
+            else {
+                return;
+            };
+            let part = LeaseRow {
+                count: run_part.count,
+                first_fence: Fence(lease.first_fence.0.saturating_add(u64::from(told))),
+                ..*lease
+            };
+            grants.push(self.grant(at, &part, &run_part));
+            told = told.saturating_add(run_part.count);
+        }
+    }
+
+    /// What a session holds, in queue order.
+    pub(crate) fn grants_held(&self, session: &Session) -> Vec<Grant> {
+        let mut grants = Vec::new();
+        let mut runs = RunReader::new(&self.messages.runs);
+        for first in &session.leases {
+            if let Some(lease) = self.group.leases.get(first) {
+                let renewal = session.row.renewal;
+                let older = renewal.map_or(0, |renewal| renewal.passes_over(lease));
+                for (skip, count) in [(0, older), (older, lease.count.saturating_sub(older))] {
+                    let first_fence = Fence(lease.first_fence.0.saturating_add(u64::from(skip)));
+                    let part = LeaseRow {
+                        count,
+                        first_fence,
+                        deadline: session.deadline_of(first_fence, lease.deadline),
+                        ..*lease
+                    };
+                    self.tell(&mut runs, first.plus(u64::from(skip)), &part, &mut grants);
+                }
+            }
+        }
+        grants
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::stories::script::*;
+    use crate::*;
+    use std::vec;
+
+    #[test]
+    fn a_ready_message_without_its_run_halts_and_does_not_spin() {
+        let mut script = Script::with_queues(&["q"]);
+        let id = script.queue("q").id;
+        let queue = script.state.queues.get_mut(&id).unwrap();
+        let ready = &mut queue.group.ready;
+        ready.put(Offset(7), 1, limits::PRIORITY_DEFAULT, false);
+        let entry = Entry {
+            stamps: Stamps::default(),
+            commands: vec![attach("q", 1, 1)],
+        };
+        let next = script.state.applied_index() + 1;
+        let halt = script.state.apply(next, &entry, &()).unwrap_err();
+        assert_eq!(halt.reason, "a ready message has no run");
+    }
+}

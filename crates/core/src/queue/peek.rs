@@ -1,0 +1,153 @@
+//! Looking at a queue's messages without changing anything.
+
+use alloc::vec::Vec;
+
+use crate::context::ApplyContext;
+use crate::data::id::{Fence, LeaseTime, Offset};
+use crate::data::version::DEAD_LETTERS;
+use crate::group::ConsumerGroup;
+use crate::queue::Queue;
+use crate::view::{MessageState, Peeked};
+
+/// A message found: where, in what state, when that ends, and deliveries.
+type Found = (Offset, MessageState, Option<LeaseTime>, u32);
+
+impl Queue {
+    pub(crate) fn peek(
+        &self,
+        only: Option<MessageState>,
+        from: Offset,
+        limit: usize,
+        context: &ApplyContext,
+    ) -> Vec<Peeked> {
+        let mut peeked = Vec::new();
+        let mut at = from;
+        while peeked.len() < limit {
+            let Some(found) = self.group.next_message(only, at, context) else {
+                break;
+            };
+            peeked.extend(self.peeked(found, context));
+            let Some(next) = found.0.0.checked_add(1) else {
+                break;
+            };
+            at = Offset(next);
+        }
+        peeked
+    }
+
+    /// Dead letters from an offset on: those of other queues that were not sent back, and what is parked. Up to `limit` of them among `steps` messages
+    /// that are or were some, and where to go on.
+    pub(crate) fn dead_letters(
+        &self,
+        from: Offset,
+        limit: usize,
+        steps: usize,
+        context: &ApplyContext,
+    ) -> (Vec<Peeked>, Option<Offset>) {
+        let mut found = Vec::new();
+        let mut at = from;
+        for _ in 0..steps {
+            let moved = self.messages.deaths.first_in(at..).map(|(at, _)| *at);
+            let parked = self.group.parked.first_in(at..).map(|(at, _)| at);
+            let Some(next) = moved.into_iter().chain(parked).min() else {
+                return (found, None);
+            };
+            at = next;
+            if found.len() >= limit {
+                break;
+            }
+            let history = self.messages.deaths.get(&next);
+            let is_dead = history.is_some_and(|history| history.is_dead_in(&self.name));
+            if is_dead || parked == Some(next) {
+                let message = self.group.next_message(None, next, context);
+                found.extend(message.and_then(|message| self.peeked(message, context)));
+            }
+            at = next.plus(1);
+        }
+        (found, Some(at))
+    }
+
+    fn peeked(
+        &self,
+        (offset, state, due, delivery_count): Found,
+        context: &ApplyContext,
+    ) -> Option<Peeked> {
+        let message = self.messages.get(offset)?;
+        let mut history = self.messages.history(offset);
+        if let Some(parked) = self.group.parked.get(offset) {
+            // As it will say once the message goes on.
+            let in_order = context.has(DEAD_LETTERS);
+            let death = (self.id, &*self.name);
+            history.add(death, parked.reason, parked.at, in_order);
+        }
+        Some(Peeked {
+            offset,
+            message_id: message.id,
+            body: message.body,
+            state,
+            delivery_count,
+            deaths: history.deaths,
+            redriven_by: history.redriven_by,
+            published_at: message.published_at,
+            expires_at: self.messages.expiries.get(offset),
+            due,
+        })
+    }
+}
+
+impl ConsumerGroup {
+    /// The first message at or after an offset, in any state or one.
+    fn next_message(
+        &self,
+        only: Option<MessageState>,
+        at: Offset,
+        context: &ApplyContext,
+    ) -> Option<Found> {
+        let wanted = |state| only.is_none_or(|only| only == state);
+        let delivered = |at: Offset| self.returned.get(at).unwrap_or(0);
+        let ready = || {
+            let (first, _) = self.ready.at_or_after(at)?;
+            Some((first, MessageState::Ready, None, delivered(first)))
+        };
+        let delayed = || {
+            let (first, span) = self.delayed.at_or_after(at)?;
+            let due = Some(span.value);
+            Some((first, MessageState::Delayed, due, delivered(first)))
+        };
+        let scheduled = || {
+            let (first, _, at) = self.scheduled.at_or_after(at)?;
+            // As if both clocks went alike from now on.
+            let left = at.0.saturating_sub(context.wall_now.0);
+            let due = Some(context.lease_now.plus_ms(left));
+            Some((first, MessageState::Delayed, due, 0))
+        };
+        let leased = || {
+            let (first, _) = self.leased_at_or_after(at)?;
+            let lease = self.leases.get(&first)?;
+            let holder = lease.session.and_then(|id| context.sessions.get(&id));
+            let found = first.max(at);
+            let skipped = found.0.saturating_sub(first.0);
+            let fence = Fence(lease.first_fence.0.saturating_add(skipped));
+            let deadline = lease.deadline;
+            let deadline = holder.map_or(deadline, |session| session.deadline_of(fence, deadline));
+            Some((
+                found,
+                MessageState::InFlight,
+                Some(deadline),
+                lease.delivery_count,
+            ))
+        };
+        let parked = || {
+            let (first, _) = self.parked.first_in(at..)?;
+            Some((first, MessageState::Parked, None, delivered(first)))
+        };
+        let found: [Option<Found>; 5] = [
+            wanted(MessageState::Ready).then(ready).flatten(),
+            wanted(MessageState::Delayed).then(delayed).flatten(),
+            wanted(MessageState::Delayed).then(scheduled).flatten(),
+            wanted(MessageState::InFlight).then(leased).flatten(),
+            wanted(MessageState::Parked).then(parked).flatten(),
+        ];
+        found.into_iter().flatten().min_by_key(|found| found.0)
+    }
+}

@@ -1,0 +1,94 @@
+//! How many deliveries the speed of a queue allows.
+
+use crate::context::{ApplyContext, Timer};
+use crate::data::id::LeaseTime;
+use crate::data::limits::RATE_BURST_MS;
+use crate::data::row::Allowance;
+use crate::data::settings::Rate;
+use crate::group::ConsumerGroup;
+use crate::queue::Queue;
+
+/// A delivery takes so much: a rate of n in 1,000 s brings n of these each ms.
+const DELIVERY: u64 = 1_000_000;
+
+impl Rate {
+    /// The most that can be saved up.
+    fn burst(self) -> u64 {
+        self.0.saturating_mul(RATE_BURST_MS).max(DELIVERY)
+    }
+}
+
+impl Allowance {
+    fn left(&self, rate: Rate, now: LeaseTime) -> u64 {
+        let ms = now.0.saturating_sub(self.at.0);
+        let came = ms.saturating_mul(rate.0);
+        self.left.saturating_add(came).min(rate.burst())
+    }
+}
+
+impl Queue {
+    fn left(&self, rate: Rate, now: LeaseTime) -> u64 {
+        let allowance = self.group.allowance.as_deref();
+        allowance.map_or(rate.burst(), |allowance| allowance.left(rate, now))
+    }
+
+    /// How many messages it may grant now: none while somebody waits for a delivery, so that all do until the timer fires, and nobody who
+    /// asks in that very entry is served before those who are in line.
+    pub(crate) fn allowed(&self, now: LeaseTime) -> u64 {
+        let Some(rate) = self.settings.rate else {
+            return u64::MAX;
+        };
+        let allowance = self.group.allowance.as_deref();
+        match allowance.is_some_and(|allowance| allowance.until.is_some()) {
+            true => 0,
+            false => self.left(rate, now) / DELIVERY,
+        }
+    }
+
+    /// Messages were granted.
+    pub(crate) fn spend(&mut self, messages: u64, now: LeaseTime) {
+        let Some(rate) = self.settings.rate else {
+            return;
+        };
+        let left = self.left(rate, now);
+        let allowance = self.group.allowance.get_or_insert_default();
+        allowance.at = now;
+        allowance.left = left.saturating_sub(messages.saturating_mul(DELIVERY));
+    }
+
+    /// Whether anybody may be granted anything. If not, somebody looks again when that is so.
+    pub(crate) fn may_grant(&mut self, context: &mut ApplyContext) -> bool {
+        let now = context.lease_now;
+        let Some(rate) = self.settings.rate else {
+            return true;
+        };
+        if self.allowed(now) > 0 {
+            return true;
+        }
+        let left = self.left(rate, now);
+        let is_wanted = self.group.ready.len() > 0;
+        if let Some(allowance) = self.group.allowance.as_deref_mut()
+            && allowance.until.is_none()
+            && is_wanted
+        {
+            let ms = DELIVERY.saturating_sub(left).div_ceil(rate.0.max(1));
+            let until = now.plus_ms(ms);
+            allowance.until = Some(until);
+            let timer = Timer::Allowance(self.id);
+            context.timers.insert((until, timer));
+        }
+        false
+    }
+}
+
+impl ConsumerGroup {
+    /// The queue may grant again, or has another rate.
+    pub(crate) fn end_wait_for_allowance(&mut self, context: &mut ApplyContext) {
+        let allowance = self.allowance.as_deref_mut();
+        if let Some(until) = allowance.and_then(|allowance| allowance.until.take()) {
+            let timer = Timer::Allowance(self.queue);
+            context.timers.remove(&(until, timer));
+        }
+        self.became_ready = true;
+    }
+}

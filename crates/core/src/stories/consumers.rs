@@ -1,0 +1,349 @@
+//! Which consumer gets messages, and how many, in stories: priorities among consumers, bounds in bytes, and a single active one.
+
+use std::vec;
+
+use crate::command::*;
+use crate::stories::script::*;
+use crate::*;
+
+const ACK: SettleKind = SettleKind::Ack;
+const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
+
+/// A cluster with queue `q`, whose messages are tried again without a wait.
+fn with_queue() -> Script {
+    let mut script = Script::newest();
+    script.run(create("q", impatient()));
+    script
+}
+
+/// What is wrong with a command.
+fn field(rejection: Rejection) -> &'static str {
+    match rejection {
+        Rejection::InvalidField { field, .. } => field,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Consumer `id`, which comes before those of a lower priority.
+fn of_priority(id: u64, prefetch: u32, priority: i32) -> Command {
+    let Command::AttachConsumer(mut attach) = attach("q", id, prefetch) else {
+        panic!("not an attach");
+    };
+    attach.priority = priority;
+    Command::AttachConsumer(attach)
+}
+
+/// Consumer `id`, which holds at most so many messages and bytes.
+fn for_bytes(id: u64, prefetch: u32, bytes: u64) -> Command {
+    let Command::AttachConsumer(mut attach) = attach("q", id, prefetch) else {
+        panic!("not an attach");
+    };
+    attach.prefetch_bytes = Some(bytes);
+    Command::AttachConsumer(attach)
+}
+
+#[test]
+fn a_consumer_of_a_higher_priority_comes_first_while_it_has_room() {
+    let mut script = with_queue();
+    script.run(attach("q", 1, 100));
+    script.run(attach("q", 2, 100));
+    script.run(of_priority(3, 2, 5));
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s3 gets 0@1 x1"]);
+    // The others have their turns as ever.
+    script.run(publish("q", 20));
+    let told = vec!["s3 gets 1@2 x1", "s1 gets 2-17@3 x1", "s2 gets 18-20@19 x1"];
+    assert_eq!(script.events, told);
+    script.settle(vec![range(1, 1, 2, ACK)]);
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s3 gets 21@22 x1"]);
+    // Who has no equal gets all in one go.
+    script.run(of_priority(4, 50, 7));
+    script.run(publish("q", 40));
+    assert_eq!(script.events, vec!["s4 gets 22-61@23 x1"]);
+}
+
+#[test]
+fn a_consumer_that_moves_takes_its_new_priority_along() {
+    let mut script = with_queue();
+    script.run(attach("q", 1, 9));
+    script.run(attach("q", 2, 9));
+    script.run(of_priority(2, 9, 1));
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s2 gets 0@1 x1"]);
+    script.run(of_priority(2, 9, -1));
+    script.state = State::restore(script.state.rows()).unwrap();
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s1 gets 1@2 x1"]);
+    let too_high = limits::CONSUMER_PRIORITY_MAX + 1;
+    for priority in [too_high, -too_high, i32::MIN] {
+        let refused = script.refused(of_priority(1, 9, priority));
+        assert_eq!(field(refused), "priority");
+    }
+}
+
+#[test]
+fn who_let_a_lease_end_waits_behind_everybody_whatever_its_priority() {
+    let mut script = with_queue();
+    script.run(of_priority(1, 1, 9));
+    script.run(publish("q", 1));
+    script.run(of_priority(2, 9, -9));
+    let told = script.pass(limits::LEASE_MS_DEFAULT);
+    assert_eq!(told, vec!["s1 loses 0", "s2 gets 0@2 x2"]);
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s2 gets 1@3 x1"]);
+}
+
+/// A message of so many bytes.
+fn publish_of(bytes: u64) -> Command {
+    let Command::Publish(mut publish) = publish("q", 1) else {
+        panic!("not a publish");
+    };
+    publish.runs[0].bytes = bytes;
+    Command::Publish(publish)
+}
+
+#[test]
+fn a_consumer_holds_no_more_bytes_than_it_asked_for_but_always_one_message() {
+    let mut script = with_queue();
+    script.run(for_bytes(1, 100, 35));
+    script.run(publish("q", 9));
+    assert_eq!(script.events, vec!["s1 gets 0-2@1 x1", "q1 ready"]);
+    script.state = State::restore(script.state.rows()).unwrap();
+    script.settle(vec![range(1, 1, 2, ACK)]);
+    assert_eq!(script.events, vec!["s1 gets 3@4 x1"]);
+    script.run(Command::SetPrefetch(SetPrefetch {
+        session: SessionId(1),
+        owner: owner(1),
+        prefetch: 100,
+        prefetch_bytes: Some(40),
+    }));
+    assert_eq!(script.events, vec!["s1 gets 4@5 x1"]);
+    // What is larger comes alone, and nothing comes beside it.
+    script.run(publish_of(1_000));
+    script.run(publish_of(0));
+    script.settle(vec![range(0, 1, 1, ACK), range(2, 3, 3, ACK)]);
+    assert_eq!(script.events, vec!["s1 gets 5-8@6 x1"]);
+    script.settle(vec![range(5, 3, 6, ACK)]);
+    assert_eq!(script.events, vec![""; 0]);
+    script.settle(vec![range(8, 1, 9, ACK)]);
+    assert_eq!(script.events, vec!["s1 gets 9@10 x1"]);
+    script.run(prefetch(1, 100));
+    assert_eq!(script.events, vec!["s1 gets 10@11 x1"]);
+}
+
+#[test]
+fn who_has_no_room_in_bytes_holds_nobody_up() {
+    let mut script = with_queue();
+    for id in [1, 2] {
+        script.run(for_bytes(id, 9, 15));
+    }
+    script.run(publish("q", 1));
+    script.run(publish("q", 1));
+    script.run(attach("q", 3, 9));
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s3 gets 2@3 x1"]);
+    // The first one would have room for this one, but is not in line until something that it holds ends.
+    script.run(prefetch(3, 0));
+    script.run(publish_of(5));
+    assert_eq!(script.events, vec!["q1 ready"]);
+    script.settle(vec![range(0, 1, 1, NACK)]);
+    assert_eq!(script.events, vec!["s1 gets 0@4 x2", "s1 gets 3@5 x1"]);
+}
+
+#[test]
+fn bytes_are_counted_for_whoever_asks_later() {
+    let mut script = with_queue();
+    script.run(attach("q", 1, 9));
+    script.run(publish("q", 3));
+    script.run(for_bytes(1, 9, 35));
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["q1 ready"]);
+    let refused = script.refused(for_bytes(1, 9, 0));
+    assert_eq!(field(refused), "prefetch_bytes");
+}
+
+fn single(is_single: bool) -> Command {
+    Command::UpdateQueue(UpdateQueue {
+        namespace: "default".into(),
+        queue: "q".into(),
+        changes: QueueChanges {
+            single_active_consumer: Some(is_single),
+            ..QueueChanges::default()
+        },
+        revision: None,
+    })
+}
+
+/// A queue with a single active consumer: 1, beside which 2 and 3 stand by.
+fn with_active() -> Script {
+    let mut script = with_queue();
+    script.run(single(true));
+    for id in 1..=3 {
+        script.run(attach("q", id, 2));
+    }
+    script
+}
+
+#[test]
+fn one_consumer_gets_all_and_the_others_stand_by() {
+    let mut script = with_active();
+    script.run(of_priority(4, 9, 9));
+    script.run(publish("q", 5));
+    assert_eq!(script.events, vec!["s1 gets 0-1@1 x1"]);
+    script.settle(vec![range(0, 2, 1, ACK)]);
+    assert_eq!(script.events, vec!["s1 gets 2-3@3 x1"]);
+    // Nobody else is asked, and a closed one has no time to come back.
+    assert_eq!(script.receive("q", 1, "a"), vec![]);
+    script.run(detach(1, true));
+    let told = vec!["s1 loses 2-3", "s1 ends Closed", "s4 gets 2-4@5 x1"];
+    assert_eq!(script.events, told);
+}
+
+#[test]
+fn another_consumer_takes_over_in_the_entry_of_a_lost_connection() {
+    let mut script = with_active();
+    script.run(publish("q", 5));
+    script.state = State::restore(script.state.rows()).unwrap();
+    script.run(detach(1, false));
+    let told = vec!["s1 loses 0-1", "s1 ends GraceOver", "s2 gets 0-1@3 x2"];
+    assert_eq!(script.events, told);
+    // A standby that is lost has its grace, and so has the last one.
+    script.run(detach(3, false));
+    assert_eq!(script.events, vec![""; 0]);
+    script.run(detach(2, false));
+    assert_eq!(script.events, vec![""; 0]);
+    // Until somebody comes that can take over.
+    script.run(attach("q", 5, 9));
+    let told = vec![
+        "s2 loses 0-1",
+        "s2 ends GraceOver",
+        "s5 gets 0-1@5 x3",
+        "s5 gets 2-4@7 x1",
+    ];
+    assert_eq!(script.events, told);
+}
+
+#[test]
+fn when_a_node_dies_only_others_take_over() {
+    let lost = |boot| {
+        let (node, boot) = (NodeId(1), BootId(boot));
+        Command::SessionsLost(SessionsLost { node, boot })
+    };
+    let mut script = with_active();
+    script.run(publish("q", 1));
+    script.run(lost(1));
+    assert_eq!(script.events, vec![""; 0]);
+    // The first one is back, with what it had.
+    script.run(attach("q", 1, 2));
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec!["s1 gets 1@2 x1"]);
+}
+
+#[test]
+fn who_lets_a_lease_lapse_hands_over_and_nobody_works_beside_it() {
+    let mut script = with_active();
+    script.run(publish("q", 2));
+    script.run(publish("q", 1));
+    // Of message 1 it is not silent.
+    let lease_ms = 2 * limits::LEASE_MS_DEFAULT;
+    script.settle(vec![range(1, 1, 2, SettleKind::Extend { lease_ms })]);
+    let told = script.pass(limits::LEASE_MS_DEFAULT);
+    assert_eq!(told, vec!["s1 loses 0"]);
+    script.settle(vec![range(1, 1, 2, ACK)]);
+    assert_eq!(script.events, vec!["s2 gets 0@3 x2", "s2 gets 2@4 x1"]);
+    // Alone it keeps its part, and gets one at a time until it is heard of.
+    for id in [1, 3] {
+        script.run(detach(id, true));
+    }
+    let told = script.pass(limits::LEASE_MS_DEFAULT);
+    let again = vec!["s2 loses 0", "s2 loses 2", "s2 gets 0@5 x3"];
+    assert_eq!(told, again);
+}
+
+#[test]
+fn who_asks_once_gets_messages_only_while_nobody_has_any() {
+    let mut script = with_queue();
+    script.run(single(true));
+    script.run(publish("q", 3));
+    assert_eq!(script.events, vec!["q1 ready"]);
+    assert!(script.queue("q").receivable);
+    assert_eq!(in_words(&script.receive("q", 1, "a")), vec!["0@1 x1"]);
+    assert_eq!(script.receive("q", 1, "b"), vec![]);
+    script.run(publish("q", 1));
+    assert_eq!(script.events, vec![""; 0]);
+    script.settle(vec![range(0, 1, 1, ACK)]);
+    assert_eq!(script.events, vec!["q1 ready"]);
+    assert_eq!(in_words(&script.receive("q", 1, "b")), vec!["1@2 x1"]);
+    script.run(attach("q", 1, 1));
+    assert_eq!(script.events, vec![""; 0]);
+    script.settle(vec![range(1, 1, 2, ACK)]);
+    assert_eq!(script.events, vec!["s1 gets 2@3 x1"]);
+    script.run(prefetch(1, 0));
+    script.settle(vec![range(2, 1, 3, ACK)]);
+    assert_eq!(script.receive("q", 1, "c"), vec![]);
+    // Somebody waits for the last message.
+    script.run(detach(1, true));
+    assert_eq!(script.events, vec!["s1 ends Closed", "q1 ready"]);
+    assert_eq!(in_words(&script.receive("q", 1, "c")), vec!["3@4 x1"]);
+}
+
+#[test]
+fn a_single_active_consumer_can_be_asked_for_in_the_middle() {
+    let mut script = with_queue();
+    for id in 1..=2 {
+        script.run(attach("q", id, 1));
+    }
+    script.run(publish("q", 4));
+    assert_eq!(
+        script.events,
+        vec!["s1 gets 0@1 x1", "s2 gets 1@2 x1", "q1 ready"]
+    );
+    script.run(single(true));
+    script.settle(vec![range(1, 1, 2, ACK)]);
+    // The first one that can take messages is active, as soon as the other one is done.
+    assert_eq!(script.events, vec![""; 0]);
+    script.settle(vec![range(0, 1, 1, ACK)]);
+    assert_eq!(script.events, vec!["s2 gets 2@3 x1"]);
+    script.run(single(false));
+    assert_eq!(script.events, vec!["s1 gets 3@4 x1"]);
+}
+
+#[test]
+fn a_take_over_of_many_messages_goes_on_with_the_next_entry() {
+    let mut script = with_queue();
+    script.run(single(true));
+    script.run(attach("q", 1, 9_999));
+    script.run(attach("q", 2, 9_999));
+    for _ in 0..2 {
+        script.run(publish("q", 1_000));
+    }
+    script.run(detach(1, false));
+    assert_eq!(script.events, vec!["s1 loses 0-999"]);
+    assert_eq!(script.state.next_deadline(), Some(script.state.lease_now()));
+    script.run(publish("q", 1));
+    let told = vec![
+        "s1 loses 1000-1999",
+        "s1 ends GraceOver",
+        "s2 gets 0-999@2001 x2",
+        "s2 gets 1000-1999@3001 x2",
+        "s2 gets 2000@4001 x1",
+    ];
+    assert_eq!(script.events, told);
+}
+
+#[test]
+fn before_the_upgrade_nobody_knows_of_any_of_it() {
+    let mut script = Script::with_queues(&["q"]);
+    script.run(single(true));
+    assert!(!script.queue("q").settings.single_active_consumer);
+    script.run(for_bytes(1, 9, 15));
+    script.run(of_priority(2, 9, 5));
+    script.run(publish("q", 9));
+    assert_eq!(script.events, vec!["s1 gets 0-8@1 x1"]);
+    for (_, row) in script.state.rows() {
+        if let Row::Session(row) = row {
+            assert_eq!((row.prefetch_bytes, row.priority), (None, 0));
+        }
+    }
+}

@@ -1,0 +1,359 @@
+//! What falls due by replicated time, and what is forgotten by it.
+
+pub(crate) mod idle_queues;
+pub(crate) mod schedule;
+
+use alloc::vec::Vec;
+
+use crate::context::{Cleanup, Timer};
+use crate::data::event::SessionEnd;
+use crate::data::id::{LeaseTime, Offset, ProducerId, QueueId};
+use crate::data::limits;
+use crate::data::row::RowKey;
+use crate::data::version::{
+    CAREFUL_DELIVERY, LASTING_NAMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES,
+};
+use crate::state::State;
+use crate::state::producer;
+
+impl State {
+    /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
+    /// delay, grace or time to live, or of the time that a consumer is kept free or a queue's rate allows nothing;
+    /// [`State::lease_now`] itself while such work is left over, queues hold too much or parked dead
+    /// letters can move. What wall time decides is told as if both clocks went alike from now on, and may be told too early.
+    /// Forgetting (settled messages, receive attempts, producers) is done when an entry comes by and never asks for one, so that
+    /// an idle cluster falls silent.
+    #[must_use]
+    pub fn next_deadline(&self) -> Option<LeaseTime> {
+        let now = self.context.lease_now;
+        let left_over = [&self.unparking, &self.overfull, &self.context.handing_out];
+        if left_over.iter().any(|queues| !queues.is_empty()) {
+            return Some(now);
+        }
+        let timer = self.context.timers.first().map(|(due, _)| *due);
+        let end = self.context.ends.first().map(|(due, _)| *due);
+        let by_wall_time = [&self.context.scheduled, &self.context.expiries];
+        let by_wall_time = by_wall_time.into_iter().filter_map(|times| times.first());
+        let by_wall_time = by_wall_time.map(|(due, _)| {
+            let left = due.0.saturating_sub(self.context.wall_now.0);
+            now.plus_ms(left)
+        });
+        let by_lease_time = timer.into_iter().chain(end);
+        let next = by_lease_time.chain(by_wall_time).min()?;
+        Some(next.max(now))
+    }
+
+    /// Whether requests are known by their ids. The next entry is then due after [`limits::REQUEST_TICK_MS`], or a quiet time would be taken for an
+    /// outage.
+    #[must_use]
+    pub fn knows_requests(&self) -> bool {
+        self.has(REQUESTS_OUTLAST_OUTAGES) && self.requests.any_known(self.context.wall_now)
+    }
+
+    /// Does what is due, oldest first and so much at most; then lets parked messages go. Queues end last, since a long one takes many
+    /// entries, and nothing else shall wait for that.
+    pub(crate) fn fire_due(&mut self) {
+        let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
+        while left > 0 && self.context.broken.is_none() {
+            let Some((due, timer)) = self.context.timers.first().copied() else {
+                break;
+            };
+            if due > self.context.lease_now {
+                break;
+            }
+            let fired = self.fire(due, timer, left);
+            self.hand_out();
+            left = left.saturating_sub(fired.max(1));
+        }
+        left = left.saturating_sub(self.fire_scheduled(left));
+        while left > 0
+            && self.context.broken.is_none()
+            && let Some(queue) = self.unparking.first().copied()
+        {
+            if self.unpark_one(queue) {
+                self.hand_out();
+                left -= 1;
+            }
+        }
+        self.end_queues(left);
+    }
+
+    /// Fires a timer and says what it counts: a message each, a session without any one.
+    fn fire(&mut self, due: LeaseTime, timer: Timer, max: usize) -> usize {
+        match timer {
+            Timer::Lease(queue, first) => {
+                if !self.renew_lease(queue, first) {
+                    self.expire_one(queue, first);
+                }
+            }
+            Timer::Delay(queue, first) => self.end_one_delay(queue, first),
+            Timer::Grace(session) if self.left_in_order(session) && self.ends_in_parts(session) => {
+                self.give_back_part(session, self.first_held(session));
+                return limits::DELETED_PER_COMMAND_MAX;
+            }
+            Timer::Grace(session) if self.left_in_order(session) => {
+                let held = self.context.sessions.get(&session);
+                let held = held.map_or(0, |session| session.held as usize);
+                self.fail_first_held(session);
+                self.context.timers.remove(&(due, timer));
+                self.end_session(session, SessionEnd::GraceOver, true);
+                return held;
+            }
+            Timer::Grace(session) => {
+                let (taken, all) = self.expire_held(session, max);
+                if all {
+                    self.context.timers.remove(&(due, timer));
+                    self.end_session(session, SessionEnd::GraceOver, false);
+                }
+                return taken;
+            }
+            Timer::KeptFree(queue) => match self.change(queue) {
+                Some((queue, context)) => queue.group.keep_free_no_longer(context),
+                None => self
+                    .context
+                    .halt("a consumer is kept free without its queue"),
+            },
+            Timer::Allowance(queue) => match self.change(queue) {
+                Some((queue, context)) => queue.group.end_wait_for_allowance(context),
+                None => self.context.halt("a rate without its queue"),
+            },
+        }
+        1
+    }
+
+    /// Makes the first message of a delayed span ready because its time has come.
+    fn end_one_delay(&mut self, id: QueueId, first: Offset) {
+        let Some((queue, context)) = self.change(id) else {
+            return self.context.halt("a delay without its queue");
+        };
+        match queue.group.end_delay(first, 1, context) {
+            Some(_) => {
+                let deliveries = queue.group.returned.get(first).unwrap_or(0);
+                queue.make_ready(first, 1, deliveries, context);
+                queue.note_arrival(context);
+            }
+            None => context.halt("a delay without its message"),
+        }
+    }
+
+    /// Lets a lease range last on whose time is over, if its holder settled something that it got earlier.
+    fn renew_lease(&mut self, id: QueueId, first: Offset) -> bool {
+        let lease = self.queues.get(&id);
+        let Some(lease) = lease
+            .and_then(|queue| queue.group.leases.get(&first))
+            .copied()
+        else {
+            return false;
+        };
+        let holder = lease.session.and_then(|id| self.context.sessions.get(&id));
+        let until = holder.map(|session| session.deadline_of(lease.first_fence, lease.deadline));
+        let Some(until) = until.filter(|until| *until > lease.deadline) else {
+            return false;
+        };
+        if let Some((queue, context)) = self.change(id) {
+            let group = &mut queue.group;
+            group.extend_leases(first, first, lease.count, until, context);
+        }
+        true
+    }
+
+    /// Ends the first lease of a range because its time is over.
+    pub(crate) fn expire_one(&mut self, id: QueueId, first: Offset) {
+        let Some((queue, context)) = self.change(id) else {
+            return self.context.halt("a lease without its queue");
+        };
+        let Some(lease) = queue.end_leases(first, first, 1, context) else {
+            return;
+        };
+        queue.counters.leases_expired = queue.counters.leases_expired.saturating_add(1);
+        if let Some(holder) = lease.session
+            && context.has(CAREFUL_DELIVERY)
+        {
+            queue.group.note_lapse(holder, &lease, context);
+        }
+        if let Some(session) = lease.session
+            && let Some(owner) = context.sessions.get(&session).map(|s| s.row.owner)
+        {
+            self.tell_lost(session, owner, id, first, 1);
+        }
+        self.fail(id, first, &lease, None);
+    }
+
+    /// Forgets what is due to be forgotten, so much at most.
+    pub(crate) fn forget_due(&mut self) {
+        let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
+        while left > 0
+            && let Some((due, cleanup)) = self.context.cleanups.first().copied()
+            && due <= self.context.lease_now
+        {
+            left = left.saturating_sub(self.forget(due, cleanup, left));
+        }
+        let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
+        while left > 0
+            && let Some((used_at, id)) = self.producer_uses.first().copied()
+            && producer::forgotten_at(used_at) <= self.context.wall_now
+        {
+            let producer = self.producers.get(&id);
+            let has_name = producer.is_some_and(|producer| producer.row.name.is_some());
+            match has_name && self.has(LASTING_NAMES) {
+                true => self.rest_producer(id),
+                false => self.forget_producer(id),
+            }
+            left -= 1;
+        }
+        let mut left = limits::EXPIRIES_PER_ENTRY_MAX;
+        while left > 0
+            && let Some(forgotten) = self.requests.forget_some(self.context.wall_now)
+        {
+            left = left.saturating_sub(forgotten);
+        }
+    }
+
+    /// Forgets up to `max` rows by one cleanup; at least 1 is said to be done.
+    fn forget(&mut self, due: LeaseTime, cleanup: Cleanup, max: usize) -> usize {
+        let (Cleanup::Settled(id, _) | Cleanup::Attempt(id, _)) = cleanup;
+        let Some(queue) = self.queues.get_mut(&id) else {
+            self.context.cleanups.remove(&(due, cleanup));
+            return 1;
+        };
+        self.context.dirty.insert(id);
+        match cleanup {
+            Cleanup::Settled(_, bucket) => {
+                let (done, all) = queue.group.forget_settled(bucket, max);
+                if all {
+                    self.context.cleanups.remove(&(due, cleanup));
+                }
+                done.max(1)
+            }
+            Cleanup::Attempt(_, number) => {
+                // Each of its ranges is looked up, which takes a tenth of what a timer does.
+                let attempt = queue
+                    .group
+                    .attempts
+                    .get(&number)
+                    .filter(|_| self.context.has(SHORT_ENTRIES));
+                let looks = attempt.map_or(0, |attempt| attempt.leases.len() / 10);
+                if !queue.keep_attempt(number, &mut self.context) {
+                    queue.group.forget_attempt(number, &mut self.context);
+                }
+                1 + looks
+            }
+        }
+    }
+
+    /// Leaves of a named producer that nobody uses what tells its owner where to go on.
+    fn rest_producer(&mut self, id: ProducerId) {
+        let Some(producer) = self.producers.get_mut(&id) else {
+            return self.context.halt("a producer was used that is not there");
+        };
+        producer.rest();
+        self.producer_uses.remove(&(producer.row.used_at, id));
+        self.resting_producers = self.resting_producers.saturating_add(1);
+    }
+
+    /// Forgets a producer with all that it stored.
+    pub(crate) fn forget_producer(&mut self, id: ProducerId) {
+        let Some(producer) = self.producers.remove(&id) else {
+            return;
+        };
+        if producer.row.rests {
+            self.resting_producers = self.resting_producers.saturating_sub(1);
+        }
+        if producer.row.name.is_some() {
+            self.named_producers = self.named_producers.saturating_sub(1);
+        }
+        self.producer_uses.remove(&(producer.row.used_at, id));
+        if let Some(namespace) = self.namespaces.get_unmarked(&producer.row.namespace) {
+            namespace.producers.remove(&id);
+            if let Some(name) = &producer.row.name {
+                namespace.producer_names.remove(name);
+            }
+        }
+        let chunks: Vec<u64> = producer.chunks.stored_keys();
+        let keys = chunks.into_iter();
+        let keys = keys.map(|chunk| RowKey::ProducerChunk(id, chunk));
+        self.context.gone.extend(keys);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::stories::script::*;
+    use crate::*;
+    use std::vec;
+
+    #[test]
+    fn an_expired_lease_is_a_failed_delivery() {
+        let mut script = Script::with_queues(&["q"]);
+        script.run(publish("q", 2));
+        script.run(attach("q", 1, 1));
+        assert_eq!(script.pass(29_999), vec![""; 0]);
+        let told = vec!["s1 loses 0", "s1 gets 0@2 x2", "q1 ready"];
+        assert_eq!(script.pass(1), told);
+        assert_eq!(script.queue("q").counters.leases_expired, 1);
+    }
+
+    #[test]
+    fn an_ack_in_the_entry_of_the_expiry_wins() {
+        let mut script = Script::with_queues(&["q"]);
+        script.run(publish("q", 1));
+        script.receive("q", 1, "a");
+        script.pass(29_000);
+        let stamps = Stamps {
+            lease_now: LeaseTime(30_000),
+            wall_now: WallTime(0),
+        };
+        let ack = settle(vec![range(0, 1, 1, crate::command::SettleKind::Ack)]);
+        let outcomes = script.entry(stamps, vec![ack]);
+        assert_eq!(outcomes, vec![Outcome::Settled { exceptions: vec![] }]);
+        assert_eq!(script.queue("q").counters.acknowledged, 1);
+    }
+
+    #[test]
+    fn lease_time_goes_on_by_a_second_at_most_and_never_back() {
+        let mut script = Script::with_queues(&["q"]);
+        let mut stamp = |lease, wall| {
+            let stamps = Stamps {
+                lease_now: LeaseTime(lease),
+                wall_now: WallTime(wall),
+            };
+            script.entry(stamps, vec![]);
+            (script.state.lease_now().0, script.state.wall_now().0)
+        };
+        assert_eq!(stamp(600, 1_000_000), (600, 1_000_000));
+        assert_eq!(stamp(u64::MAX, 5), (1_600, 1_000_000));
+        assert_eq!(stamp(3, 1_000_001), (1_600, 1_000_001));
+    }
+
+    #[test]
+    fn a_thousand_expire_per_entry_oldest_first() {
+        let mut script = Script::with_queues(&["q"]);
+        for attempt in ["a", "b", "c"] {
+            script.run(publish("q", 600));
+            script.receive("q", 600, attempt);
+        }
+        script.pass(29_000);
+        script.pass(1_000);
+        assert_eq!(script.counts("q"), [1_000, 0, 800, 0]);
+        assert_eq!(script.state.next_deadline(), Some(script.state.lease_now()));
+        // Nothing is granted twice meanwhile: what is left is still leased.
+        let told = in_words(&script.receive("q", 1_000, "d"));
+        assert_eq!(told, vec!["0-599@1801 x2", "600-999@2401 x2"]);
+        assert_eq!(script.counts("q"), [800, 0, 1_000, 0]);
+    }
+
+    #[test]
+    fn expiry_gives_up_in_the_end() {
+        let mut script = Script::new();
+        script.run(create("q", dead_to("dead", 1)));
+        script.run(create("dead", QueueSettings::default()));
+        script.run(publish("q", 2));
+        script.receive("q", 2, "a");
+        assert_eq!(script.pass(30_000), vec!["q2 ready"]);
+        let dead = in_words(&script.receive("dead", 9, "b"));
+        let each = |at: u64| std::format!("{at}@{} x1 q:MaxDeliveries*1", at + 1);
+        assert_eq!(dead, vec![each(0), each(1)]);
+        let late = script.settle(vec![range(0, 2, 1, crate::command::SettleKind::Ack)]);
+        assert_eq!(late, vec!["0-1 NotFound"]);
+    }
+}

@@ -1,0 +1,74 @@
+//! Messages that were published with a delay: they keep their place in the queue, and are ready when their time comes.
+
+use crate::command::Timing;
+use crate::data::id::{MessageId, Offset, WallTime};
+use crate::data::limits::DELAY_MS_MAX;
+use crate::queue::Queue;
+use crate::state::State;
+
+impl Timing {
+    /// When messages are ready that are committed now; none: at once.
+    pub(crate) fn ready_at(&self, now: WallTime) -> Option<WallTime> {
+        let asked = self.deliver_at;
+        let at = asked.unwrap_or_else(|| now.plus_ms(self.delay_ms));
+        let at = at.min(now.plus_ms(DELAY_MS_MAX));
+        (at > now).then_some(at)
+    }
+}
+
+impl State {
+    /// Makes messages ready whose time has come, up to `max`; how many.
+    pub(crate) fn fire_scheduled(&mut self, max: usize) -> usize {
+        let now = self.context.wall_now;
+        let mut fired = 0;
+        while fired < max
+            && self.context.broken.is_none()
+            && let Some((due, id)) = self.context.scheduled.first().copied()
+            && due <= now
+        {
+            let Some(queue) = self.queues.get_mut(&id) else {
+                self.context.halt("a delay without its queue");
+                break;
+            };
+            let (scheduled, times) = (&mut queue.group.scheduled, &mut self.context.scheduled);
+            let found = scheduled.first_due(now, Some, id, times);
+            // Another queue may be first now: that the time of this one had come was an estimate.
+            if let Some((at, offset)) = found
+                && at == due
+                && let Some((queue, context)) = self.change(id)
+            {
+                queue.group.take_out(offset, 1, context);
+                queue.make_ready(offset, 1, 0, context);
+                queue.note_arrival(context);
+                self.hand_out();
+                fired += 1;
+            }
+        }
+        fired
+    }
+}
+
+impl Queue {
+    /// The message of this id, if it waits for its time. Those that do came by publishes, so their ids grow with their offsets.
+    pub(crate) fn find_scheduled(&self, id: MessageId) -> Option<Offset> {
+        let (mut from, mut end) = (Offset(0), self.messages.next_offset);
+        while from < end {
+            let middle = from.plus((end.0 - from.0) / 2);
+            let scheduled = self.group.scheduled.at_or_after(middle);
+            let Some((found, ..)) = scheduled.filter(|(found, ..)| *found < end) else {
+                end = middle;
+                continue;
+            };
+            let there = self.messages.get(found)?.id;
+            if there == id {
+                return Some(found);
+            }
+            if there < id {
+                from = found.plus(1);
+            } else {
+                end = middle;
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,127 @@
+//! Why a message goes where it goes, told without publishing it.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::data::id::ExchangeId;
+use crate::data::limits::{ROUTE_STEPS_MAX, ROUTE_STEPS_TOLD_MAX};
+use crate::data::outcome::Rejection;
+use crate::data::row::{BindingRow, RouteTarget};
+use crate::exchanges::{Asked, Binding, BindingRule, Destination, Headers};
+use crate::state::State;
+
+/// The way of a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RouteExplanation {
+    /// Each arrow that it takes, in the order in which it does, up to [`ROUTE_STEPS_TOLD_MAX`] of them.
+    pub steps: Vec<RouteStep>,
+    /// How many there are in all.
+    pub step_count: u64,
+    /// The queues that get it, in the order of their creation, up to as many.
+    pub queues: Vec<String>,
+    /// How many there are in all.
+    pub queue_count: u64,
+}
+
+/// One arrow on the way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteStep {
+    /// The exchange that it begins at; empty for the default one.
+    pub exchange: String,
+    /// Where it leads to.
+    pub to: Destination,
+    /// Why: what the binding takes. None for an alternate exchange, and for the default one, which needs no binding.
+    pub rule: Option<BindingRule>,
+}
+
+impl State {
+    /// The way of a message with this key and these headers.
+    ///
+    /// # Errors
+    /// No such namespace or exchange; too many steps for any publish.
+    pub fn explain_route(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        key: &str,
+        headers: &Headers,
+    ) -> Result<RouteExplanation, Rejection> {
+        if exchange.is_empty() {
+            return self.explain_default(namespace, key);
+        }
+        let from = self.find_exchange(namespace, exchange)?;
+        let mut told = RouteExplanation::default();
+        let read = || headers.clone();
+        let note = |at: ExchangeId, number: Option<u64>| {
+            told.step_count += 1;
+            if told.steps.len() < ROUTE_STEPS_TOLD_MAX {
+                told.steps.extend(self.step(at, number));
+            }
+        };
+        let routed = self.route(from, key, &mut Asked::new(&read), ROUTE_STEPS_MAX, note);
+        let routed = routed.ok_or(Rejection::TooManyCopies {
+            limit: ROUTE_STEPS_MAX as u64,
+        })?;
+        told.queue_count = routed.queues.len() as u64;
+        let queues = routed.queues.iter().take(ROUTE_STEPS_TOLD_MAX);
+        let queues = queues.filter_map(|id| self.queues.get(id));
+        told.queues = queues.map(|queue| (*queue.name).into()).collect();
+        Ok(told)
+    }
+
+    fn explain_default(&self, namespace: &str, key: &str) -> Result<RouteExplanation, Rejection> {
+        let queue = match self.find_queue(namespace, key) {
+            Ok(_) => String::from(key),
+            Err(Rejection::QueueNotFound { .. }) => return Ok(RouteExplanation::default()),
+            Err(rejection) => return Err(rejection),
+        };
+        Ok(RouteExplanation {
+            steps: Vec::from([RouteStep {
+                exchange: String::new(),
+                to: Destination::Queue(queue.clone()),
+                rule: None,
+            }]),
+            step_count: 1,
+            queues: Vec::from([queue]),
+            queue_count: 1,
+        })
+    }
+
+    fn step(&self, at: ExchangeId, number: Option<u64>) -> Option<RouteStep> {
+        let exchange = self.exchanges.get(&at)?;
+        let (to, rule) = match number {
+            Some(number) => {
+                let binding = exchange.bindings.get(&number)?;
+                (self.destination(binding.to)?, Some(binding.rule.clone()))
+            }
+            None => {
+                let alternate = RouteTarget::Exchange(exchange.row.alternate?);
+                (self.destination(alternate)?, None)
+            }
+        };
+        Some(RouteStep {
+            exchange: exchange.row.name.clone(),
+            to,
+            rule,
+        })
+    }
+
+    /// A target by its name.
+    fn destination(&self, to: RouteTarget) -> Option<Destination> {
+        Some(match to {
+            RouteTarget::Queue(id) => Destination::Queue((*self.queues.get(&id)?.name).into()),
+            RouteTarget::Exchange(id) => {
+                Destination::Exchange(self.exchanges.get(&id)?.row.name.clone())
+            }
+        })
+    }
+
+    /// A binding by the names of its ends.
+    pub(crate) fn named_binding(&self, exchange: &str, binding: &BindingRow) -> Option<Binding> {
+        Some(Binding {
+            exchange: exchange.into(),
+            to: self.destination(binding.to)?,
+            rule: binding.rule.clone(),
+        })
+    }
+}

@@ -1,0 +1,177 @@
+//! Who holds messages of a queue, for operators.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::command::Holder;
+use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId, saturating_u32};
+use crate::data::limits::ROWS_PER_HOLD;
+use crate::data::row::LeaseRow;
+use crate::group::ConsumerGroup;
+use crate::state::State;
+
+/// Somebody who holds messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HolderView {
+    /// Who; none for attempts to receive that are not remembered any more.
+    pub holder: Option<Holder>,
+    /// Where it comes from, where that is known.
+    pub client: Option<SocketAddr>,
+    /// How many it holds.
+    pub messages: u64,
+    /// When it got the first of them; none where that was not recorded.
+    pub since: Option<LeaseTime>,
+    /// When the last of these leases ends, unless something renews it.
+    pub until: LeaseTime,
+}
+
+impl HolderView {
+    fn new(holder: Option<Holder>, client: Option<SocketAddr>) -> Self {
+        Self {
+            holder,
+            client,
+            messages: 0,
+            since: None,
+            until: LeaseTime(0),
+        }
+    }
+
+    fn add(&mut self, lease: &LeaseRow, until: LeaseTime) {
+        self.messages = self.messages.saturating_add(u64::from(lease.count));
+        let granted_at = Some(lease.granted_at).filter(|at| *at > LeaseTime(0));
+        self.since = self.since.into_iter().chain(granted_at).min();
+        self.until = self.until.max(until);
+    }
+}
+
+/// Lease ranges of a queue that are looked at for the oldest: what is held for long lies at the front, since all around it moves on.
+const OLDEST_AMONG: usize = 200;
+
+impl State {
+    /// When the lease began that is held for the longest time, among those at the front of a queue; none where nothing is leased.
+    #[must_use]
+    pub fn oldest_lease(&self, queue: QueueId) -> Option<LeaseTime> {
+        let leases = self.queues.get(&queue)?.group.leases.values();
+        let began = leases.take(OLDEST_AMONG).map(|lease| lease.granted_at);
+        began.filter(|at| *at > LeaseTime(0)).min()
+    }
+
+    /// Who holds messages of a queue, most of them first. Where apply waits meanwhile, use [`HolderCount`].
+    #[must_use]
+    pub fn holders(&self, queue: QueueId) -> Vec<HolderView> {
+        let mut count = HolderCount::new(queue);
+        while !count.go_on(self) {}
+        count.holders()
+    }
+}
+
+/// Counts who holds messages of a queue, in parts between which the state may change. Each message counts once at most, for whoever
+/// holds it when its turn comes.
+#[derive(Debug)]
+pub struct HolderCount {
+    queue: QueueId,
+    /// Messages before it are counted.
+    next: Offset,
+    /// Messages from here on came since the count began.
+    end: Option<Offset>,
+    /// Attempts before this number are known.
+    next_attempt: u64,
+    /// An attempt got one fence after the other. They are kept by the last of these, with the first one.
+    attempts: BTreeMap<Fence, (Fence, HolderView)>,
+    /// Attempts that are not remembered.
+    others: HolderView,
+    sessions: BTreeMap<SessionId, HolderView>,
+}
+
+impl HolderCount {
+    /// Before the first part.
+    #[must_use]
+    pub fn new(queue: QueueId) -> Self {
+        Self {
+            queue,
+            next: Offset(0),
+            end: None,
+            next_attempt: 0,
+            attempts: BTreeMap::new(),
+            others: HolderView::new(None, None),
+            sessions: BTreeMap::new(),
+        }
+    }
+
+    /// Counts the next part; whether it was the last one.
+    pub fn go_on(&mut self, state: &State) -> bool {
+        let Some(queue) = state.queues.get(&self.queue) else {
+            return true;
+        };
+        let end = *self.end.get_or_insert(queue.messages.next_offset);
+        self.note_attempts(&queue.group);
+        let mut leases = queue
+            .group
+            .leases
+            .range(self.next..)
+            .take_while(|(first, _)| **first < end);
+        for (first, lease) in leases.by_ref().take(ROWS_PER_HOLD) {
+            self.next = first.plus(u64::from(lease.count));
+            match lease.session {
+                Some(id) => self.add_to_session(id, lease, state),
+                None => self.add_to_attempts(lease),
+            }
+        }
+        leases.next().is_none()
+    }
+
+    /// Who holds most comes first.
+    #[must_use]
+    pub fn holders(self) -> Vec<HolderView> {
+        let attempts = self.attempts.into_values().map(|(_, attempt)| attempt);
+        let all = attempts
+            .chain([self.others])
+            .chain(self.sessions.into_values());
+        let mut holders: Vec<_> = all.filter(|holder| holder.messages > 0).collect();
+        holders.sort_by_key(|holder| core::cmp::Reverse(holder.messages));
+        holders
+    }
+
+    fn note_attempts(&mut self, group: &ConsumerGroup) {
+        for (_, attempt) in group.attempts.range(self.next_attempt..) {
+            if let (Some(first), Some(last)) = (attempt.leases.first(), attempt.leases.last()) {
+                let further = u64::from(last.count.saturating_sub(1));
+                let last = Fence(last.first_fence.0.saturating_add(further));
+                let view =
+                    HolderView::new(Some(Holder::Attempt(attempt.id.clone())), attempt.client);
+                self.attempts.insert(last, (first.first_fence, view));
+            }
+        }
+        self.next_attempt = group.next_attempt;
+    }
+
+    fn add_to_session(&mut self, id: SessionId, lease: &LeaseRow, state: &State) {
+        let session = state.context.sessions.get(&id);
+        let until = session.map_or(lease.deadline, |session| {
+            session.deadline_of(lease.last_fence(), lease.deadline)
+        });
+        let client = session.and_then(|session| session.row.client);
+        let new = || HolderView::new(Some(Holder::Session(id)), client);
+        self.sessions
+            .entry(id)
+            .or_insert_with(new)
+            .add(lease, until);
+    }
+
+    /// One range may be of several attempts.
+    fn add_to_attempts(&mut self, lease: &LeaseRow) {
+        let (from, to) = (lease.first_fence, lease.last_fence());
+        let mut rest = *lease;
+        let attempts = self.attempts.range_mut(from..);
+        for (last, (first, attempt)) in attempts.take_while(|(_, (first, _))| *first <= to) {
+            let further = to.min(*last).0.saturating_sub(from.max(*first).0);
+            let count = saturating_u32(further.saturating_add(1));
+            attempt.add(&LeaseRow { count, ..*lease }, lease.deadline);
+            rest.count = rest.count.saturating_sub(count);
+        }
+        if rest.count > 0 {
+            self.others.add(&rest, rest.deadline);
+        }
+    }
+}

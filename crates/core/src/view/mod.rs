@@ -1,0 +1,631 @@
+//! What can be read of the state without changing it.
+
+pub(crate) mod explain_route;
+pub(crate) mod holders;
+pub(crate) mod survey;
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::command::MessageAt;
+use crate::data::history::Death;
+use crate::data::id::{
+    BodyRef, ExchangeId, JobId, LeaseTime, MessageId, NodeId, Offset, Owner, ProducerId, QueueId,
+    SessionId, WallTime,
+};
+use crate::data::job::{JobPlace, JobRow};
+use crate::data::row::{Counters, NodeRow, RouteTarget};
+use crate::data::settings::QueueSettings;
+use crate::exchanges::{Binding, ExchangeSettings, ExchangeType};
+use crate::queue::grant::Grant;
+use crate::state::State;
+
+/// Where a message is in its life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum MessageState {
+    /// To be granted next.
+    Ready,
+    /// To be ready when it is due.
+    Delayed,
+    /// Leased.
+    InFlight,
+    /// Given up and kept.
+    Parked,
+}
+
+/// A queue, as it is.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueView<'a> {
+    /// Its incarnation.
+    pub id: QueueId,
+    /// Changes of settings, from 1.
+    pub revision: u64,
+    /// Its namespace.
+    pub namespace: &'a str,
+    /// Its name.
+    pub name: &'a str,
+    /// Its settings.
+    pub settings: &'a QueueSettings,
+    /// What came and went.
+    pub counters: &'a Counters,
+    /// Messages ready.
+    pub ready: u64,
+    /// Messages delayed.
+    pub delayed: u64,
+    /// Messages leased.
+    pub in_flight: u64,
+    /// Messages given up and kept; above 0 an operator should look.
+    pub parked: u64,
+    /// Bytes of all these, exact to within a publish.
+    pub bytes: u64,
+    /// Sessions on it, those in their grace included.
+    pub consumers: u64,
+    /// The one of them that gets messages, in a queue with a single active consumer.
+    pub active: Option<SessionId>,
+    /// Offset that the next message gets.
+    pub next_offset: Offset,
+    /// When it was created; none where that was not recorded.
+    pub created_at: Option<WallTime>,
+    /// When the first ready message in the queue was published, whatever its priority.
+    pub oldest_ready: Option<WallTime>,
+    /// Whether a `Receive` gets messages, if any are ready: not from a paused queue, nor beside a single active consumer.
+    pub receivable: bool,
+    /// It was made for one consumer, and ends with it.
+    pub exclusive: bool,
+    /// When it is deleted unless somebody uses it.
+    pub unused_at: Option<LeaseTime>,
+}
+
+/// A message, looked at.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Peeked {
+    /// Its place in the queue.
+    pub offset: Offset,
+    /// Its id.
+    pub message_id: MessageId,
+    /// Its bytes.
+    pub body: BodyRef,
+    /// Where it is in its life.
+    pub state: MessageState,
+    /// How often it was granted.
+    pub delivery_count: u32,
+    /// Death history, oldest first; that of a parked message tells why it was parked.
+    pub deaths: Vec<Death>,
+    /// When it was published.
+    pub published_at: WallTime,
+    /// When a delayed message is ready, or a lease ends.
+    pub due: Option<LeaseTime>,
+    /// When it expires, if it is ready then.
+    pub expires_at: Option<WallTime>,
+    /// The job that sent this dead letter here; it is none any more, unless it is parked.
+    pub redriven_by: Option<JobId>,
+}
+
+/// A consumer's session, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionView {
+    /// Which.
+    pub session: SessionId,
+    /// The queue that it consumes.
+    pub queue: QueueId,
+    /// Who serves it, or last did.
+    pub owner: Owner,
+    /// False during its grace.
+    pub connected: bool,
+    /// Most unsettled deliveries.
+    pub prefetch: u32,
+    /// Unsettled deliveries.
+    pub held: u64,
+    /// Where its client connects from; none where that was not recorded.
+    pub client: Option<SocketAddr>,
+}
+
+/// An exchange, as it is.
+#[derive(Clone, Copy, Debug)]
+pub struct ExchangeView<'a> {
+    /// Its incarnation.
+    pub id: ExchangeId,
+    /// Its name.
+    pub name: &'a str,
+    /// How it chooses among its bindings.
+    pub kind: ExchangeType,
+    /// Name of the exchange that gets what none of them takes.
+    pub alternate_exchange: Option<&'a str>,
+    /// How many bindings it has.
+    pub bindings: u64,
+    /// Messages that were published to it and accepted, and reached no queue.
+    pub unroutable: u64,
+    /// When it was created; none where that was not recorded.
+    pub created_at: Option<WallTime>,
+}
+
+/// Which bindings of a namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindingFilter<'a> {
+    /// All.
+    All,
+    /// Those of an exchange.
+    Of(&'a str),
+    /// Those that lead to a queue.
+    ToQueue(&'a str),
+    /// Those that lead to an exchange.
+    ToExchange(&'a str),
+}
+
+/// A binding's place among all: its exchange, and its number there.
+pub type BindingPlace = (ExchangeId, u64);
+
+/// An idempotent producer, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProducerView {
+    /// Its newest epoch.
+    pub epoch: u32,
+    /// The last sequence stored, 0 at first.
+    pub last_sequence: u64,
+}
+
+/// A producer with a name, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NamedProducer<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its id.
+    pub id: ProducerId,
+    /// Its newest epoch.
+    pub epoch: u32,
+    /// The last sequence stored, 0 at first.
+    pub last_sequence: u64,
+    /// When it was last used, rounded down to [`crate::data::limits::PRODUCER_USE_STEP_MS`].
+    pub used_at: WallTime,
+}
+
+impl State {
+    /// What is known of a node id; none where it was never taken.
+    #[must_use]
+    pub fn node(&self, id: NodeId) -> Option<NodeRow> {
+        self.nodes.get(&id).copied()
+    }
+
+    /// All node ids that were ever taken, ascending.
+    pub fn nodes(&self) -> impl Iterator<Item = (NodeId, NodeRow)> {
+        self.nodes.iter().map(|(id, row)| (*id, *row))
+    }
+
+    /// Names of all namespaces, ascending.
+    pub fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.namespaces.keys().map(|name| name.as_str())
+    }
+
+    /// When a namespace was created; none where that was not recorded.
+    #[must_use]
+    pub fn namespace_created_at(&self, namespace: &str) -> Option<WallTime> {
+        self.namespaces.get(namespace)?.row.created_at
+    }
+
+    /// Is there a namespace of this name?
+    #[must_use]
+    pub fn has_namespace(&self, namespace: &str) -> bool {
+        self.namespaces.get(namespace).is_some()
+    }
+
+    /// The queue of this name.
+    #[must_use]
+    pub fn queue(&self, namespace: &str, name: &str) -> Option<QueueView<'_>> {
+        let id = self.namespaces.get(namespace)?.queues.get(name)?;
+        self.queue_by_id(*id)
+    }
+
+    /// The queue of this incarnation.
+    #[must_use]
+    pub fn queue_by_id(&self, id: QueueId) -> Option<QueueView<'_>> {
+        let now = self.context.lease_now;
+        self.queues.get(&id).map(|queue| queue.view(now))
+    }
+
+    /// Queues of a namespace in name order, those after `after` if given.
+    pub fn queues<'a>(
+        &'a self,
+        namespace: &str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = QueueView<'a>> {
+        let named = self.named_queues(namespace, after);
+        named.filter_map(|(_, id)| self.queue_by_id(*id))
+    }
+
+    /// Their names alone, which costs much less.
+    pub fn queue_names<'a>(
+        &'a self,
+        namespace: &str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = &'a str> {
+        let named = self.named_queues(namespace, after);
+        named.map(|(name, _)| name.as_str())
+    }
+
+    fn named_queues<'a>(
+        &'a self,
+        namespace: &str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = (&'a String, &'a QueueId)> {
+        use core::ops::Bound::{Excluded, Unbounded};
+        let from = after.map_or(Unbounded, Excluded);
+        let space = self.namespaces.get(namespace).into_iter();
+        space.flat_map(move |space| space.queues.range::<str, _>((from, Unbounded)))
+    }
+
+    /// Queues of all namespaces in the order in which they were made, those after `after` if given:
+    /// an order that nothing but a deletion changes.
+    pub fn queues_in_order(&self, after: Option<QueueId>) -> impl Iterator<Item = QueueView<'_>> {
+        use core::ops::Bound::{Excluded, Unbounded};
+        let from = after.map_or(Unbounded, Excluded);
+        let queues = self.queues.range((from, Unbounded));
+        queues.map(|(_, queue)| queue.view(self.context.lease_now))
+    }
+
+    /// How many queues there are.
+    #[must_use]
+    pub fn queue_count(&self) -> usize {
+        self.queues.len()
+    }
+
+    /// The exchange of this name.
+    #[must_use]
+    pub fn exchange(&self, namespace: &str, name: &str) -> Option<ExchangeView<'_>> {
+        let id = self.namespaces.get(namespace)?.exchanges.get(name)?;
+        self.exchange_by_id(*id)
+    }
+
+    fn exchange_by_id(&self, id: ExchangeId) -> Option<ExchangeView<'_>> {
+        let exchange = self.exchanges.get(&id)?;
+        let alternate = exchange.row.alternate;
+        let alternate = alternate.and_then(|id| self.exchanges.get(&id));
+        Some(ExchangeView {
+            id,
+            name: &exchange.row.name,
+            kind: exchange.row.kind,
+            alternate_exchange: alternate.map(|alternate| alternate.row.name.as_str()),
+            bindings: exchange.bindings.len() as u64,
+            unroutable: exchange.row.unroutable,
+            created_at: exchange.row.created_at,
+        })
+    }
+
+    /// Exchanges of a namespace in name order, those after `after` if given.
+    pub fn exchanges<'a>(
+        &'a self,
+        namespace: &str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = ExchangeView<'a>> {
+        use core::ops::Bound::{Excluded, Unbounded};
+        let from = after.map_or(Unbounded, Excluded);
+        let space = self.namespaces.get(namespace).into_iter();
+        let named = space.flat_map(move |space| space.exchanges.range::<str, _>((from, Unbounded)));
+        named.filter_map(|(_, id)| self.exchange_by_id(*id))
+    }
+
+    /// Bindings of a namespace in the order in which exchanges and bindings were made, from a place on. None for names that are
+    /// not there.
+    pub fn bindings<'a>(
+        &'a self,
+        namespace: &'a str,
+        filter: BindingFilter<'_>,
+        from: BindingPlace,
+    ) -> impl Iterator<Item = (BindingPlace, Binding)> + 'a {
+        let exchange = |name: &str| self.find_exchange(namespace, name).ok();
+        let to = match filter {
+            BindingFilter::ToQueue(name) => {
+                let queue = self.find_queue(namespace, name).ok();
+                queue.map(RouteTarget::Queue)
+            }
+            BindingFilter::ToExchange(name) => exchange(name).map(RouteTarget::Exchange),
+            BindingFilter::All | BindingFilter::Of(_) => None,
+        };
+        let leading = to.into_iter();
+        let leading = leading.flat_map(move |to| self.arrows.bindings_to(to, from));
+        let of = match filter {
+            BindingFilter::All => Some(from.0..ExchangeId(u64::MAX)),
+            BindingFilter::Of(name) => exchange(name)
+                .filter(|id| *id >= from.0)
+                .map(|id| id..ExchangeId(id.0.saturating_add(1))),
+            BindingFilter::ToQueue(_) | BindingFilter::ToExchange(_) => None,
+        };
+        let exchanges = of
+            .into_iter()
+            .flat_map(|range| self.exchanges.range(range))
+            .filter(move |(_, exchange)| exchange.row.namespace == namespace);
+        let of = exchanges.flat_map(move |(id, exchange)| {
+            let first = if *id == from.0 { from.1 } else { 0 };
+            let numbers = exchange.bindings.range(first..);
+            numbers.map(|(number, _)| (*id, *number))
+        });
+        let places = leading.chain(of);
+        places.filter_map(|(id, number)| {
+            let exchange = self.exchanges.get(&id)?;
+            let binding = exchange.bindings.get(&number)?;
+            let binding = self.named_binding(&exchange.row.name, binding)?;
+            Some(((id, number), binding))
+        })
+    }
+
+    /// What the owner of an exchange chose.
+    pub(crate) fn exchange_settings(&self, id: ExchangeId) -> ExchangeSettings {
+        let view = self.exchange_by_id(id);
+        view.map_or_else(ExchangeSettings::default, |view| ExchangeSettings {
+            kind: view.kind,
+            alternate_exchange: view.alternate_exchange.map(String::from),
+        })
+    }
+
+    /// Up to `limit` messages of a queue from offset `from` on, in order; all or those of one
+    /// state. Nothing if the queue is gone.
+    #[must_use]
+    pub fn peek(
+        &self,
+        queue: QueueId,
+        only: Option<MessageState>,
+        from: Offset,
+        limit: usize,
+    ) -> Vec<Peeked> {
+        self.queues
+            .get(&queue)
+            .map(|queue| queue.peek(only, from, limit, &self.context))
+            .unwrap_or_default()
+    }
+
+    /// Dead letters of a queue from an offset on: those that came from other queues, and those that are parked in it. Up to
+    /// `limit` of them, among `steps` messages that are or were some, and where to go on; none where that was all.
+    #[must_use]
+    pub fn dead_letters(
+        &self,
+        queue: QueueId,
+        from: Offset,
+        limit: usize,
+        steps: usize,
+    ) -> (Vec<Peeked>, Option<Offset>) {
+        let queue = self.queues.get(&queue);
+        queue.map_or((Vec::new(), None), |queue| {
+            queue.dead_letters(from, limit, steps, &self.context)
+        })
+    }
+
+    /// Messages that a job sent to where they are, from a place on, also those that somebody holds or gave back. They are sought among `steps` queues
+    /// and messages that are or were dead letters; and where to go on, none where that was all.
+    #[must_use]
+    pub fn redriven_by(
+        &self,
+        job: JobId,
+        from: JobPlace,
+        steps: usize,
+    ) -> (Vec<MessageAt>, Option<JobPlace>) {
+        let (mut found, mut left) = (Vec::new(), steps.max(1));
+        for (id, queue) in self.queues.range(from.queue..) {
+            let first = if *id == from.queue {
+                from.offset
+            } else {
+                Offset(0)
+            };
+            for (offset, history) in queue.messages.deaths.range(first..) {
+                if left == 0 {
+                    let next = JobPlace {
+                        queue: *id,
+                        offset: *offset,
+                    };
+                    return (found, Some(next));
+                }
+                left -= 1;
+                let message = queue.messages.get(*offset);
+                if let Some(message) = message.filter(|_| history.redriven_by == Some(job)) {
+                    found.push(MessageAt {
+                        queue: *id,
+                        offset: *offset,
+                        message: message.id,
+                    });
+                }
+            }
+            if left == 0 {
+                let queue = QueueId(id.0.saturating_add(1));
+                let offset = Offset(0);
+                return (found, Some(JobPlace { queue, offset }));
+            }
+            left -= 1;
+        }
+        (found, None)
+    }
+
+    /// Queues whose parked dead letters are to be sent to an exchange.
+    pub fn forwarding(&self) -> impl Iterator<Item = QueueId> {
+        self.forwarding.iter().copied()
+    }
+
+    /// Work on dead letters, the oldest first.
+    pub fn jobs(&self) -> impl Iterator<Item = (JobId, &JobRow)> {
+        self.jobs.iter().map(|(id, job)| (*id, &**job))
+    }
+
+    /// A job.
+    #[must_use]
+    pub fn job(&self, id: JobId) -> Option<&JobRow> {
+        self.jobs.get(&id).map(|job| &**job)
+    }
+
+    /// A session.
+    #[must_use]
+    pub fn session(&self, id: SessionId) -> Option<SessionView> {
+        self.context
+            .sessions
+            .get(&id)
+            .map(|session| session.view(id))
+    }
+
+    /// All sessions, ascending.
+    pub fn sessions(&self) -> impl Iterator<Item = SessionView> {
+        self.context
+            .sessions
+            .iter()
+            .map(|(id, session)| session.view(*id))
+    }
+
+    /// Whether a receive attempt was answered and is remembered, though of what it was granted
+    /// nothing may be left.
+    #[must_use]
+    pub fn remembers_attempt(&self, queue: QueueId, attempt: &[u8]) -> bool {
+        let queue = self.queues.get(&queue);
+        let now = self.context.lease_now;
+        queue.is_some_and(|queue| queue.group.attempt(attempt, now).is_some())
+    }
+
+    /// What a session holds, in queue order.
+    #[must_use]
+    pub fn held(&self, id: SessionId) -> Vec<Grant> {
+        let Some(session) = self.context.sessions.get(&id) else {
+            return Vec::new();
+        };
+        self.queues
+            .get(&session.row.queue)
+            .map(|queue| queue.grants_held(session))
+            .unwrap_or_default()
+    }
+
+    /// Does any message refer to a body in the log entries `first_index..=last_index`? May say
+    /// yes for a neighbour within [`crate::data::limits::BODY_BUCKET_INDEXES`], never no wrongly.
+    #[must_use]
+    pub fn body_is_live(&self, first_index: u64, last_index: u64) -> bool {
+        self.context.live.any_live(first_index, last_index)
+    }
+
+    /// The log entries, as first and last index, in which live bodies are; ascending, and whole
+    /// buckets of [`crate::data::limits::BODY_BUCKET_INDEXES`]. Outside of them none is live.
+    #[must_use]
+    pub fn live_bodies(&self) -> Vec<(u64, u64)> {
+        self.context.live.live_runs()
+    }
+
+    /// Named producers of a namespace whose names begin so, in name order, those after `after` if given.
+    pub fn named_producers<'a>(
+        &'a self,
+        namespace: &str,
+        prefix: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = NamedProducer<'a>> {
+        use core::ops::Bound::{Excluded, Included, Unbounded};
+        let after = after.filter(|after| *after >= prefix);
+        let from = after.map_or(Included(prefix), Excluded);
+        let space = self.namespaces.get(namespace).into_iter();
+        let named =
+            space.flat_map(move |space| space.producer_names.range::<str, _>((from, Unbounded)));
+        let named = named.take_while(move |(name, _)| name.starts_with(prefix));
+        named.filter_map(|(name, id)| {
+            let row = &self.producers.get(id)?.row;
+            Some(NamedProducer {
+                name,
+                id: *id,
+                epoch: row.epoch,
+                last_sequence: row.last_sequence,
+                used_at: row.used_at,
+            })
+        })
+    }
+
+    /// The last sequence that a producer stored; none if there is no such producer.
+    #[must_use]
+    pub fn last_sequence(&self, id: ProducerId) -> Option<u64> {
+        Some(self.producers.get(&id)?.row.last_sequence)
+    }
+
+    /// A producer of this namespace.
+    #[must_use]
+    pub fn producer(&self, namespace: &str, id: ProducerId) -> Option<ProducerView> {
+        let row = &self.producers.get(&id)?.row;
+        (row.namespace == namespace).then_some(ProducerView {
+            epoch: row.epoch,
+            last_sequence: row.last_sequence,
+        })
+    }
+
+    /// Producers remembered.
+    #[must_use]
+    pub fn producers(&self) -> usize {
+        self.producers.len()
+    }
+
+    /// Messages accepted, ever, that reached no queue.
+    #[must_use]
+    pub fn unroutable(&self) -> u64 {
+        self.unroutable
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::SettleKind;
+    use crate::stories::script::*;
+    use crate::*;
+    use std::vec;
+
+    #[test]
+    fn queues_are_listed_in_name_order_and_page_by_page() {
+        let script = Script::with_queues(&["b", "c", "a"]);
+        let names = |after| {
+            let queues = script.state.queues("default", after);
+            let names = queues.map(|queue| queue.name).collect::<Vec<_>>();
+            let alone = script.state.queue_names("default", after);
+            assert_eq!(alone.collect::<Vec<_>>(), names);
+            names
+        };
+        assert_eq!(names(None), vec!["a", "b", "c"]);
+        assert_eq!(names(Some("a")), vec!["b", "c"]);
+        assert_eq!(names(Some("bb")), vec!["c"]);
+        assert_eq!(script.state.queues("none", None).count(), 0);
+        let made = |after| {
+            let queues = script.state.queues_in_order(after);
+            queues.map(|queue| queue.name).collect::<Vec<_>>()
+        };
+        assert_eq!(made(None), vec!["b", "c", "a"]);
+        assert_eq!(made(Some(QueueId(1))), vec!["c", "a"]);
+        assert_eq!(script.state.queue_count(), 3);
+    }
+
+    #[test]
+    fn peeking_tells_every_state_and_changes_nothing() {
+        let mut script = Script::new();
+        script.run(create("q", dead_to("missing", 3)));
+        script.run(publish("q", 5));
+        script.receive("q", 4, "a");
+        let later = SettleKind::Nack {
+            delay_ms: Some(700),
+        };
+        let reject = SettleKind::Reject;
+        script.settle(vec![range(0, 1, 1, later), range(2, 1, 3, reject)]);
+        let before = script.state.rows();
+        let told = |only, from, limit| {
+            let peeked = script.state.peek(QueueId(1), only, Offset(from), limit);
+            peeked
+                .iter()
+                .map(|p| {
+                    (
+                        p.offset.0,
+                        p.state,
+                        p.delivery_count,
+                        p.due.map(|due| due.0),
+                    )
+                })
+                .collect::<Vec<_>>()
+        };
+        let lease = Some(limits::LEASE_MS_DEFAULT);
+        let all = vec![
+            (0, MessageState::Delayed, 1, Some(700)),
+            (1, MessageState::InFlight, 1, lease),
+            (2, MessageState::Parked, 1, None),
+            (3, MessageState::InFlight, 1, lease),
+            (4, MessageState::Ready, 0, None),
+        ];
+        assert_eq!(told(None, 0, 9), all);
+        assert_eq!(told(None, 2, 2), all[2..4]);
+        assert_eq!(told(Some(MessageState::InFlight), 2, 9), all[3..4]);
+        assert_eq!(told(None, u64::MAX, 9), vec![]);
+        assert_eq!(script.state.peek(QueueId(9), None, Offset(0), 9), vec![]);
+        assert_eq!(script.state.rows(), before);
+    }
+}
