@@ -30,21 +30,26 @@ mod data;
 mod dead_letters;
 mod deletion;
 mod delivery;
-pub mod exchanges;
+mod exchanges;
 mod group;
 mod messages;
+mod queries;
 mod queue;
 pub mod state;
 #[cfg(test)]
 mod stories;
 mod timers;
-pub mod view;
 
+pub use apply::entry::{EntryEffects, Halt};
 pub use checkpoint::overdue::Overdue;
 pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps};
 pub use data::event::{Event, GivenUp};
-pub use data::history::{Death, History};
+pub use data::exchange::{
+    Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
+};
+pub use data::grant::Grant;
+pub use data::history::{Death, DeathReason, History};
 pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
@@ -54,14 +59,10 @@ pub use data::settings::{
     DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
 };
 pub use data::version::STATE_VERSION;
-pub use data::{digest, event, id, job, labels, limits, outcome, row, settings, version};
-pub use dead_letters::give_up::DeathReason;
-pub use exchanges as exchange;
-pub use exchanges::{
-    Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
+pub use data::view::{LiveBodies, MessageState, Peeked, QueueView, SessionView};
+pub use data::{
+    digest, event, exchange, id, job, labels, limits, outcome, row, settings, version, view,
 };
-pub use queue::grant::Grant;
-pub use state::{EntryEffects, Halt, State};
-pub use view::holders::{HolderCount, HolderView};
-pub use view::survey::{LiveBodies, LiveRun, SurveyCursor};
-pub use view::{MessageState, Peeked, QueueView, SessionView};
+pub use queries::holders::{HolderCount, HolderView};
+pub use queries::survey::{LiveRun, SurveyCursor};
+pub use state::State;

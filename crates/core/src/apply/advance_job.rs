@@ -13,7 +13,7 @@ use crate::data::row::ParkedRow;
 use crate::data::settings::DeadLetter;
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
-use crate::exchanges::Asked;
+use crate::exchanges::{Asked, route};
 use crate::state::State;
 
 /// What a step needs to know of its job.
@@ -156,7 +156,7 @@ impl State {
         &mut self,
         at: MessageAt,
         targets: &[QueueId],
-        death: Option<(crate::dead_letters::give_up::DeathReason, WallTime)>,
+        death: Option<(crate::data::history::DeathReason, WallTime)>,
         by: Move,
     ) {
         if let Some((queue, context)) = self.change(at.queue) {
@@ -190,7 +190,14 @@ impl State {
         let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
         let read = || letter.headers.clone();
         let mut headers = Asked::new(&read);
-        match self.route(exchange, key, &mut headers, steps.0, |_, _| {}) {
+        match route(
+            &self.exchanges,
+            exchange,
+            key,
+            &mut headers,
+            steps.0,
+            |_, _| {},
+        ) {
             Some(routed) => {
                 steps.0 = steps.0.saturating_sub(routed.steps);
                 Route::To(routed.queues)

@@ -5,7 +5,8 @@ use alloc::borrow::Cow;
 use super::set_prefetch::check_prefetch_bytes;
 use super::{Answer, check, check_name};
 use crate::command::AttachConsumer;
-use crate::context::Timer;
+use crate::context::session::Session;
+use crate::context::timer::Timer;
 use crate::data::event::Event;
 use crate::data::id::{Owner, QueueId};
 use crate::data::limits;
@@ -13,7 +14,6 @@ use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Alone, SessionRow};
 use crate::data::settings::QueueSettings;
 use crate::data::version::{ENDING_QUEUES, PRIORITIES};
-use crate::delivery::session::Session;
 use crate::state::State;
 
 impl State {

@@ -4,13 +4,12 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::CreateBinding;
+use crate::data::exchange::{Binding, BindingRule, ExchangeType, HeaderMatch};
 use crate::data::id::ExchangeId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::row::{BindingRow, RouteTarget};
-use crate::exchanges::{
-    Binding, BindingRule, Destination, ExchangeType, HeaderMatch, wrong_pattern,
-};
+use crate::data::row::RouteTarget;
+use crate::exchanges::wrong_pattern;
 use crate::state::State;
 
 impl State {
@@ -48,23 +47,6 @@ impl State {
         let exchange = id.and_then(|id| self.exchanges.get(&id));
         let both = exchange.zip(self.binding_row(namespace, binding).ok());
         both.is_some_and(|(exchange, binding)| exchange.find(&binding).is_some())
-    }
-
-    /// A binding as it is kept, with its ends as they are now.
-    pub(super) fn binding_row(
-        &self,
-        namespace: &str,
-        binding: &Binding,
-    ) -> Result<BindingRow, Rejection> {
-        let to = match &binding.to {
-            Destination::Queue(name) => RouteTarget::Queue(self.find_queue(namespace, name)?),
-            Destination::Exchange(name) => {
-                RouteTarget::Exchange(self.find_exchange(namespace, name)?)
-            }
-        };
-        let mut rule = binding.rule.clone();
-        rule.headers.sort_unstable();
-        Ok(BindingRow { to, rule })
     }
 
     /// A message that an exchange sends to another one must not come back to it.

@@ -2,11 +2,12 @@
 
 use super::{Answer, check_name};
 use crate::command::CreateExchange;
+use crate::data::exchange::ExchangeSettings;
 use crate::data::id::ExchangeId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ExchangeRow;
-use crate::exchanges::{Exchange, ExchangeSettings};
+use crate::exchanges::Exchange;
 use crate::state::State;
 
 impl State {

@@ -1,15 +1,8 @@
 //! `DeleteQueue`.
 
-use alloc::vec::Vec;
-
 use super::Answer;
 use crate::command::DeleteQueue;
-use crate::context::Timer;
-use crate::data::event::{Event, SessionEnd};
-use crate::data::id::{ExchangeId, QueueId, SessionId};
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::row::{LabelsOf, RouteTarget};
-use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
@@ -25,68 +18,6 @@ impl State {
         }
         let bindings = self.remove_with_all(id);
         Ok(Outcome::Deleted { messages, bindings })
-    }
-
-    /// Removes a queue with its messages, its consumers and the bindings to it: how many these were.
-    pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
-        self.stop_waiting(id);
-        let bindings = self.remove_bindings_to(id);
-        if let Some(queue) = self.queues.remove(&id) {
-            for session in &queue.group.sessions {
-                self.end_with_queue(*session, &queue);
-            }
-            self.remove_queue(*queue);
-        }
-        bindings
-    }
-
-    fn remove_bindings_to(&mut self, id: QueueId) -> u64 {
-        let to = RouteTarget::Queue(id);
-        let all = self.arrows.bindings_to(to, (ExchangeId(0), 0));
-        let all: Vec<_> = all.collect();
-        for (exchange, number) in &all {
-            self.remove_binding(*exchange, *number);
-        }
-        all.len() as u64
-    }
-
-    /// Ends a session whose queue goes away with all leases.
-    fn end_with_queue(&mut self, id: SessionId, queue: &Queue) {
-        let Some(session) = self.context.sessions.remove(&id) else {
-            return;
-        };
-        if let Some(until) = session.row.grace_until {
-            self.context.timers.remove(&(until, Timer::Grace(id)));
-        }
-        let owner = session.row.owner;
-        for first in session.leases {
-            let lease = queue.group.leases.get(&first);
-            let count = lease.map_or(0, |lease| lease.count);
-            self.tell_lost(id, owner, queue.id, first, count);
-        }
-        self.context.events.push(Event::SessionEnded {
-            session: id,
-            owner,
-            why: SessionEnd::QueueDeleted,
-        });
-    }
-
-    fn remove_queue(&mut self, queue: Queue) {
-        queue.dismantle(&mut self.context);
-        self.labels.remove(&LabelsOf::Queue(queue.id));
-        if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
-            namespace.queues.remove(&*queue.name);
-        }
-        // Those whose parked messages were on their way here wait again.
-        let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();
-        for source in unparking {
-            self.wait_for_target(source);
-        }
-        self.context.events.push(Event::QueueDeleted {
-            queue: queue.id,
-            namespace: queue.namespace.into(),
-            name: queue.name.into(),
-        });
     }
 }
 

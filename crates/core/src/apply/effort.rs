@@ -4,10 +4,12 @@
 use alloc::collections::BTreeSet;
 
 use crate::command::{Command, Letter, Publish, Settle};
+use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
-use crate::data::limits::{self, ENTRY_EFFORT_MAX};
+use crate::data::limits;
+use crate::data::limits::ENTRY_EFFORT_MAX;
 use crate::data::row::RouteTarget;
-use crate::exchanges::{Asked, Destination, MessageHeaders};
+use crate::exchanges::{Asked, route};
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -101,9 +103,14 @@ impl State {
                 let read = move || headers.headers(0, item);
                 let mut asked = Asked::new(&read);
                 let left = ENTRY_EFFORT_MAX.saturating_sub(effort) as usize;
-                let Some(routed) =
-                    self.route(*exchange, &run.routing_key, &mut asked, left, |_, _| {})
-                else {
+                let Some(routed) = route(
+                    &self.exchanges,
+                    *exchange,
+                    &run.routing_key,
+                    &mut asked,
+                    left,
+                    |_, _| {},
+                ) else {
                     return ENTRY_EFFORT_MAX;
                 };
                 let alike = if asked.were_asked_for() {

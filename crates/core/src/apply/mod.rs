@@ -21,6 +21,7 @@ mod delete_queue;
 mod detach_consumer;
 mod effort;
 mod end_leases;
+pub(crate) mod entry;
 mod forward_dead_letters;
 mod node_booted;
 mod open_producer;
@@ -38,11 +39,11 @@ mod update_labels;
 mod update_queue;
 
 use crate::command::Command;
+use crate::data::exchange::MessageHeaders;
 use crate::data::id::Position;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::settings::{DeadLetter, Overflow, QueueSettings, RetryBackoff};
-use crate::exchanges::MessageHeaders;
 use crate::state::State;
 
 pub(crate) type Answer = Result<Outcome, Rejection>;

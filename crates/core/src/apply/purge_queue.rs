@@ -1,14 +1,10 @@
 //! `PurgeQueue`.
 
 use super::Answer;
-use crate::command::{PurgeQueue, PurgeRest};
-use crate::context::ApplyContext;
-use crate::data::id::Offset;
-use crate::data::limits;
-use crate::data::outcome::Outcome;
+use crate::command::PurgeQueue;
+use crate::data::outcome::{Outcome, PurgeRest};
 use crate::data::version::DEAD_LETTERS;
-use crate::group::ConsumerGroup;
-use crate::queue::Queue;
+use crate::queue::purge::Wanted;
 use crate::state::State;
 
 impl State {
@@ -38,79 +34,6 @@ impl State {
             messages,
             rest: (!all).then_some(rest),
         })
-    }
-}
-
-/// What is removed besides ready messages.
-#[derive(Clone, Copy)]
-struct Wanted {
-    delayed: bool,
-    parked: bool,
-}
-
-impl Queue {
-    /// Removes what one command may of all messages that are not in flight: how many, and whether that was all.
-    pub(crate) fn purge_all(&mut self, context: &mut ApplyContext) -> (u64, bool) {
-        let wanted = Wanted {
-            delayed: true,
-            parked: true,
-        };
-        let (messages, all) = self.purge(self.messages.next_offset, wanted, context);
-        self.counters.purged = self.counters.purged.saturating_add(messages);
-        (messages, all)
-    }
-
-    /// Removes what one command may of the messages below an offset: how many, and whether that was
-    /// all.
-    fn purge(&mut self, below: Offset, wanted: Wanted, context: &mut ApplyContext) -> (u64, bool) {
-        let mut messages: u64 = 0;
-        for _ in 0..limits::PURGE_SPANS_MAX {
-            let max = limits::PURGE_MESSAGES_MAX.saturating_sub(messages);
-            let Some((first, count)) = self.group.purgeable(below, wanted) else {
-                return (messages, true);
-            };
-            let count = count.min(max);
-            if count == 0 {
-                break;
-            }
-            if self.group.take_out(first, count, context) != count {
-                context.halt("a message is not where it was seen");
-                break;
-            }
-            self.forget(first, count, context);
-            messages = messages.saturating_add(count);
-        }
-        let rest = self.group.purgeable(below, wanted);
-        (messages, rest.is_none())
-    }
-}
-
-impl ConsumerGroup {
-    /// The first neighbours below an offset that a purge removes.
-    fn purgeable(&self, below: Offset, wanted: Wanted) -> Option<(Offset, u64)> {
-        let cut = |(first, count): (Offset, u64)| {
-            let there = below.0.checked_sub(first.0)?;
-            (there > 0).then_some((first, count.min(there)))
-        };
-        let ready = self.ready.at_or_after(Offset(0));
-        let retries = || {
-            let retries = self.delayed.first().filter(|_| wanted.delayed);
-            retries.map(|(first, span)| (first, span.count))
-        };
-        let scheduled = || {
-            let scheduled = self.scheduled.at_or_after(Offset(0));
-            let scheduled = scheduled.filter(|_| wanted.delayed);
-            scheduled.map(|(first, count, _)| (first, count))
-        };
-        let parked = || {
-            let parked = self.parked.first_in(..).filter(|_| wanted.parked);
-            parked.map(|(first, _)| (first, 1))
-        };
-        ready
-            .and_then(cut)
-            .or_else(|| retries().and_then(cut))
-            .or_else(|| scheduled().and_then(cut))
-            .or_else(|| parked().and_then(cut))
     }
 }
 

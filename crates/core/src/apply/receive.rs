@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::{Answer, check};
 use crate::command::Receive;
+use crate::data::grant::Grant;
 use crate::data::id::{LeaseTime, Offset};
 use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
 use crate::queue::credit::Room;
-use crate::queue::grant::Grant;
 use crate::state::State;
 
 impl State {

@@ -2,12 +2,9 @@
 
 use super::{Answer, check};
 use crate::command::SetPrefetch;
-use crate::context::ApplyContext;
-use crate::data::id::SessionId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::version::PRIORITIES;
-use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
@@ -37,34 +34,6 @@ impl State {
 
 pub(super) fn check_prefetch_bytes(bytes: Option<u64>) -> Result<(), Rejection> {
     check(bytes != Some(0), "prefetch_bytes", "be at least 1")
-}
-
-impl Queue {
-    /// Lets a connected consumer hold so much from now on.
-    pub(crate) fn set_prefetch(
-        &mut self,
-        id: SessionId,
-        prefetch: u32,
-        prefetch_bytes: Option<u64>,
-        context: &mut ApplyContext,
-    ) {
-        let Some(session) = context.sessions.get_mut(&id) else {
-            return;
-        };
-        session.row.prefetch = prefetch;
-        let were_counted = session.row.prefetch_bytes.is_some();
-        session.row.prefetch_bytes = prefetch_bytes;
-        session.held_bytes = match prefetch_bytes {
-            Some(_) if were_counted => session.held_bytes,
-            Some(_) => self.bytes_held(session),
-            None => 0,
-        };
-        let group = &mut self.group;
-        if session.room() == 0 {
-            group.leave_line(id, context);
-        }
-        group.join_line(id, context);
-    }
 }
 
 #[cfg(test)]

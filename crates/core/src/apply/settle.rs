@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 use super::{Answer, check};
 use crate::command::{Settle, SettleKind, SettleRange};
 use crate::context::ApplyContext;
+use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, SettleException, SettleStatus};
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
-use crate::dead_letters::give_up::DeathReason;
-use crate::delivery::retry::LastLease;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
+use crate::queue::retry::LastLease;
 use crate::state::State;
 
 impl State {

@@ -6,7 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::context::{Cleanup, Timer};
+use crate::context::session::Session;
+use crate::context::timer::{Cleanup, Timer};
 use crate::data::history::History;
 use crate::data::id::{ExchangeId, LeaseTime, Offset, ProducerId, QueueId, SessionId};
 use crate::data::row::{
@@ -14,7 +15,6 @@ use crate::data::row::{
     RowKey, RunSeries, StoredSpan,
 };
 use crate::data::version::STATE_VERSION;
-use crate::delivery::session::Session;
 use crate::exchanges::Exchange;
 use crate::group::line::Place;
 use crate::queue::Queue;
@@ -49,6 +49,23 @@ impl State {
             restoring.row(key, row)?;
         }
         restoring.finish()
+    }
+
+    /// Counts what consumers hold, for a state out of its rows.
+    fn count_held_bytes(&mut self) {
+        let sessions = self.context.sessions.iter();
+        let bound = sessions.filter(|(_, session)| session.row.prefetch_bytes.is_some());
+        let held: Vec<(SessionId, u128)> = bound
+            .filter_map(|(id, session)| {
+                let queue = self.queues.get(&session.row.queue)?;
+                Some((*id, queue.bytes_held(session)))
+            })
+            .collect();
+        for (id, bytes) in held {
+            if let Some(session) = self.context.sessions.get_unmarked(&id) {
+                session.held_bytes = bytes;
+            }
+        }
     }
 }
 

@@ -3,13 +3,13 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::context::Timer;
-use crate::data::digest;
+use crate::apply::entry::Halt;
+use crate::context::timer::Timer;
 use crate::data::event::SessionEnd;
 use crate::data::id::{JobId, NodeId, Offset, QueueId, SessionId};
 use crate::data::job::JobState;
-use crate::data::limits;
-use crate::state::{Halt, State};
+use crate::data::{digest, limits};
+use crate::state::State;
 
 impl State {
     /// Makes this state, which was another cluster's, the first one of `cluster_id`. Nobody whom it

@@ -1,43 +1,22 @@
 //! What whoever changes a queue needs besides it: clocks, sessions, timers, live bodies, and the events
 //! of the entry.
 
+pub(crate) mod session;
+pub(crate) mod timer;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::collections::deadlines::QueueTimes;
 use crate::collections::tracked::Tracked;
+use crate::context::session::Session;
+use crate::context::timer::{Cleanup, Timer};
 use crate::data::event::{Event, GivenUp};
-use crate::data::id::{LeaseTime, Offset, QueueId, SessionId, WallTime};
+use crate::data::history::DeathReason;
+use crate::data::id::{LeaseTime, QueueId, SessionId, WallTime};
 use crate::data::row::RowKey;
-use crate::dead_letters::give_up::DeathReason;
-use crate::delivery::session::Session;
 use crate::messages::live_counts::LiveCounts;
-
-/// What falls due by lease time. Due at once: in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Timer {
-    /// The leases of the range that begins here end.
-    Lease(QueueId, Offset),
-    /// A delayed message is ready.
-    Delay(QueueId, Offset),
-    /// A session without connection ends.
-    Grace(SessionId),
-    /// A consumer of the queue was kept free for long enough.
-    KeptFree(QueueId),
-    /// The queue's rate allows a delivery again.
-    Allowance(QueueId),
-}
-
-/// What is forgotten by lease time. Nobody sees it happen, since whoever asks compares times; so
-/// it needs no ticks and is done when an entry comes by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Cleanup {
-    /// A bucket of settled messages.
-    Settled(QueueId, u64),
-    /// A receive attempt.
-    Attempt(QueueId, u64),
-}
 
 /// See the top of the file.
 #[derive(Default)]

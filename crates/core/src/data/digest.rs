@@ -4,11 +4,10 @@
 //! cryptography: replicas may be wrong, they do not cheat.
 
 use crate::data::event::{Event, GivenUp, SessionEnd};
-use crate::data::history::Death;
+use crate::data::grant::Grant;
+use crate::data::history::{Death, DeathReason};
 use crate::data::id::{LeaseTime, Owner, Position, WallTime};
 use crate::data::outcome::{Outcome, Rejection, SettleStatus};
-use crate::dead_letters::give_up::DeathReason;
-use crate::queue::grant::Grant;
 
 /// A digest with one more word in it.
 #[must_use]

@@ -2,9 +2,9 @@
 
 use alloc::string::String;
 
+use crate::data::grant::Grant;
+use crate::data::history::DeathReason;
 use crate::data::id::{Offset, Owner, QueueId, SessionId};
-use crate::dead_letters::give_up::DeathReason;
-use crate::queue::grant::Grant;
 
 /// One event of an applied entry. Events of one entry are in the order in which they happened.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 
 use crate::data::id::{JobId, QueueId, WallTime};
 use crate::data::limits;
-use crate::dead_letters::give_up::DeathReason;
 
 /// See the top of the file. Messages that never died have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -93,6 +92,26 @@ impl History {
     pub(crate) fn is_dead_in(&self, queue: &str) -> bool {
         let last = self.deaths.last();
         last.is_some_and(|death| self.redriven_by.is_none() || death.queue != queue)
+    }
+}
+
+/// Why a queue gave a message up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum DeathReason {
+    /// A consumer rejected it.
+    Rejected,
+    /// It failed as often as the queue allows.
+    MaxDeliveries,
+    /// Its time was over.
+    Expired,
+    /// The queue held more than it should.
+    MaxLength,
+}
+
+impl DeathReason {
+    /// Whether a consumer had it, and could not do anything with it.
+    pub(crate) fn is_by_consumer(self) -> bool {
+        matches!(self, Self::Rejected | Self::MaxDeliveries)
     }
 }
 

@@ -6,8 +6,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::data::exchange::Binding;
 use crate::data::limits;
-use crate::exchanges::Binding;
 
 /// What has labels, by its name in a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,6 +4,8 @@
 
 pub mod digest;
 pub mod event;
+pub mod exchange;
+pub(crate) mod grant;
 pub(crate) mod history;
 pub mod id;
 pub mod job;
@@ -13,3 +15,4 @@ pub mod outcome;
 pub mod row;
 pub mod settings;
 pub mod version;
+pub mod view;

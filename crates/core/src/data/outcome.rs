@@ -1,10 +1,10 @@
 //! What the state machine answers.
 
-use alloc::{string::String, vec::Vec};
+use alloc::string::String;
+use alloc::vec::Vec;
 
-use crate::command::PurgeRest;
+use crate::data::grant::Grant;
 use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId};
-use crate::queue::grant::Grant;
 
 /// Answer to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -346,4 +346,13 @@ pub enum Rejection {
         /// It was removed.
         retired: bool,
     },
+}
+
+/// Messages that a purge left over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PurgeRest {
+    /// The incarnation of the queue. If the name is another's by now, nothing is left.
+    pub queue: QueueId,
+    /// The first offset that was not there yet when the purge began.
+    pub below: Offset,
 }

@@ -7,19 +7,19 @@
 //! [`crate::State::rows`] gives all, [`crate::State::drain_changes`] the net difference since it
 //! was last asked, [`crate::State::restore`] reads them back.
 
-use alloc::{string::String, vec::Vec};
+use alloc::string::String;
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::data::history::History;
+use crate::data::exchange::{BindingRule, ExchangeType};
+use crate::data::history::{DeathReason, History};
 use crate::data::id::{
     BodyRef, DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, NodeId, Offset, Owner,
-    ProducerId, QueueId, SessionId, WallTime,
+    ProducerId, QueueId, SessionId, WallTime, saturating_u32,
 };
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
 use crate::data::settings::QueueSettings;
-use crate::dead_letters::give_up::DeathReason;
-use crate::exchanges::{BindingRule, ExchangeType};
 
 /// Which row. The order is that of [`crate::State::rows`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -582,4 +582,20 @@ pub struct AttemptRange {
     pub count: u32,
     /// First fence.
     pub first_fence: Fence,
+}
+
+impl LeaseRow {
+    /// The fence of the last message.
+    pub(crate) fn last_fence(&self) -> Fence {
+        let further = u64::from(self.count.saturating_sub(1));
+        Fence(self.first_fence.0.saturating_add(further))
+    }
+}
+
+impl Renewal {
+    /// How many messages of a lease range it does not cover: the first ones, which were granted before.
+    pub(crate) fn passes_over(&self, lease: &LeaseRow) -> u32 {
+        let older = (self.after.0.saturating_add(1)).saturating_sub(lease.first_fence.0);
+        saturating_u32(older).min(lease.count)
+    }
 }

@@ -3,8 +3,6 @@
 //! All replicas must decide alike while a cluster is upgraded node by node, so whatever changes an answer, an event or a row
 //! asks `State::has` for its version, and until the log raises the state to it everything stays as the release before decided.
 
-use crate::state::State;
-
 /// The newest version of the state machine that this program knows. No feature is defined by it: it grows with each release.
 pub const STATE_VERSION: u32 = RELEASE_0_3_0;
 
@@ -64,10 +62,3 @@ pub const LETTERS_BY_OFFSET: u32 = RELEASE_0_3_0;
 
 /// Namespaces, queues, exchanges and bindings have labels.
 pub const LABELS: u32 = RELEASE_0_3_0;
-
-impl State {
-    /// Whether the cluster decides by this version already.
-    pub(crate) fn has(&self, version: u32) -> bool {
-        self.context.has(version)
-    }
-}

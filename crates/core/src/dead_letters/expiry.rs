@@ -3,10 +3,9 @@
 //! Only ready ones expire: what somebody holds is his, and what waits, for whatever, is looked at when it is ready again.
 
 use crate::context::ApplyContext;
+use crate::data::history::DeathReason;
 use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::limits;
-use crate::dead_letters::give_up::DeathReason;
-use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
@@ -58,44 +57,6 @@ impl ApplyContext {
         match self.expired_left {
             0 => self.expired_besides_left -= 1,
             _ => self.expired_left -= 1,
-        }
-    }
-}
-
-impl Queue {
-    /// When a message that is ready from `from` on expires, with a time to live of its own or the queue's.
-    pub(crate) fn expires_at(&self, own_ttl_ms: Option<u64>, from: WallTime) -> Option<WallTime> {
-        let ttl = [own_ttl_ms, self.settings.message_ttl_ms];
-        let shortest = ttl.into_iter().flatten().min()?;
-        Some(from.plus_ms(shortest.min(limits::TTL_MS_MAX)))
-    }
-
-    /// The ready message that expired first.
-    pub(crate) fn first_expired(
-        &mut self,
-        context: &mut ApplyContext,
-    ) -> Option<(WallTime, Offset)> {
-        let ready = &self.group.ready;
-        let next_ready = |from| ready.at_or_after(from).map(|(found, _)| found);
-        let expiries = &mut self.messages.expiries;
-        expiries.first_due(context.wall_now, next_ready, self.id, &mut context.expiries)
-    }
-
-    /// Whether it has messages that should have expired, but this entry has done enough of that: it grants nothing until they are gone.
-    pub(crate) fn is_behind(&mut self, context: &mut ApplyContext) -> bool {
-        context.expired_left == 0
-            && self.messages.expiries.len() > 0
-            && self.first_expired(context).is_some()
-    }
-
-    /// A message that stays or comes here by somebody's decision lasts as long as those that come now.
-    pub(crate) fn renew_expiry(&mut self, at: Offset, context: &mut ApplyContext) {
-        let (id, times) = (self.id, &mut context.expiries);
-        let expires_at = self.expires_at(None, context.wall_now);
-        let expiries = &mut self.messages.expiries;
-        expiries.remove(at, at.plus(1), id, times);
-        if let Some(expires_at) = expires_at {
-            expiries.insert(at, 1, expires_at, id, times);
         }
     }
 }

@@ -6,36 +6,15 @@
 //! once, and says so by `ForwardDeadLetters`.
 
 use crate::data::event::GivenUp;
-use crate::data::history::History;
+use crate::data::history::{DeathReason, History};
 use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
-use crate::delivery::retry::LastLease;
-use crate::queue::capacity::Load;
+use crate::queue::retry::LastLease;
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
-
-/// Why a queue gave a message up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DeathReason {
-    /// A consumer rejected it.
-    Rejected,
-    /// It failed as often as the queue allows.
-    MaxDeliveries,
-    /// Its time was over.
-    Expired,
-    /// The queue held more than it should.
-    MaxLength,
-}
-
-impl DeathReason {
-    /// Whether a consumer had it, and could not do anything with it.
-    pub(crate) fn is_by_consumer(self) -> bool {
-        matches!(self, Self::Rejected | Self::MaxDeliveries)
-    }
-}
 
 /// Where a given-up message goes.
 #[derive(Clone, Copy)]
@@ -330,19 +309,6 @@ impl State {
 }
 
 impl Queue {
-    /// Keeps a message that is in no state now, granted to nobody.
-    pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow) {
-        let bytes = self.messages.bytes_of(offset, 1);
-        self.group.parked.insert(offset, row, bytes);
-    }
-
-    pub(crate) fn load_of(&self, offset: Offset) -> Load {
-        Load {
-            messages: 1,
-            bytes: self.messages.bytes_of(offset, 1),
-        }
-    }
-
     /// Whether a message was in a queue before, or in so many that some are forgotten, and no consumer gave it up since: it might go round for ever.
     pub(crate) fn goes_round(&self, offset: Offset, target: QueueId) -> bool {
         let history = self.messages.deaths.get(&offset);

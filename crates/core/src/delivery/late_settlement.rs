@@ -2,12 +2,12 @@
 //! counts, and is not done again. It may have the message again itself, when its job takes longer than a lease.
 
 use crate::command::SettleKind;
+use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, QueueId, SessionId, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
-use crate::dead_letters::give_up::DeathReason;
-use crate::delivery::retry::LastLease;
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
+use crate::queue::retry::LastLease;
 use crate::state::State;
 
 /// How neighbouring messages were leased last.

@@ -3,6 +3,7 @@
 //!
 //! The folder `group` decides which consumer is next, and `queue` makes the grant.
 
+mod hand_out;
 pub(crate) mod late_settlement;
 pub(crate) mod retry;
 pub(crate) mod session;

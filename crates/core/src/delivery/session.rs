@@ -1,69 +1,11 @@
 //! A consumer's session: what it may take, how its connection is lost and how it ends.
 
-use alloc::collections::BTreeSet;
-
-use crate::context::Timer;
+use crate::context::timer::Timer;
 use crate::data::event::{Event, SessionEnd};
-use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, saturating_u32};
+use crate::data::id::{Offset, Owner, QueueId, SessionId, saturating_u32};
 use crate::data::limits;
-use crate::data::row::SessionRow;
 use crate::data::version::SHORT_ENTRIES;
 use crate::state::State;
-use crate::view::SessionView;
-
-/// The stored part, and what is derived from the queue's leases.
-pub(crate) struct Session {
-    pub(crate) row: SessionRow,
-    /// Messages that it holds.
-    pub(crate) held: u64,
-    /// Their bytes; 0 where it may hold any.
-    pub(crate) held_bytes: u128,
-    /// Where its leases begin.
-    pub(crate) leases: BTreeSet<Offset>,
-    /// The fence that it got last; exact while it holds that.
-    pub(crate) last_fence: Fence,
-}
-
-impl Session {
-    pub(crate) fn new(row: SessionRow) -> Self {
-        Self {
-            row,
-            held: 0,
-            held_bytes: 0,
-            leases: BTreeSet::new(),
-            last_fence: Fence(0),
-        }
-    }
-
-    pub(crate) fn connected(&self) -> bool {
-        self.row.grace_until.is_none()
-    }
-
-    /// How many more messages it may hold. It gets none of them while it holds one that was granted alone.
-    pub(crate) fn room(&self) -> u64 {
-        if !self.connected() {
-            return 0;
-        }
-        let prefetch = u64::from(self.row.prefetch);
-        let most = match self.row.lapse {
-            Some(_) => prefetch.min(1),
-            None => prefetch,
-        };
-        most.saturating_sub(self.held)
-    }
-
-    pub(crate) fn view(&self, session: SessionId) -> SessionView {
-        SessionView {
-            session,
-            queue: self.row.queue,
-            owner: self.row.owner,
-            connected: self.connected(),
-            prefetch: self.row.prefetch,
-            held: self.held,
-            client: self.row.client,
-        }
-    }
-}
 
 impl State {
     /// Tells a consumer that it lost leases; together with the leases just before them.

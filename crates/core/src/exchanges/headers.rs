@@ -7,9 +7,8 @@ use alloc::vec::Vec;
 use core::ops::Bound::{Included, Unbounded};
 
 use super::index::Numbers;
-use super::route::Headers;
-use super::{BindingRule, HeaderMatch};
 use crate::data::digest;
+use crate::data::exchange::{BindingRule, HeaderMatch, Headers};
 
 /// See the top of the file.
 #[derive(Default)]

@@ -8,9 +8,9 @@ use core::ops::ControlFlow;
 use super::headers::HeaderIndex;
 use super::route::Asked;
 use super::topic::PatternTree;
-use super::{BindingRule, ExchangeType};
 use crate::collections::small_map::SmallMap;
 use crate::collections::tracked::Tracked;
+use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::row::BindingRow;
 
 /// Numbers of bindings.
@@ -104,9 +104,10 @@ mod tests {
     use std::vec::Vec;
 
     use super::*;
+    use crate::data::exchange::HeaderMatch;
     use crate::data::id::QueueId;
     use crate::data::row::{ExchangeRow, RouteTarget};
-    use crate::exchanges::{Exchange, HeaderMatch};
+    use crate::exchanges::Exchange;
 
     const BINDINGS: u64 = 100_000;
 

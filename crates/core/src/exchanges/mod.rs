@@ -8,14 +8,6 @@ mod route;
 mod topic;
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
-use alloc::vec::Vec;
-
-pub use crate::view::explain_route::{RouteExplanation, RouteStep};
-pub(crate) use edges::Arrows;
-pub(crate) use route::Asked;
-pub use route::{Headers, MessageHeaders};
-pub(crate) use topic::wrong_pattern;
 
 use self::index::BindingIndex;
 use crate::collections::tracked::Tracked;
@@ -23,71 +15,9 @@ use crate::data::digest;
 use crate::data::id::ExchangeId;
 use crate::data::row::{BindingRow, ExchangeRow, RouteTarget};
 
-/// How an exchange chooses among its bindings.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ExchangeType {
-    /// Those whose key is the message's.
-    #[default]
-    Direct,
-    /// All of them.
-    Fanout,
-    /// Those whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
-    /// has no word.
-    Topic,
-    /// Those whose header values the message has.
-    Headers,
-}
-
-/// What an owner chooses for an exchange.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ExchangeSettings {
-    /// How it chooses among its bindings.
-    pub kind: ExchangeType,
-    /// Name of the exchange that gets what none of its bindings takes; `None` = nobody does.
-    pub alternate_exchange: Option<String>,
-}
-
-/// A rule by which an exchange sends messages on.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Binding {
-    /// Name of the exchange.
-    pub exchange: String,
-    /// Where they go.
-    pub to: Destination,
-    /// Which ones.
-    pub rule: BindingRule,
-}
-
-/// Where a binding leads to.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Destination {
-    /// To the queue of this name.
-    Queue(String),
-    /// To the exchange of this name.
-    Exchange(String),
-}
-
-/// Which messages a binding takes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct BindingRule {
-    /// The key, up to [`crate::data::limits::ROUTING_KEY_BYTES_MAX`] bytes; on a topic exchange a pattern, which has at least one word, and
-    /// neither an empty word nor `*` or `#` as a part of one. Other types than these two do not look at it.
-    pub key: String,
-    /// On a headers exchange, and only there: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] of them, each name once and none empty. Kept in
-    /// the order of their names.
-    pub headers: Vec<HeaderMatch>,
-    /// One of these is enough.
-    pub any: bool,
-}
-
-/// A header that a message must have.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct HeaderMatch {
-    /// Its name.
-    pub name: String,
-    /// The bytes of its typed value; `None` = whatever that is.
-    pub value: Option<Vec<u8>>,
-}
+pub(crate) use edges::Arrows;
+pub(crate) use route::{Asked, route};
+pub(crate) use topic::wrong_pattern;
 
 /// An exchange, and its bindings by their numbers.
 pub(crate) struct Exchange {

@@ -1,32 +1,14 @@
 //! The way of a message from an exchange to queues.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::ControlFlow;
 
 use super::Exchange;
+use crate::collections::tracked::Tracked;
+use crate::data::exchange::Headers;
 use crate::data::id::{ExchangeId, QueueId};
 use crate::data::row::RouteTarget;
-use crate::state::State;
-use crate::state::namespace::Namespace;
-
-/// The headers of a message: name, and the bytes of the typed value.
-pub type Headers = Vec<(String, Vec<u8>)>;
-
-/// Reads headers of the messages in an entry. Messages never come into this room, so whoever applies the entry reads them where a
-/// headers exchange asks for them, and must come to the same answer on every node.
-pub trait MessageHeaders {
-    /// Those of an item of the publish at `place` in the entry; none where there is no such message.
-    fn headers(&self, place: u32, item: u32) -> Headers;
-}
-
-/// No message has any headers.
-impl MessageHeaders for () {
-    fn headers(&self, _: u32, _: u32) -> Headers {
-        Headers::new()
-    }
-}
 
 /// The headers of one message, read when they are asked for.
 pub(crate) struct Asked<'a> {
@@ -58,13 +40,6 @@ pub(crate) struct Routed {
     pub(crate) steps: usize,
 }
 
-impl Namespace {
-    /// Where the default exchange puts messages with this key: in the queue of that name, if it is there.
-    pub(crate) fn route(&self, routing_key: &str) -> Option<QueueId> {
-        self.queues.get(routing_key).copied()
-    }
-}
-
 impl Exchange {
     /// Tells which bindings take a message, by their numbers, each once, until that is enough.
     fn each_match(
@@ -77,55 +52,53 @@ impl Exchange {
     }
 }
 
-impl State {
-    /// The queues that a message reaches from an exchange; none if it passes more than `steps_max` exchanges and queues, and then no
-    /// more are looked at. `note` hears of each arrow on the way: an exchange, and the number of its binding, or none for the way to
-    /// its alternate exchange.
-    pub(crate) fn route(
-        &self,
-        from: ExchangeId,
-        key: &str,
-        headers: &mut Asked<'_>,
-        steps_max: usize,
-        mut note: impl FnMut(ExchangeId, Option<u64>),
-    ) -> Option<Routed> {
-        let (mut queues, mut steps) = (Vec::new(), 0);
-        let mut step = || {
-            steps += 1;
-            match steps > steps_max {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
-            }
-        };
-        step().continue_value()?;
-        let mut seen = BTreeSet::from([from]);
-        let mut open = Vec::from([from]);
-        while let Some(at) = open.pop() {
-            let Some(exchange) = self.exchanges.get(&at) else {
-                continue;
-            };
-            let mut is_taken = false;
-            let told = exchange.each_match(key, headers, &mut |number| {
-                is_taken = true;
-                note(at, Some(number));
-                match exchange.bindings.get(&number).map(|binding| binding.to) {
-                    Some(RouteTarget::Queue(queue)) => queues.push(queue),
-                    Some(RouteTarget::Exchange(next)) if seen.insert(next) => open.push(next),
-                    _ => {}
-                }
-                step()
-            });
-            told.continue_value()?;
-            if let (false, Some(alternate)) = (is_taken, exchange.row.alternate) {
-                note(at, None);
-                if seen.insert(alternate) {
-                    open.push(alternate);
-                }
-                step().continue_value()?;
-            }
+/// The queues that a message reaches from an exchange; none if it passes more than `steps_max` exchanges and queues, and then no
+/// more are looked at. `note` hears of each arrow on the way: an exchange, and the number of its binding, or none for the way to
+/// its alternate exchange.
+pub(crate) fn route(
+    exchanges: &Tracked<ExchangeId, Exchange>,
+    from: ExchangeId,
+    key: &str,
+    headers: &mut Asked<'_>,
+    steps_max: usize,
+    mut note: impl FnMut(ExchangeId, Option<u64>),
+) -> Option<Routed> {
+    let (mut queues, mut steps) = (Vec::new(), 0);
+    let mut step = || {
+        steps += 1;
+        match steps > steps_max {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
         }
-        queues.sort_unstable();
-        queues.dedup();
-        Some(Routed { queues, steps })
+    };
+    step().continue_value()?;
+    let mut seen = BTreeSet::from([from]);
+    let mut open = Vec::from([from]);
+    while let Some(at) = open.pop() {
+        let Some(exchange) = exchanges.get(&at) else {
+            continue;
+        };
+        let mut is_taken = false;
+        let told = exchange.each_match(key, headers, &mut |number| {
+            is_taken = true;
+            note(at, Some(number));
+            match exchange.bindings.get(&number).map(|binding| binding.to) {
+                Some(RouteTarget::Queue(queue)) => queues.push(queue),
+                Some(RouteTarget::Exchange(next)) if seen.insert(next) => open.push(next),
+                _ => {}
+            }
+            step()
+        });
+        told.continue_value()?;
+        if let (false, Some(alternate)) = (is_taken, exchange.row.alternate) {
+            note(at, None);
+            if seen.insert(alternate) {
+                open.push(alternate);
+            }
+            step().continue_value()?;
+        }
     }
+    queues.sort_unstable();
+    queues.dedup();
+    Some(Routed { queues, steps })
 }

@@ -3,16 +3,15 @@
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::context::{ApplyContext, Cleanup};
+use crate::context::ApplyContext;
+use crate::context::timer::Cleanup;
+use crate::data::grant::Grant;
 use crate::data::id::{Fence, LeaseTime, Offset, saturating_u32};
 use crate::data::limits::{ATTEMPT_MEMORY_MS, ATTEMPTS_MAX};
 use crate::data::row::{AttemptRange, AttemptRow, LeaseRow};
 use crate::data::version::DEAD_LETTERS;
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
-use crate::messages::runs::RunReader;
-use crate::queue::Queue;
-use crate::queue::grant::Grant;
 
 /// When an attempt is forgotten, unless something is held then that it got.
 pub(crate) fn forgotten_at(attempt: &AttemptRow) -> LeaseTime {
@@ -73,9 +72,7 @@ impl ConsumerGroup {
             self.attempts_by_id.remove(&attempt.id);
         }
     }
-}
 
-impl ConsumerGroup {
     /// Tells those of an attempt's leases that are still held under the same fence, as parts of the lease ranges that they are in.
     pub(crate) fn each_held(&self, attempt: &AttemptRow, mut each: impl FnMut(Offset, &LeaseRow)) {
         for range in &attempt.leases {
@@ -98,36 +95,25 @@ impl ConsumerGroup {
             }
         }
     }
-}
-
-impl Queue {
-    /// Those of an attempt's leases that are still held under the same fence.
-    pub(crate) fn grants_of_attempt(&self, attempt: &AttemptRow) -> Vec<Grant> {
-        let mut grants = Vec::new();
-        let mut runs = RunReader::new(&self.messages.runs);
-        let tell = |first, part: &LeaseRow| self.tell(&mut runs, first, part, &mut grants);
-        self.group.each_held(attempt, tell);
-        grants
-    }
 
     /// Remembers an attempt, which is about to be forgotten, for as long as something is held that it got: an operator may want to know who has it.
     /// False if that is not so.
     pub(crate) fn keep_attempt(&mut self, number: u64, context: &mut ApplyContext) -> bool {
-        let Some(attempt) = self.group.attempts.get(&number) else {
+        let Some(attempt) = self.attempts.get(&number) else {
             return false;
         };
         let mut until = LeaseTime(0);
-        self.group
-            .each_held(attempt, |_, lease| until = until.max(lease.deadline));
+        self.each_held(attempt, |_, lease| until = until.max(lease.deadline));
         if until <= context.lease_now || !context.has(DEAD_LETTERS) {
             return false;
         }
+        let queue = self.queue;
         let forget = |attempt: &AttemptRow| {
-            let cleanup = Cleanup::Attempt(self.id, number);
+            let cleanup = Cleanup::Attempt(queue, number);
             (forgotten_at(attempt), cleanup)
         };
         context.cleanups.remove(&forget(attempt));
-        if let Some(attempt) = self.group.attempts.get_mut(&number) {
+        if let Some(attempt) = self.attempts.get_mut(&number) {
             attempt.held_until = until;
             context.cleanups.insert(forget(attempt));
         }

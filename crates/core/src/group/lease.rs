@@ -3,11 +3,11 @@
 
 use alloc::vec::Vec;
 
-use crate::context::{ApplyContext, Timer};
+use crate::context::ApplyContext;
+use crate::context::timer::Timer;
 use crate::data::id::{Fence, LeaseTime, Offset, SessionId, saturating_u32};
 use crate::data::limits::RENEWAL_PART;
 use crate::data::row::{LeaseRow, Renewal};
-use crate::delivery::session::Session;
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
 
@@ -256,32 +256,6 @@ impl ConsumerGroup {
                 self.extend_leases(first, from, count - skip, renewal.until, context);
             }
         }
-    }
-}
-
-impl LeaseRow {
-    /// The fence of the last message.
-    pub(crate) fn last_fence(&self) -> Fence {
-        let further = u64::from(self.count.saturating_sub(1));
-        Fence(self.first_fence.0.saturating_add(further))
-    }
-}
-
-impl Session {
-    /// When a lease of this session ends, its renewals considered.
-    pub(crate) fn deadline_of(&self, fence: Fence, deadline: LeaseTime) -> LeaseTime {
-        match self.row.renewal {
-            Some(renewal) if fence > renewal.after => deadline.max(renewal.until),
-            _ => deadline,
-        }
-    }
-}
-
-impl Renewal {
-    /// How many messages of a lease range it does not cover: the first ones, which were granted before.
-    pub(crate) fn passes_over(&self, lease: &LeaseRow) -> u32 {
-        let older = (self.after.0.saturating_add(1)).saturating_sub(lease.first_fence.0);
-        saturating_u32(older).min(lease.count)
     }
 }
 

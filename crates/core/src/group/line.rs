@@ -7,9 +7,9 @@ use core::cmp::Reverse;
 use core::ops::RangeInclusive;
 
 use crate::context::ApplyContext;
+use crate::context::session::Session;
 use crate::data::id::SessionId;
 use crate::data::row::{Alone, SessionRow};
-use crate::delivery::session::Session;
 use crate::group::ConsumerGroup;
 
 /// Whose turn it may be.

@@ -10,6 +10,7 @@ pub(crate) mod lease;
 pub(crate) mod line;
 pub(crate) mod parked;
 pub(crate) mod ready;
+mod rows;
 pub(crate) mod settled;
 pub(crate) mod single_active;
 pub(crate) mod turns;
@@ -21,9 +22,10 @@ use alloc::vec::Vec;
 use crate::collections::deadlines::Deadlines;
 use crate::collections::spans::Spans;
 use crate::collections::tracked::Tracked;
-use crate::context::{ApplyContext, Cleanup, Timer};
+use crate::context::ApplyContext;
+use crate::context::timer::{Cleanup, Timer};
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId};
-use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow, Row, RowKey};
+use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow};
 use crate::group::line::Place;
 use crate::group::parked::Parked;
 use crate::group::ready::Ready;
@@ -255,97 +257,40 @@ impl ConsumerGroup {
         }
     }
 
-    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
-        let queue = self.queue;
-        self.ready.rows(queue, rows);
-        for (at, lease) in self.leases.iter() {
-            rows.push((RowKey::Lease(queue, *at), Row::Lease(*lease)));
+    /// The queue may grant again, or has another rate.
+    pub(crate) fn end_wait_for_allowance(&mut self, context: &mut ApplyContext) {
+        let allowance = self.allowance.as_deref_mut();
+        if let Some(until) = allowance.and_then(|allowance| allowance.until.take()) {
+            let timer = Timer::Allowance(self.queue);
+            context.timers.remove(&(until, timer));
         }
-        for (at, parked) in self.parked.rows.iter() {
-            rows.push((RowKey::Parked(queue, *at), Row::Parked(parked.row)));
-        }
-        let mut spans = |key: RowKey, row| rows.push((key, Row::Spans(row)));
-        for (at, row) in self.returned.chunks.rows() {
-            spans(RowKey::ReturnedSpans(queue, at), row);
-        }
-        for (at, row) in self.left.chunks.rows() {
-            spans(RowKey::LeftSpans(queue, at), row);
-        }
-        for (at, row) in self.delayed.chunks.rows() {
-            spans(RowKey::DelayedSpans(queue, at), row);
-        }
-        for (at, row) in self.scheduled.rows() {
-            spans(RowKey::ScheduledSpans(queue, at), row);
-        }
-        for (bucket, settled) in &self.settled {
-            for (at, row) in settled.chunks.rows() {
-                spans(RowKey::SettledSpans(queue, *bucket, at), row);
-            }
-        }
-        for (number, attempt) in self.attempts.iter() {
-            let key = RowKey::Attempt(queue, *number);
-            rows.push((key, Row::Attempt(attempt.clone())));
-        }
+        self.became_ready = true;
     }
 
-    /// Adds the keys of rows that were there at the last drain.
-    pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
-        let queue = self.queue;
-        self.ready.stored_keys(queue, keys);
-        let mut all = |stored: Vec<Offset>, key: fn(QueueId, Offset) -> RowKey| {
-            keys.extend(stored.into_iter().map(|offset| key(queue, offset)));
+    /// The first messages in any state at or after an offset: neighbours in the same state.
+    pub(crate) fn state_range(&self, at: Offset) -> Option<(Offset, u64)> {
+        let leased = || {
+            let (first, _) = self.leased_at_or_after(at)?;
+            let lease = self.leases.get(&first)?;
+            let end = first.plus(u64::from(lease.count));
+            let first = first.max(at);
+            Some((first, end.0.saturating_sub(first.0)))
         };
-        all(self.leases.stored_keys(), RowKey::Lease);
-        all(self.parked.rows.stored_keys(), RowKey::Parked);
-        all(self.scheduled.stored_keys(), RowKey::ScheduledSpans);
-        all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
-        all(self.left.chunks.stored_keys(), RowKey::LeftSpans);
-        all(self.delayed.chunks.stored_keys(), RowKey::DelayedSpans);
-        for (bucket, settled) in &self.settled {
-            let stored = settled.chunks.stored_keys().into_iter();
-            keys.extend(stored.map(|offset| RowKey::SettledSpans(queue, *bucket, offset)));
-        }
-        let attempts = self.attempts.stored_keys().into_iter();
-        keys.extend(attempts.map(|number| RowKey::Attempt(queue, number)));
-    }
-
-    /// Tells every row that changed since the last time, and what it is now.
-    pub(crate) fn drain_changes(
-        &mut self,
-        room: &mut usize,
-        tell: &mut dyn FnMut(RowKey, Option<Row>),
-    ) {
-        let queue = self.queue;
-        self.ready.drain_changes(room, queue, tell);
-        self.leases.drain_dirty(room, |at, lease| {
-            let row = lease.map(|lease| Row::Lease(*lease));
-            tell(RowKey::Lease(queue, *at), row);
-        });
-        self.parked.rows.drain_dirty(room, |at, parked| {
-            let row = parked.map(|parked| Row::Parked(parked.row));
-            tell(RowKey::Parked(queue, *at), row);
-        });
-        let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));
-        let returned = &mut self.returned.chunks;
-        returned.drain_dirty(room, |at, row| spans(RowKey::ReturnedSpans(queue, at), row));
-        let left = &mut self.left.chunks;
-        left.drain_dirty(room, |at, row| spans(RowKey::LeftSpans(queue, at), row));
-        let delayed = &mut self.delayed.chunks;
-        delayed.drain_dirty(room, |at, row| spans(RowKey::DelayedSpans(queue, at), row));
-        let scheduled = &mut self.scheduled;
-        scheduled.drain_dirty(room, |at, row| {
-            spans(RowKey::ScheduledSpans(queue, at), row)
-        });
-        self.settled.retain(|bucket, settled| {
-            let chunks = &mut settled.chunks;
-            chunks.drain_dirty(room, |at, row| {
-                spans(RowKey::SettledSpans(queue, *bucket, at), row)
-            });
-            settled.len() > 0 || *room == 0
-        });
-        self.attempts.drain_dirty(room, |number, attempt| {
-            let row = attempt.map(|attempt| Row::Attempt(attempt.clone()));
-            tell(RowKey::Attempt(queue, *number), row);
-        });
+        let scheduled = self.scheduled.at_or_after(at);
+        let scheduled = scheduled.map(|(first, count, _)| (first, count));
+        let delayed = self.delayed.at_or_after(at);
+        let delayed = delayed.map(|(first, span)| (first, span.count));
+        let parked = self.parked.first_in(at..).map(|(offset, _)| (offset, 1));
+        let found = [
+            self.ready.at_or_after(at),
+            leased(),
+            delayed,
+            scheduled,
+            parked,
+        ];
+        found
+            .into_iter()
+            .flatten()
+            .min_by_key(|(offset, _)| *offset)
     }
 }

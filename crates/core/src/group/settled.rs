@@ -1,6 +1,7 @@
 //! What a consumer group remembers of settled messages, and what it says to receipts that are not current.
 
-use crate::context::{ApplyContext, Cleanup};
+use crate::context::ApplyContext;
+use crate::context::timer::Cleanup;
 use crate::data::id::{Fence, LeaseTime, Offset};
 use crate::data::limits::{SETTLED_BUCKET_MS, SETTLED_MEMORY_MS};
 use crate::data::outcome::SettleStatus;

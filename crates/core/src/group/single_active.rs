@@ -6,19 +6,10 @@
 
 use alloc::boxed::Box;
 
-use crate::context::{ApplyContext, Timer};
-use crate::data::id::{LeaseTime, SessionId};
+use crate::context::ApplyContext;
+use crate::context::timer::Timer;
+use crate::data::id::SessionId;
 use crate::group::ConsumerGroup;
-use crate::queue::Queue;
-
-impl Queue {
-    /// Whether somebody who asks once gets messages, if any are ready.
-    pub(crate) fn is_receivable(&self, now: LeaseTime) -> bool {
-        let is_taken = self.group.active.is_some() || self.group.in_flight > 0;
-        !(self.settings.paused || self.settings.single_active_consumer && is_taken)
-            && self.allowed(now) > 0
-    }
-}
 
 impl ConsumerGroup {
     /// Sees to it that somebody gets messages, if anybody can.

@@ -11,11 +11,12 @@
 
 use alloc::boxed::Box;
 
-use crate::context::{ApplyContext, Timer};
+use crate::context::ApplyContext;
+use crate::context::session::Session;
+use crate::context::timer::Timer;
 use crate::data::id::{Fence, SessionId};
 use crate::data::limits::{IDLE_SOUGHT_MAX, KEPT_FREE_MS_MAX, KEPT_FREE_PAUSE_MS};
 use crate::data::row::{Alone, Lapse, LeaseRow};
-use crate::delivery::session::Session;
 use crate::group::{ConsumerGroup, KeptFree};
 
 /// Which messages somebody gets in a turn.

@@ -8,8 +8,8 @@ use crate::collections::spans::Spans;
 use crate::data::id::{BodyRef, MessageId, Offset, saturating_u32};
 use crate::data::limits;
 use crate::data::row::share;
+use crate::data::view::LiveBodies;
 use crate::messages::runs::EntryPart;
-use crate::view::survey::LiveBodies;
 
 /// See the top of the file.
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! How much somebody may be granted in a turn.
 
+use crate::context::session::Session;
 use crate::data::id::Offset;
 use crate::data::limits;
-use crate::delivery::session::Session;
 use crate::group::turns::Turn;
 use crate::messages::RunPart;
 

@@ -7,47 +7,17 @@
 use alloc::vec::Vec;
 
 use crate::context::ApplyContext;
+use crate::context::session::Session;
 use crate::data::event::Event;
-use crate::data::history::Death;
-use crate::data::id::{
-    BodyRef, Fence, LeaseTime, MessageId, Offset, QueueId, SessionId, WallTime, saturating_u32,
-};
+use crate::data::grant::Grant;
+use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, SessionId, saturating_u32};
 use crate::data::limits;
-use crate::data::row::LeaseRow;
+use crate::data::row::{AttemptRow, LeaseRow};
 use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
-use crate::delivery::session::Session;
 use crate::messages::RunPart;
 use crate::messages::runs::RunReader;
 use crate::queue::Queue;
 use crate::queue::credit::Room;
-
-/// Neighbouring messages of one queue that were granted together: message `k` of them has
-/// `first_offset + k`, `first_fence + k`, `first_message_id + k` and `body.item + k`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Grant {
-    /// The queue's incarnation.
-    pub queue: QueueId,
-    /// Offset of the first.
-    pub first_offset: Offset,
-    /// How many, at least 1.
-    pub count: u32,
-    /// Fencing number of the first. 0 for all of them where the lease was 0 ms (peek and
-    /// release): nothing is held and nothing can be settled.
-    pub first_fence: Fence,
-    /// Id of the first.
-    pub first_message_id: MessageId,
-    /// Bytes of the first.
-    pub body: BodyRef,
-    /// How many times these were granted, this time included.
-    pub delivery_count: u32,
-    /// When the lease ends unless extended.
-    pub deadline: LeaseTime,
-    /// When they were published.
-    pub published_at: WallTime,
-    /// Death history, oldest first; empty but for dead letters. A message with one is always
-    /// granted alone (`count` 1).
-    pub deaths: Vec<Death>,
-}
 
 impl Queue {
     /// Hands ready messages to the consumers in line: each in its turn at most a quantum, and
@@ -264,6 +234,22 @@ impl Queue {
             }
         }
         grants
+    }
+
+    /// Those of an attempt's leases that are still held under the same fence.
+    pub(crate) fn grants_of_attempt(&self, attempt: &AttemptRow) -> Vec<Grant> {
+        let mut grants = Vec::new();
+        let mut runs = RunReader::new(&self.messages.runs);
+        let tell = |first, part: &LeaseRow| self.tell(&mut runs, first, part, &mut grants);
+        self.group.each_held(attempt, tell);
+        grants
+    }
+
+    /// Whether somebody who asks once gets messages, if any are ready.
+    pub(crate) fn is_receivable(&self, now: LeaseTime) -> bool {
+        let is_taken = self.group.active.is_some() || self.group.in_flight > 0;
+        !(self.settings.paused || self.settings.single_active_consumer && is_taken)
+            && self.allowed(now) > 0
     }
 }
 

@@ -3,32 +3,10 @@
 //! A consumer that has no room for the next message leaves the line in its turn, so that it holds nobody up, and comes back when
 //! something that it holds ends.
 
-use alloc::vec::Vec;
-
 use crate::context::ApplyContext;
+use crate::context::session::Session;
 use crate::data::id::SessionId;
-use crate::delivery::session::Session;
 use crate::queue::Queue;
-use crate::state::State;
-
-impl State {
-    /// Counts what consumers hold, for a state out of its rows.
-    pub(crate) fn count_held_bytes(&mut self) {
-        let sessions = self.context.sessions.iter();
-        let bound = sessions.filter(|(_, session)| session.row.prefetch_bytes.is_some());
-        let held: Vec<(SessionId, u128)> = bound
-            .filter_map(|(id, session)| {
-                let queue = self.queues.get(&session.row.queue)?;
-                Some((*id, queue.bytes_held(session)))
-            })
-            .collect();
-        for (id, bytes) in held {
-            if let Some(session) = self.context.sessions.get_unmarked(&id) {
-                session.held_bytes = bytes;
-            }
-        }
-    }
-}
 
 impl Queue {
     /// Whether a consumer in line may hold the message that is next, too.
@@ -51,5 +29,31 @@ impl Queue {
         leases
             .map(|(first, lease)| self.messages.bytes_of(first, lease.count))
             .sum()
+    }
+
+    /// Lets a connected consumer hold so much from now on.
+    pub(crate) fn set_prefetch(
+        &mut self,
+        id: SessionId,
+        prefetch: u32,
+        prefetch_bytes: Option<u64>,
+        context: &mut ApplyContext,
+    ) {
+        let Some(session) = context.sessions.get_mut(&id) else {
+            return;
+        };
+        session.row.prefetch = prefetch;
+        let were_counted = session.row.prefetch_bytes.is_some();
+        session.row.prefetch_bytes = prefetch_bytes;
+        session.held_bytes = match prefetch_bytes {
+            Some(_) if were_counted => session.held_bytes,
+            Some(_) => self.bytes_held(session),
+            None => 0,
+        };
+        let group = &mut self.group;
+        if session.room() == 0 {
+            group.leave_line(id, context);
+        }
+        group.join_line(id, context);
     }
 }

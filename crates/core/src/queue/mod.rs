@@ -3,26 +3,29 @@
 
 pub(crate) mod capacity;
 pub(crate) mod credit;
+pub(crate) mod ending;
+pub(crate) mod expiry;
 pub(crate) mod grant;
 pub(crate) mod held_bytes;
 pub(crate) mod peek;
+pub(crate) mod purge;
 pub(crate) mod rate;
+pub(crate) mod retry;
+mod rows;
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 
 use crate::context::ApplyContext;
 use crate::data::id::{LeaseTime, Offset, QueueId, WallTime};
-use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
-use crate::data::row::{Counters, LeaseRow, QueueRow, Row, RowKey, Run};
+use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::row::{Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
 use crate::data::settings::QueueSettings;
 use crate::data::version::PRIORITIES;
+use crate::data::view::QueueView;
 use crate::group::ConsumerGroup;
 use crate::messages::Messages;
-use crate::messages::live_counts::LiveCounts;
 use crate::messages::runs::EntryPart;
-use crate::timers::idle_queues::Ending;
-use crate::view::QueueView;
+use crate::queue::ending::Ending;
 
 /// What is special about messages that come to a queue.
 pub(crate) struct Arrival {
@@ -65,32 +68,6 @@ impl Queue {
             created_at: row.created_at,
             stored: false,
         }
-    }
-
-    fn row(&self) -> Row {
-        Row::Queue(Box::new(QueueRow {
-            namespace: self.namespace.clone().into(),
-            name: self.name.clone().into(),
-            revision: self.revision,
-            settings: self.settings.clone(),
-            counters: self.counters,
-            next_offset: self.messages.next_offset,
-            next_fence: self.group.next_fence,
-            next_turn: self.group.next_turn,
-            next_attempt: self.group.next_attempt,
-            alone_next: self.group.alone_next,
-            is_handing_out: self.group.is_handing_out,
-            kept_free_until: self
-                .group
-                .kept_free
-                .as_ref()
-                .map(|kept_free| kept_free.until),
-            active: self.group.active.as_deref().copied(),
-            allowance: self.group.allowance.as_deref().copied(),
-            created_at: self.created_at,
-            exclusive: self.exclusive(),
-            unused_at: self.unused_at(),
-        }))
     }
 
     pub(crate) fn view(&self, now: LeaseTime) -> QueueView<'_> {
@@ -229,81 +206,9 @@ impl Queue {
         self.group.stored_keys(&mut context.gone);
     }
 
-    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
-        rows.push((RowKey::Queue(self.id), self.row()));
-        self.messages.rows(self.id, rows);
-        self.group.rows(rows);
-    }
-
-    /// Tells every row that changed since the last time, as it is now, and last its own. False if there was no `room` for all.
-    pub(crate) fn drain_changes(
-        &mut self,
-        room: &mut usize,
-        tell: &mut dyn FnMut(RowKey, Option<Row>),
-    ) -> bool {
-        self.messages.drain_changes(room, self.id, tell);
-        self.group.drain_changes(room, tell);
-        if *room == 0 {
-            return false;
-        }
-        *room -= 1;
-        self.stored = true;
-        tell(RowKey::Queue(self.id), Some(self.row()));
-        true
-    }
-
-    /// Builds what is derived from the rows of its messages. False if they contradict each other.
-    pub(crate) fn derive(&mut self, live: &mut LiveCounts) -> bool {
-        let mut here: Vec<(Offset, u64)> = Vec::new();
-        self.group
-            .each_live(|first, count| here.push((first, count)));
-        here.sort_unstable();
-        // Neighbours in different states, or of different priorities, together: finding them one by one takes long.
-        let mut here = here.into_iter().peekable();
-        while let Some((first, count)) = here.next() {
-            let mut end = first.plus(count);
-            while let Some((_, count)) = here.next_if(|(next, _)| *next == end) {
-                end = end.plus(count);
-            }
-            let overlaps = here.peek().is_some_and(|(next, _)| *next < end);
-            if overlaps || !self.messages.revive(first, end, live) {
-                return false;
-            }
-        }
-        let (messages, group) = (&self.messages, &mut self.group);
-        group.parked.weigh(|offset| messages.bytes_of(offset, 1));
-        let leases = group.leases.values();
-        group.in_flight = leases.map(|lease| u64::from(lease.count)).sum();
-        for (number, attempt) in group.attempts.iter() {
-            let id = attempt.id.clone();
-            group.attempts_by_id.insert(id, *number);
-        }
-        let has_active = group
-            .active
-            .as_deref()
-            .is_none_or(|active| group.sessions.contains(active));
-        has_active
-            && self.messages.runs.all_live()
-            && self.priorities_agree()
-            && self.is_conserved()
-    }
-
-    /// Whether each ready message is among those of its priority, and none that is gone has one.
-    fn priorities_agree(&self) -> bool {
-        let (messages, group) = (&self.messages, &self.group);
-        let mut agree = true;
-        for (level, first, count) in group.ready.iter() {
-            messages.each_priority(first, count, |priority, _, _| agree &= priority == level);
-        }
-        let mut unusual: u64 = 0;
-        if messages.priorities.len() > 0 {
-            group.each_live(|first, count| {
-                messages.each_priority(first, count, |priority, _, count| {
-                    let is_unusual = priority != PRIORITY_DEFAULT && priority <= PRIORITY_MAX;
-                    unusual = unusual.saturating_add(if is_unusual { count } else { 0 });
-                });
-            });
-        }
-        agree && unusual == messages.priorities.len()
+    /// Keeps a message that is in no state now, granted to nobody.
+    pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow) {
+        let bytes = self.messages.bytes_of(offset, 1);
+        self.group.parked.insert(offset, row, bytes);
     }
 }

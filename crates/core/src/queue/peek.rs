@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use crate::context::ApplyContext;
 use crate::data::id::{Fence, LeaseTime, Offset};
 use crate::data::version::DEAD_LETTERS;
+use crate::data::view::{MessageState, Peeked};
 use crate::group::ConsumerGroup;
 use crate::queue::Queue;
-use crate::view::{MessageState, Peeked};
 
 /// A message found: where, in what state, when that ends, and deliveries.
 type Found = (Offset, MessageState, Option<LeaseTime>, u32);

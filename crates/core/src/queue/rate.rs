@@ -1,11 +1,11 @@
 //! How many deliveries the speed of a queue allows.
 
-use crate::context::{ApplyContext, Timer};
+use crate::context::ApplyContext;
+use crate::context::timer::Timer;
 use crate::data::id::LeaseTime;
 use crate::data::limits::RATE_BURST_MS;
 use crate::data::row::Allowance;
 use crate::data::settings::Rate;
-use crate::group::ConsumerGroup;
 use crate::queue::Queue;
 
 /// A delivery takes so much: a rate of n in 1,000 s brings n of these each ms.
@@ -78,17 +78,5 @@ impl Queue {
             context.timers.insert((until, timer));
         }
         false
-    }
-}
-
-impl ConsumerGroup {
-    /// The queue may grant again, or has another rate.
-    pub(crate) fn end_wait_for_allowance(&mut self, context: &mut ApplyContext) {
-        let allowance = self.allowance.as_deref_mut();
-        if let Some(until) = allowance.and_then(|allowance| allowance.until.take()) {
-            let timer = Timer::Allowance(self.queue);
-            context.timers.remove(&(until, timer));
-        }
-        self.became_ready = true;
     }
 }

@@ -3,9 +3,11 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
+use crate::data::exchange::{Binding, Destination};
 use crate::data::id::{ExchangeId, ProducerId, QueueId};
 use crate::data::outcome::Rejection;
-use crate::data::row::NamespaceRow;
+use crate::data::row::{BindingRow, NamespaceRow, RouteTarget};
+use crate::data::view::BindingPlace;
 use crate::state::State;
 
 /// A namespace: its row, and its indexes.
@@ -53,5 +55,48 @@ impl State {
             namespace: namespace.into(),
             exchange: name.into(),
         })
+    }
+
+    /// The binding that is equal to this one, or who is missing.
+    pub(crate) fn find_binding(
+        &self,
+        namespace: &str,
+        binding: &Binding,
+    ) -> Result<BindingPlace, Rejection> {
+        let id = self.find_exchange(namespace, &binding.exchange)?;
+        let binding = self.binding_row(namespace, binding)?;
+        let exchange = self.exchanges.get(&id);
+        let number = exchange.and_then(|exchange| exchange.find(&binding));
+        Ok((id, number.ok_or(Rejection::BindingNotFound)?))
+    }
+
+    /// A binding as it is kept, with its ends as they are now.
+    pub(crate) fn binding_row(
+        &self,
+        namespace: &str,
+        binding: &Binding,
+    ) -> Result<BindingRow, Rejection> {
+        let to = match &binding.to {
+            Destination::Queue(name) => RouteTarget::Queue(self.find_queue(namespace, name)?),
+            Destination::Exchange(name) => {
+                RouteTarget::Exchange(self.find_exchange(namespace, name)?)
+            }
+        };
+        let mut rule = binding.rule.clone();
+        rule.headers.sort_unstable();
+        Ok(BindingRow { to, rule })
+    }
+
+    /// Is there a namespace of this name?
+    #[must_use]
+    pub fn has_namespace(&self, namespace: &str) -> bool {
+        self.namespaces.get(namespace).is_some()
+    }
+}
+
+impl Namespace {
+    /// Where the default exchange puts messages with this key: in the queue of that name, if it is there.
+    pub(crate) fn route(&self, routing_key: &str) -> Option<QueueId> {
+        self.queues.get(routing_key).copied()
     }
 }

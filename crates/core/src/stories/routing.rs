@@ -4,11 +4,10 @@ use std::vec;
 use std::vec::Vec;
 
 use crate::command::*;
+use crate::data::exchange::Headers;
 use crate::data::outcome::RefusedItem;
-use crate::exchanges::Headers;
 use crate::stories::script::*;
 use crate::*;
-
 use Destination::{Exchange, Queue};
 use ExchangeType::{Direct, Fanout, Topic};
 
@@ -550,7 +549,7 @@ fn a_route_is_explained_alike_on_a_restored_replica() {
 
 #[test]
 fn bindings_are_listed_by_either_end_and_page_by_page() {
-    use crate::view::BindingFilter::*;
+    use crate::data::view::BindingFilter::*;
     let mut script = Script::with_routing(&["a", "b"]);
     for name in ["x", "y"] {
         script.run(exchange(name, Direct, None));

@@ -3,18 +3,14 @@
 pub(crate) mod idle_queues;
 pub(crate) mod schedule;
 
-use alloc::vec::Vec;
-
-use crate::context::{Cleanup, Timer};
+use crate::context::timer::{Cleanup, Timer};
 use crate::data::event::SessionEnd;
 use crate::data::id::{LeaseTime, Offset, ProducerId, QueueId};
 use crate::data::limits;
-use crate::data::row::RowKey;
 use crate::data::version::{
     CAREFUL_DELIVERY, LASTING_NAMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES,
 };
-use crate::state::State;
-use crate::state::producer;
+use crate::state::{State, producer};
 
 impl State {
     /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
@@ -233,7 +229,7 @@ impl State {
                     .get(&number)
                     .filter(|_| self.context.has(SHORT_ENTRIES));
                 let looks = attempt.map_or(0, |attempt| attempt.leases.len() / 10);
-                if !queue.keep_attempt(number, &mut self.context) {
+                if !queue.group.keep_attempt(number, &mut self.context) {
                     queue.group.forget_attempt(number, &mut self.context);
                 }
                 1 + looks
@@ -249,30 +245,6 @@ impl State {
         producer.rest();
         self.producer_uses.remove(&(producer.row.used_at, id));
         self.resting_producers = self.resting_producers.saturating_add(1);
-    }
-
-    /// Forgets a producer with all that it stored.
-    pub(crate) fn forget_producer(&mut self, id: ProducerId) {
-        let Some(producer) = self.producers.remove(&id) else {
-            return;
-        };
-        if producer.row.rests {
-            self.resting_producers = self.resting_producers.saturating_sub(1);
-        }
-        if producer.row.name.is_some() {
-            self.named_producers = self.named_producers.saturating_sub(1);
-        }
-        self.producer_uses.remove(&(producer.row.used_at, id));
-        if let Some(namespace) = self.namespaces.get_unmarked(&producer.row.namespace) {
-            namespace.producers.remove(&id);
-            if let Some(name) = &producer.row.name {
-                namespace.producer_names.remove(name);
-            }
-        }
-        let chunks: Vec<u64> = producer.chunks.stored_keys();
-        let keys = chunks.into_iter();
-        let keys = keys.map(|chunk| RowKey::ProducerChunk(id, chunk));
-        self.context.gone.extend(keys);
     }
 }
 

@@ -1,20 +1,8 @@
 //! Messages that were published with a delay: they keep their place in the queue, and are ready when their time comes.
 
-use crate::command::Timing;
-use crate::data::id::{MessageId, Offset, WallTime};
-use crate::data::limits::DELAY_MS_MAX;
+use crate::data::id::{MessageId, Offset};
 use crate::queue::Queue;
 use crate::state::State;
-
-impl Timing {
-    /// When messages are ready that are committed now; none: at once.
-    pub(crate) fn ready_at(&self, now: WallTime) -> Option<WallTime> {
-        let asked = self.deliver_at;
-        let at = asked.unwrap_or_else(|| now.plus_ms(self.delay_ms));
-        let at = at.min(now.plus_ms(DELAY_MS_MAX));
-        (at > now).then_some(at)
-    }
-}
 
 impl State {
     /// Makes messages ready whose time has come, up to `max`; how many.

@@ -4,12 +4,12 @@ use alloc::vec::Vec;
 
 use super::check;
 use super::router::Queues;
+use crate::apply::publish::capacity::{Coming, Together};
 use crate::command::{ProducerSequence, Publish, PublishRun};
 use crate::data::id::MessageId;
 use crate::data::outcome::{RefusedItem, Rejection};
 use crate::data::row::share;
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
-use crate::queue::capacity::{Coming, Together};
 use crate::state::State;
 use crate::state::producer::Producer;
 

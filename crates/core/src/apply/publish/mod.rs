@@ -5,6 +5,7 @@
 //! as stored: those that are accepted, and in an atomic publish also those that are refused for
 //! their routing, so that only what is wrong in itself is named.
 
+mod capacity;
 mod judge;
 mod router;
 
@@ -14,12 +15,12 @@ use self::judge::{Judge, Verdict};
 use self::router::{Queues, Router};
 use super::{Answer, check};
 use crate::command::{Publish, PublishRequest, PublishRun};
+use crate::data::exchange::MessageHeaders;
 use crate::data::id::{BodyRef, MessageId, Position, QueueId, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
 use crate::data::row::{Run, share};
 use crate::data::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
-use crate::exchanges::MessageHeaders;
 use crate::queue::Arrival;
 use crate::state::State;
 use crate::state::namespace::Namespace;

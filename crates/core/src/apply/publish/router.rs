@@ -4,10 +4,11 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 use crate::command::PublishRun;
+use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId};
 use crate::data::limits;
 use crate::data::outcome::Rejection;
-use crate::exchanges::{Asked, MessageHeaders};
+use crate::exchanges::{Asked, route};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -83,9 +84,14 @@ impl Router<'_> {
         let read = || self.headers.headers(self.at.place, item);
         let mut headers = Asked::new(&read);
         let left = self.steps_left;
-        let routed = self
-            .state
-            .route(exchange, &run.routing_key, &mut headers, left, |_, _| {});
+        let routed = route(
+            &self.state.exchanges,
+            exchange,
+            &run.routing_key,
+            &mut headers,
+            left,
+            |_, _| {},
+        );
         let Some(routed) = routed else {
             // To find that out took all that was left.
             self.steps_left = 0;

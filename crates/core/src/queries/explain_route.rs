@@ -3,36 +3,13 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::data::exchange::{Binding, Destination, Headers, RouteExplanation, RouteStep};
 use crate::data::id::ExchangeId;
 use crate::data::limits::{ROUTE_STEPS_MAX, ROUTE_STEPS_TOLD_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, RouteTarget};
-use crate::exchanges::{Asked, Binding, BindingRule, Destination, Headers};
+use crate::exchanges::{Asked, route};
 use crate::state::State;
-
-/// The way of a message.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RouteExplanation {
-    /// Each arrow that it takes, in the order in which it does, up to [`ROUTE_STEPS_TOLD_MAX`] of them.
-    pub steps: Vec<RouteStep>,
-    /// How many there are in all.
-    pub step_count: u64,
-    /// The queues that get it, in the order of their creation, up to as many.
-    pub queues: Vec<String>,
-    /// How many there are in all.
-    pub queue_count: u64,
-}
-
-/// One arrow on the way.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RouteStep {
-    /// The exchange that it begins at; empty for the default one.
-    pub exchange: String,
-    /// Where it leads to.
-    pub to: Destination,
-    /// Why: what the binding takes. None for an alternate exchange, and for the default one, which needs no binding.
-    pub rule: Option<BindingRule>,
-}
 
 impl State {
     /// The way of a message with this key and these headers.
@@ -58,7 +35,14 @@ impl State {
                 told.steps.extend(self.step(at, number));
             }
         };
-        let routed = self.route(from, key, &mut Asked::new(&read), ROUTE_STEPS_MAX, note);
+        let routed = route(
+            &self.exchanges,
+            from,
+            key,
+            &mut Asked::new(&read),
+            ROUTE_STEPS_MAX,
+            note,
+        );
         let routed = routed.ok_or(Rejection::TooManyCopies {
             limit: ROUTE_STEPS_MAX as u64,
         })?;

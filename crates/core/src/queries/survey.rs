@@ -8,17 +8,8 @@
 
 use crate::data::id::{BodyRef, MessageId, Offset, QueueId, saturating_u32};
 use crate::data::row::{Run, share};
-use crate::group::ConsumerGroup;
+use crate::data::view::LiveBodies;
 use crate::state::State;
-
-/// How much is live.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LiveBodies {
-    /// Messages.
-    pub messages: u64,
-    /// Their bytes, as their publishers stated them.
-    pub bytes: u64,
-}
 
 /// Neighbouring messages of one publish that are all live, in equally many queues: items `body.item` and on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,34 +134,5 @@ impl State {
         let queue = self.queues.get(&queue);
         let found = queue.and_then(|queue| queue.group.state_range(offset));
         found.is_some_and(|(at, _)| at == offset)
-    }
-}
-
-impl ConsumerGroup {
-    /// The first messages in any state at or after an offset: neighbours in the same state.
-    fn state_range(&self, at: Offset) -> Option<(Offset, u64)> {
-        let leased = || {
-            let (first, _) = self.leased_at_or_after(at)?;
-            let lease = self.leases.get(&first)?;
-            let end = first.plus(u64::from(lease.count));
-            let first = first.max(at);
-            Some((first, end.0.saturating_sub(first.0)))
-        };
-        let scheduled = self.scheduled.at_or_after(at);
-        let scheduled = scheduled.map(|(first, count, _)| (first, count));
-        let delayed = self.delayed.at_or_after(at);
-        let delayed = delayed.map(|(first, span)| (first, span.count));
-        let parked = self.parked.first_in(at..).map(|(offset, _)| (offset, 1));
-        let found = [
-            self.ready.at_or_after(at),
-            leased(),
-            delayed,
-            scheduled,
-            parked,
-        ];
-        found
-            .into_iter()
-            .flatten()
-            .min_by_key(|(offset, _)| *offset)
     }
 }

@@ -1,0 +1,183 @@
+//! The frame of an entry: clocks, commands, timers, and the checks at its end.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+
+use crate::command::{Command, Entry, Stamps};
+use crate::data::event::Event;
+use crate::data::exchange::MessageHeaders;
+use crate::data::id::{Position, QueueId, saturating_u32};
+use crate::data::outcome::Outcome;
+use crate::data::version::{REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES, STATE_VERSION};
+use crate::data::{digest, limits};
+use crate::state::State;
+
+/// What an entry did.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EntryEffects {
+    /// One per command, in order.
+    pub outcomes: Vec<Outcome>,
+    /// In the order in which they happened.
+    pub events: Vec<Event>,
+}
+
+/// The node must stop: an invariant is broken, or the log asks for a version that this program
+/// does not know. The entry is not answered and the state must not be used again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Halt {
+    /// What is wrong and what to do.
+    pub reason: String,
+}
+
+impl fmt::Display for Halt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl core::error::Error for Halt {}
+
+impl State {
+    /// Applies the entry at `index`, which must be beyond [`State::applied_index`]; `headers` are those of the messages in it.
+    ///
+    /// # Errors
+    /// [`Halt`]: nothing was answered, and the state must not be used again. If the reason is a
+    /// version that this program does not know, nothing of the entry was applied either.
+    pub fn apply(
+        &mut self,
+        index: u64,
+        entry: &Entry,
+        headers: &dyn MessageHeaders,
+    ) -> Result<EntryEffects, Halt> {
+        self.admit(index, entry)?;
+        self.advance_clocks(entry.stamps);
+        self.begin_entry();
+        self.hand_out();
+        let mut outcomes = Vec::with_capacity(entry.commands.len());
+        for (place, command) in entry.commands.iter().enumerate() {
+            let place = saturating_u32(place as u64);
+            let outcome = self.command(Position { index, place }, command, headers);
+            if let Ok(Outcome::Published { accepted, .. }) = &outcome {
+                self.shed_more_for(accepted);
+            }
+            outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
+            self.hand_out();
+        }
+        self.fire_due();
+        self.forget_due();
+        self.end_entry()?;
+        let events = core::mem::take(&mut self.context.events);
+        let clocks = (self.lease_now(), self.wall_now());
+        self.digest = digest::after_entry(self.digest, index, clocks, &outcomes, &events);
+        self.applied_index = index;
+        self.meta_dirty = true;
+        Ok(EntryEffects { outcomes, events })
+    }
+
+    /// Notes that the log's entries up to `index` hold nothing for the state machine.
+    pub fn skip(&mut self, index: u64) {
+        if index > self.applied_index {
+            self.applied_index = index;
+            self.meta_dirty = true;
+        }
+    }
+
+    fn admit(&self, index: u64, entry: &Entry) -> Result<(), Halt> {
+        if let Some(reason) = &self.context.broken {
+            return Err(Halt {
+                reason: reason.clone(),
+            });
+        }
+        if index <= self.applied_index {
+            let reason = format!(
+                "entry {index} was applied before; the state is at {}",
+                self.applied_index
+            );
+            return Err(Halt { reason });
+        }
+        for command in &entry.commands {
+            if let Command::SetVersion(set) = command
+                && set.version > STATE_VERSION
+            {
+                let reason = format!(
+                    "entry {index} raises the state machine to version {}, this program knows up to \
+                     {STATE_VERSION}: start the release of the other nodes",
+                    set.version
+                );
+                return Err(Halt { reason });
+            }
+        }
+        Ok(())
+    }
+
+    fn advance_clocks(&mut self, stamps: Stamps) {
+        let now = self.context.lease_now;
+        let limit = now.plus_ms(limits::LEASE_STEP_MS_MAX);
+        self.context.lease_now = now.max(stamps.lease_now.min(limit));
+        let before = self.context.wall_now;
+        self.context.wall_now = before.max(stamps.wall_now);
+        if self.has(REQUESTS_OUTLAST_OUTAGES) {
+            self.requests.note_step(before, self.context.wall_now);
+        }
+    }
+
+    /// Sets how much may happen by itself, and takes up what the last entry left over.
+    fn begin_entry(&mut self) {
+        let context = &mut self.context;
+        context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
+        context.expired.clear();
+        (context.expired_besides_left, context.shed_left) = match context.has(SHORT_ENTRIES) {
+            true => (
+                limits::EXPIRED_BESIDES_MAX,
+                limits::SHED_BEYOND_PUBLISHED_MAX,
+            ),
+            false => (0, limits::SHED_PER_ENTRY_MAX),
+        };
+        context.shed_besides_left = limits::SHED_PER_ENTRY_MAX - context.shed_left;
+        for id in core::mem::take(&mut context.handing_out) {
+            context.touch(id);
+        }
+    }
+
+    pub(crate) fn end_entry(&mut self) -> Result<(), Halt> {
+        let touched = self.context.touched.take();
+        for id in &touched {
+            self.end_queue(*id);
+        }
+        self.context.touched.reuse(touched);
+        match &self.context.broken {
+            None => Ok(()),
+            Some(reason) => Err(Halt {
+                reason: reason.clone(),
+            }),
+        }
+    }
+
+    /// Checks a queue that the entry changed, and tells that there is something left over in it.
+    fn end_queue(&mut self, id: QueueId) {
+        self.context.dirty.insert(id);
+        let Some(queue) = self.queues.get_mut(&id) else {
+            return;
+        };
+        if !queue.is_conserved() {
+            let reason = format!("the counts of queue {id} do not add up");
+            self.context.halt(&reason);
+        }
+        queue.group.is_handing_out = queue.left_to_hand_out(&self.context) == 0;
+        queue.group.handed_out = 0;
+        if queue.group.is_handing_out {
+            self.context.handing_out.insert(id);
+        }
+        let became_ready = core::mem::take(&mut queue.group.became_ready);
+        let now = self.context.lease_now;
+        if became_ready
+            && queue.group.ready.len() > 0
+            && queue.is_receivable(now)
+            && !queue.is_behind(&mut self.context)
+        {
+            self.context.events.push(Event::Ready { queue: id });
+        }
+    }
+}

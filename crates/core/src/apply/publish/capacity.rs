@@ -1,0 +1,105 @@
+//! Whether the queues of a publish have capacity for its messages.
+
+use alloc::collections::BTreeMap;
+
+use crate::command::MessageAt;
+use crate::data::id::QueueId;
+use crate::data::outcome::Rejection;
+use crate::data::row::share;
+use crate::data::settings::Overflow;
+use crate::queue::capacity::Load;
+use crate::state::State;
+
+/// What must find room at once, for somebody to be told that it never will.
+#[derive(Clone, Copy)]
+pub(crate) enum Together {
+    /// A message and all that were accepted before it.
+    All,
+    /// Each message by itself.
+    One,
+    /// The same, but of neighbours only the size together is known.
+    Unknown,
+}
+
+/// What the messages of one publish that were accepted so far bring to queues with limits.
+#[derive(Default)]
+pub(crate) struct Coming {
+    loads: BTreeMap<QueueId, Load>,
+    /// The dead letter whose place they take.
+    taken: Option<MessageAt>,
+}
+
+impl Coming {
+    /// Instead of a dead letter, if one is given.
+    pub(crate) fn in_place_of(taken: Option<MessageAt>) -> Self {
+        Self {
+            taken,
+            ..Self::default()
+        }
+    }
+
+    /// Adds neighbours, of which `count` have so many bytes, to these queues: as many as there is room for in all of them, and why not more.
+    pub(crate) fn add(
+        &mut self,
+        state: &State,
+        queues: &[QueueId],
+        count: u32,
+        bytes: u64,
+        is_delayed: bool,
+        together: Together,
+    ) -> (u32, Option<Rejection>) {
+        let (mut fitting, mut refusal) = (count, None);
+        for queue in queues.iter().filter_map(|id| state.queues.get(id)) {
+            if fitting == 0 {
+                break;
+            }
+            if !queue.settings.has_limit() {
+                continue;
+            }
+            let coming = self.loads.get(&queue.id).copied().unwrap_or_default();
+            let taken = self.taken.filter(|taken| taken.queue == queue.id);
+            let held = taken.map_or_else(|| queue.held(), |taken| queue.held_without(taken.offset));
+            let load = |messages: u32| Load {
+                messages: u64::from(messages),
+                bytes: u128::from(share(bytes, messages, count)),
+            };
+            let fits = |n: u32| queue.has_room(held, coming.plus(load(n)), is_delayed);
+            if fits(fitting) {
+                continue;
+            }
+            // More messages never need less room.
+            let (mut most, mut too_many) = (0, fitting);
+            while most + 1 < too_many {
+                let middle = most + (too_many - most) / 2;
+                if fits(middle) {
+                    most = middle;
+                } else {
+                    too_many = middle;
+                }
+            }
+            fitting = most;
+            let at_once = match together {
+                Together::All => coming.plus(load(most + 1)),
+                Together::One => load(1),
+                Together::Unknown => Load::default(),
+            };
+            let makes_room = queue.settings.overflow != Overflow::RejectPublish && !is_delayed;
+            refusal = Some(Rejection::QueueFull {
+                queue: (*queue.name).into(),
+                never_fits: !makes_room && !queue.settings.allows(at_once),
+            });
+        }
+        if fitting > 0 {
+            for id in queues {
+                if state.has_limit(*id) {
+                    let coming = self.loads.entry(*id).or_default();
+                    *coming = coming.plus(Load {
+                        messages: u64::from(fitting),
+                        bytes: u128::from(share(bytes, fitting, count)),
+                    });
+                }
+            }
+        }
+        (fitting, refusal)
+    }
+}

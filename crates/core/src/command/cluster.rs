@@ -1,0 +1,62 @@
+//! Commands about the cluster itself: its start, its version and its nodes.
+
+use crate::data::id::{BootId, DiskId, NodeId};
+
+/// Fixes what a cluster can never change. Done once; again with the same values is
+/// [`crate::Outcome::Done`], with others `AlreadyBootstrapped`. Until it is done, every other
+/// command is rejected with `NotBootstrapped`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bootstrap {
+    /// Identity of the cluster.
+    pub cluster_id: u128,
+    /// Seed of every hash in the state (retry jitter, digests).
+    pub hash_seed: u64,
+}
+
+/// Sets the state machine's version. Never lower than it is (`VersionTooLow`), the same is `Done`; a version that
+/// this program does not know stops the node before it is applied (see `State::apply`).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetVersion {
+    /// The new version, from 1.
+    pub version: u32,
+}
+
+/// A node's process started: sessions of that node's other boots lose their connection (grace
+/// starts, as in [`DetachConsumer`]). Answer: `Done`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeBooted {
+    /// The node.
+    pub node: NodeId,
+    /// Its new boot.
+    pub boot: BootId,
+}
+
+/// The leader lost sight of a node's process: its sessions lose their connection (grace starts).
+/// Answer: `Done`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionsLost {
+    /// The node.
+    pub node: NodeId,
+    /// The boot that is gone.
+    pub boot: BootId,
+}
+
+/// Takes a node id for a disk, before the node has any part in the cluster: what a node has voted
+/// and acknowledged is on its disk, so the same id on another disk would break both promises. Known
+/// with this disk: `Done`. Known with another, or retired: `NodeIdUsed`. Id 0: `InvalidField`. As
+/// many ids as may be remembered: `TooMany`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdmitNode {
+    /// The id.
+    pub node: NodeId,
+    /// The disk.
+    pub disk: DiskId,
+}
+
+/// Ends the use of a node id, known before or not: all its sessions lose their connection (grace
+/// starts), and it is never admitted again. Answer: `Done`. Id 0: `InvalidField`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RetireNode {
+    /// The id.
+    pub node: NodeId,
+}

@@ -1,0 +1,190 @@
+//! Commands of consumers, and the one with which an operator ends their leases.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId};
+
+/// Leases up to `max_messages` ready messages at once, in order, to nobody's session; from version 2 on, no more
+/// than [`crate::data::limits::RECEIVE_BYTES_MAX`], where the messages of a [`PublishRun`] share its bytes evenly. An `attempt`
+/// that was answered with messages within [`crate::data::limits::ATTEMPT_MEMORY_MS`] is answered with
+/// those of them whose leases are still held under the same fence (with their present deadlines)
+/// and leases nothing new; an answer without messages is not remembered. `lease_ms` 0 shows
+/// messages and leases nothing (delivery count as if granted, fence 0), and is not remembered: a
+/// repeated attempt shows what is ready then. It shows them by their priorities and offsets, whether they are granted alone or not.
+/// A paused queue gives nothing, nor does one with a single active consumer while others have its messages. Answer: `Received`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Receive {
+    /// The queue's namespace.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// 1..=[`crate::data::limits::RECEIVE_MESSAGES_MAX`].
+    pub max_messages: u32,
+    /// `None` = the queue's.
+    pub lease_ms: Option<u64>,
+    /// 1..=[`crate::data::limits::ATTEMPT_ID_BYTES_MAX`] bytes, made by the client.
+    pub attempt: Vec<u8>,
+    /// Where it comes from, for operators. It is remembered with the attempt: for as long as anything is held that this got, if not longer.
+    /// Not known to version 1.
+    pub client: Option<SocketAddr>,
+}
+
+/// Attaches a consumer to a queue, or, for a session that is known, moves it to `owner` with its
+/// leases and takes over all that this command says of it; `QueueIsExclusive` if the queue is another session's, or that of one that has ended,
+/// `InvalidField` if a known session is on another queue, `SessionNotFound` if a later connection of the same process has it already.
+/// Answer: `Attached` with what it holds; [`crate::Event::SessionMoved`] if the owner is another
+/// one now. From now on the queue hands it ready messages while it holds fewer than `prefetch`, in
+/// turn with the queue's other consumers. Bounds are checked in the order of the fields, before the queue is looked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AttachConsumer {
+    /// The queue's namespace.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// The session.
+    pub session: SessionId,
+    /// Who serves it.
+    pub owner: Owner,
+    /// Most unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`].
+    pub prefetch: u32,
+    /// Most bytes of these, at least 1; `None` = any. One message may always be held. Not known to version 1, as is `priority`.
+    pub prefetch_bytes: Option<u64>,
+    /// 1..=[`crate::data::limits::LEASE_MS_MAX`]; `None` = the queue's.
+    pub lease_ms: Option<u64>,
+    /// Who has a higher one comes first while it has room: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above and below 0. With
+    /// another one than before, a session that is known goes to the end of its equals in line.
+    pub priority: i32,
+    /// Where it comes from, for operators. Not known to version 1.
+    pub client: Option<SocketAddr>,
+    /// The queue is made for this session, with default settings: nobody else gets messages from it (`QueueIsExclusive`), and it is deleted when the
+    /// session ends. If it is there already: `QueueExists`. Here a name may begin with [`crate::data::limits::EXCLUSIVE_PREFIX`], with another one behind it. It does not
+    /// matter for a session that is known. Not known to version 1.
+    pub exclusive: bool,
+}
+
+/// Changes a consumer's prefetch; below what it holds, it gets nothing until it settled enough; 0
+/// stops deliveries (used to drain). Not attached with this owner, or in its grace:
+/// `SessionNotFound`. Answer: `Done`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetPrefetch {
+    /// The session.
+    pub session: SessionId,
+    /// Who serves it.
+    pub owner: Owner,
+    /// 0..=[`crate::data::limits::PREFETCH_MAX`].
+    pub prefetch: u32,
+    /// As in [`AttachConsumer`].
+    pub prefetch_bytes: Option<u64>,
+}
+
+/// A consumer's connection ended. `release`: the session ends, what it held goes back at once and
+/// without penalty. Otherwise it gets nothing more and has [`crate::data::limits::SESSION_GRACE_MS`] to
+/// attach again, after which the session ends and what it holds goes back as failed; a single active consumer has no time where
+/// another one is in line. Owner does not match: `SessionNotFound`, nothing changes. In its grace already: it goes on as it was,
+/// unless `release` ends it. Answer: `Done`.
+///
+/// From version 3 on a session that holds more than [`crate::data::limits::DELETED_PER_COMMAND_MAX`] messages gives back only so many, by their
+/// offsets, and stays with a prefetch of 0: `PartlyDeleted`. So it does in each entry when its grace after a goodbye is over, and keeps the
+/// message that it got first to the last.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DetachConsumer {
+    /// The session.
+    pub session: SessionId,
+    /// Who served it.
+    pub owner: Owner,
+    /// Give back without penalty.
+    pub release: bool,
+    /// The client said goodbye. If the session ends by its grace, only the message that it got first counts as failed: the others were
+    /// not begun, and go back without penalty. Not known to version 1.
+    pub in_order: bool,
+}
+
+/// Settles leases, each range on its own. Answer: `Settled` with what was not OK. No range or too
+/// many: `InvalidField`.
+///
+/// A consumer that let leases lapse is heard of by it, whatever becomes of the ranges, and takes its full
+/// share again once all of them are settled. `session` says who that is. Without it, it is the holder of a
+/// lease that is current, and for any other fence whoever let that lapse. There only the last leases are known
+/// that a consumer let lapse and that had one fence after the other, so one may not be heard of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settle {
+    /// The consumer on whose stream it came; one that is not there does not matter. None for a settlement
+    /// by receipt, and before version 2.
+    pub session: Option<SessionId>,
+    /// The ranges, in this order.
+    pub ranges: Vec<SettleRange>,
+}
+
+/// Neighbouring leases with the same fate: `k`-th is `first_offset + k` with `first_fence + k`.
+/// Queue gone or offset never used: `NotFound`. Lease current: done, and the leases that its session got later are renewed. Lease
+/// over and the message not granted again since: an ack and a reject are done, a nack and a release change
+/// nothing and are OK, an extension is `LeaseLost` (in version 1 all are). Granted again, but the last time to
+/// the very consumer that settles it now under an older fence: an ack and a reject are done, too, and its newer
+/// lease ends. Settled for good (ack, reject, or an ordinary give-up through this very fence's nack) under this
+/// fence within [`crate::data::limits::SETTLED_MEMORY_MS`]: `AlreadySettled`; any other fence of a message that
+/// exists or is still remembered: `LeaseLost`; no longer remembered: `NotFound`. So is at once what
+/// left without a settle: given up by expiry, purged. A parked message was settled by what parked
+/// it. Memory is kept in steps of [`crate::data::limits::SETTLED_BUCKET_MS`] and lasts from the end of
+/// the step, so never less than promised. Bounds of range or kind not held: `Invalid`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SettleRange {
+    /// The queue's incarnation.
+    pub queue: QueueId,
+    /// The first offset.
+    pub first_offset: Offset,
+    /// How many, at least 1; a range of 0 or past the largest offset or fence is `Invalid`.
+    pub count: u32,
+    /// The first fence.
+    pub first_fence: Fence,
+    /// What happens to them.
+    pub kind: SettleKind,
+}
+
+/// How a lease ends or goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettleKind {
+    /// Done: the message is removed.
+    Ack,
+    /// Failed: ready again at its old place after `delay_ms` (`None` = the queue's backoff, else
+    /// at once), or given up if that was the last delivery allowed.
+    Nack {
+        /// 0..=[`crate::data::limits::DELAY_MS_MAX`].
+        delay_ms: Option<u64>,
+    },
+    /// Given up now.
+    Reject,
+    /// Back to its old place; this delivery does not count.
+    Release {
+        /// It is ready after so long, 0..=[`crate::data::limits::DELAY_MS_MAX`]; in version 1 at once.
+        delay_ms: u64,
+    },
+    /// The lease ends `lease_ms` from now instead, sooner or later than it did; but never before the end that
+    /// a settlement of something older renewed it to.
+    Extend {
+        /// 1..=[`crate::data::limits::LEASE_MS_MAX`].
+        lease_ms: u64,
+    },
+}
+
+/// Takes messages back from whoever holds them: they are ready again at their old places, and this delivery does not count. A consumer is treated as if
+/// it had let its leases lapse. One command takes back up to [`crate::data::limits::LEASES_ENDED_MAX`] of them, in the order of the queue. Answer: `LeasesEnded`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EndLeases {
+    /// The queue's namespace.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// Who; none: everybody.
+    pub holder: Option<Holder>,
+}
+
+/// Who holds messages.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Holder {
+    /// A consumer.
+    Session(SessionId),
+    /// Who made this attempt to receive.
+    Attempt(Vec<u8>),
+}

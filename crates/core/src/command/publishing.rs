@@ -1,0 +1,180 @@
+//! Commands of producers.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::command::MessageAt;
+use crate::data::id::{MessageId, ProducerId, WallTime};
+use crate::data::limits::DELAY_MS_MAX;
+
+/// Opens a producer. Without a name: a new producer `fresh_id` at epoch 1. With a name that is
+/// known in the namespace: the same id, epoch + 1, which fences the older one; with a name that is
+/// not: as a new one. `TooMany` at the cap, which counts those that remember what they stored, and for names of their own. Asking again with a `fresh_id` that is
+/// already a producer's answers as the first time (a retry), with the last sequence as it is now;
+/// if that producer has another name or namespace: `InvalidField`. A `fresh_id` that already
+/// *opened* an epoch of a named producer answers with that epoch again and raises nothing; the
+/// last [`crate::data::limits::PRODUCER_OPENERS_MAX`] are known. Answer: `Producer`.
+///
+/// A producer that was not used for [`crate::data::limits::PRODUCER_IDLE_MS`] of wall time is forgotten. From version 2 on that is so only without a name: with
+/// one it rests. It keeps only its epoch, its last sequence and *landmarks*: the digests of its first and its last
+/// [`crate::data::limits::PRODUCER_LANDMARKS`] messages. It goes on when it is used again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenProducer {
+    /// The producer's namespace; must exist.
+    pub namespace: String,
+    /// Its name, or none.
+    pub name: Option<String>,
+    /// Random, from the node that took the request.
+    pub fresh_id: ProducerId,
+    /// What must be so, else nothing is opened; only with a name, else `InvalidField`. Whoever asks again is answered as the first time all the
+    /// same. Not known to version 1.
+    pub expected: Option<ProducerPast>,
+}
+
+/// Whether messages were stored under a producer's name. A name that is not known has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProducerPast {
+    /// None was, else `ProducerExists`.
+    New,
+    /// Some were, else `ProducerNotFound`.
+    Known,
+}
+
+/// Forgets a producer with its name: who uses it is told `UnknownProducer`, and the name is new from then on. `NamespaceNotFound`; `ProducerNotFound`.
+/// Answer: `Done`. From version 2 on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeleteProducer {
+    /// The producer's namespace.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+}
+
+/// Stores messages. Per message, in this order: an idempotent producer's check (see
+/// [`ProducerSequence`]), then routing. On the default exchange: key = name of a queue of the
+/// namespace, else `Unroutable`. Only an empty key without `mandatory` (in version 1: any) is
+/// accepted, counted as unroutable, gets an id, and is kept nowhere. On another exchange (`ExchangeNotFound`) a message goes to
+/// each queue that its bindings lead to, once; what reaches none is `Unroutable` with `mandatory`, else accepted and counted so.
+/// All copies have one id and one body. The messages of one publish may pass [`crate::data::limits::ROUTE_STEPS_MAX`] exchanges and queues, each
+/// as often as something leads there, where those of a run count once unless a headers exchange looked at them. One that has no room left
+/// is `TooManyCopies`, and so are all behind it that go to an exchange.
+///
+/// `atomic`: one refusal refuses all, and the answer names each refused message; duplicates count
+/// as accepted; what is not wrong in itself is `BatchRefused`, and a message behind one that is
+/// only unroutable is not called out of sequence for that. Otherwise each message stands alone. A
+/// refused message consumes no sequence and no id. Answer: `Published`. Zero or too many messages:
+/// `InvalidField`. No namespace: `NamespaceNotFound`. A publish of which anything is accepted
+/// counts as use of its producer.
+///
+/// From version 2 on, a message that would make one of its queues hold more than its limit, with all before it that are accepted, is refused in all
+/// of them: `QueueFull`. In a queue that rather gives something up that is so only for a message with a delay, where nothing is ready that could be
+/// given up; and, if it makes dead letters of it, while so many are parked there as it may hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Publish {
+    /// Namespace of producer and queues.
+    pub namespace: String,
+    /// The idempotent producer, or none.
+    pub producer: Option<ProducerSequence>,
+    /// All or nothing.
+    pub atomic: bool,
+    /// The messages, neighbours with the same routing together.
+    pub runs: Vec<PublishRun>,
+    /// A dead letter that is gone when the messages are stored: they take its place. If it is not there any more, or somebody holds it:
+    /// `DeadLetterNotFound`, before anything else. Only together with `atomic` and without a producer. Not known to version 1.
+    pub takes: Option<MessageAt>,
+    /// Makes the publish known again for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
+    /// [`crate::data::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a
+    /// producer and without `takes`, else `InvalidField`. The same again is answered as the first time, as `duplicate`, before its messages are looked at;
+    /// with another digest: `RequestReused`. What is refused is not remembered. While as many are remembered as may be: `TooMany`. Not known to
+    /// version 1.
+    pub request: Option<PublishRequest>,
+}
+
+/// The name of a publish, by which it is known again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PublishRequest {
+    /// A hash of the namespace and the client's id, of 128 bits.
+    pub id: u128,
+    /// Digest of all its messages.
+    pub digest: u64,
+}
+
+/// An idempotent producer's claim: message `k` of the publish has sequence `first_sequence + k`
+/// and digest `digests[k]` (as many digests as messages, else `InvalidField`).
+///
+/// Order of checks per message: producer of that namespace unknown and sequence not 1:
+/// `UnknownProducer` — unknown and sequence 1 too, since ids are handed out by `OpenProducer` and a
+/// forgotten one is not new; older epoch: `ProducerFenced`; epoch never opened: `InvalidField`;
+/// sequence 0: `InvalidField`; next in sequence: accept; seen before and same digest: accepted as
+/// duplicate with the first id; seen before and other digest: `SequenceReused`; seen before but no
+/// longer remembered: duplicate without id (0), or `SequenceReused` if it is a landmark with another digest; a gap: `OutOfSequence` with the expected sequence.
+/// A new epoch goes on with the sequence where the old one stood.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProducerSequence {
+    /// The producer.
+    pub id: ProducerId,
+    /// The epoch that it was opened with.
+    pub epoch: u32,
+    /// Sequence of the first message, from 1.
+    pub first_sequence: u64,
+    /// Digest of each message: its routing, headers, properties and body.
+    pub digests: Vec<u64>,
+    /// What version 1 took for these, if any differs, else empty; from a node that has not heard of version 2 yet, what that takes. A message is
+    /// the same again if one of the two is. Not known to version 1.
+    pub former_digests: Vec<u64>,
+}
+
+/// Neighbouring messages with the same routing, priority and timing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PublishRun {
+    /// The exchange; empty is the default one.
+    pub exchange: String,
+    /// Routing key: on the default exchange the queue's name.
+    pub routing_key: String,
+    /// 0..=[`crate::data::limits::PRIORITY_MAX`], higher is granted first. Out of bounds: `InvalidField`. A message keeps it wherever it
+    /// goes.
+    pub priority: u8,
+    /// How many messages, at least 1.
+    pub count: u32,
+    /// Their stored bytes together, for the counters.
+    pub bytes: u64,
+    /// Refuse what reaches no queue.
+    pub mandatory: bool,
+    /// When they are ready, and for how long. Not known to version 1.
+    pub timing: Timing,
+}
+
+/// When messages are ready, and for how long, by wall time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Timing {
+    /// They expire so long after they are ready for the first time, 1..=[`crate::data::limits::TTL_MS_MAX`] ms, unless their queue's TTL is
+    /// shorter; `None` = as the queue says.
+    pub ttl_ms: Option<u64>,
+    /// They are ready so long after their commit, up to [`crate::data::limits::DELAY_MS_MAX`] ms.
+    pub delay_ms: u64,
+    /// They are ready at this time, or at once where it is past; further ahead than such a delay counts as that. Not together with a delay.
+    pub deliver_at: Option<WallTime>,
+}
+
+/// Removes messages that were published with a delay and still wait for their time. Without a queue all of the namespace are searched; `InvalidField` if
+/// more than [`crate::data::limits::CANCEL_QUEUES_MAX`] have such messages, or for over [`crate::data::limits::CANCELLED_ANYWHERE_MAX`] messages. None or over
+/// [`crate::data::limits::CANCELLED_PER_COMMAND_MAX`]: `InvalidField`. `QueueNotFound`. Answer: `Cancelled`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CancelDelayed {
+    /// The namespace.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: Option<String>,
+    /// Which.
+    pub messages: Vec<MessageId>,
+}
+
+impl Timing {
+    /// When messages are ready that are committed now; none: at once.
+    pub(crate) fn ready_at(&self, now: WallTime) -> Option<WallTime> {
+        let asked = self.deliver_at;
+        let at = asked.unwrap_or_else(|| now.plus_ms(self.delay_ms));
+        let at = at.min(now.plus_ms(DELAY_MS_MAX));
+        (at > now).then_some(at)
+    }
+}

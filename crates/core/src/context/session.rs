@@ -1,0 +1,69 @@
+//! A consumer's session, as the state knows it. `delivery/session.rs` disconnects and ends it.
+
+use alloc::collections::BTreeSet;
+
+use crate::data::id::{Fence, LeaseTime, Offset, SessionId};
+use crate::data::row::SessionRow;
+use crate::data::view::SessionView;
+
+/// The stored part, and what is derived from the queue's leases.
+pub(crate) struct Session {
+    pub(crate) row: SessionRow,
+    /// Messages that it holds.
+    pub(crate) held: u64,
+    /// Their bytes; 0 where it may hold any.
+    pub(crate) held_bytes: u128,
+    /// Where its leases begin.
+    pub(crate) leases: BTreeSet<Offset>,
+    /// The fence that it got last; exact while it holds that.
+    pub(crate) last_fence: Fence,
+}
+
+impl Session {
+    pub(crate) fn new(row: SessionRow) -> Self {
+        Self {
+            row,
+            held: 0,
+            held_bytes: 0,
+            leases: BTreeSet::new(),
+            last_fence: Fence(0),
+        }
+    }
+
+    pub(crate) fn connected(&self) -> bool {
+        self.row.grace_until.is_none()
+    }
+
+    /// How many more messages it may hold. It gets none of them while it holds one that was granted alone.
+    pub(crate) fn room(&self) -> u64 {
+        if !self.connected() {
+            return 0;
+        }
+        let prefetch = u64::from(self.row.prefetch);
+        let most = match self.row.lapse {
+            Some(_) => prefetch.min(1),
+            None => prefetch,
+        };
+        most.saturating_sub(self.held)
+    }
+
+    pub(crate) fn view(&self, session: SessionId) -> SessionView {
+        SessionView {
+            session,
+            queue: self.row.queue,
+            owner: self.row.owner,
+            connected: self.connected(),
+            prefetch: self.row.prefetch,
+            held: self.held,
+            client: self.row.client,
+        }
+    }
+
+    /// When a lease of this session ends, its renewals considered.
+    pub(crate) fn deadline_of(&self, fence: Fence, deadline: LeaseTime) -> LeaseTime {
+        match self.row.renewal {
+            Some(renewal) if fence > renewal.after => deadline.max(renewal.until),
+            _ => deadline,
+        }
+    }
+}

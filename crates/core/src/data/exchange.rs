@@ -1,0 +1,111 @@
+//! Exchanges and bindings as their owners describe them, and the route of a message as it is explained.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// How an exchange chooses among its bindings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ExchangeType {
+    /// Those whose key is the message's.
+    #[default]
+    Direct,
+    /// All of them.
+    Fanout,
+    /// Those whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
+    /// has no word.
+    Topic,
+    /// Those whose header values the message has.
+    Headers,
+}
+
+/// What an owner chooses for an exchange.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExchangeSettings {
+    /// How it chooses among its bindings.
+    pub kind: ExchangeType,
+    /// Name of the exchange that gets what none of its bindings takes; `None` = nobody does.
+    pub alternate_exchange: Option<String>,
+}
+
+/// A rule by which an exchange sends messages on.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Binding {
+    /// Name of the exchange.
+    pub exchange: String,
+    /// Where they go.
+    pub to: Destination,
+    /// Which ones.
+    pub rule: BindingRule,
+}
+
+/// Where a binding leads to.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Destination {
+    /// To the queue of this name.
+    Queue(String),
+    /// To the exchange of this name.
+    Exchange(String),
+}
+
+/// Which messages a binding takes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BindingRule {
+    /// The key, up to [`crate::data::limits::ROUTING_KEY_BYTES_MAX`] bytes; on a topic exchange a pattern, which has at least one word, and
+    /// neither an empty word nor `*` or `#` as a part of one. Other types than these two do not look at it.
+    pub key: String,
+    /// On a headers exchange, and only there: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] of them, each name once and none empty. Kept in
+    /// the order of their names.
+    pub headers: Vec<HeaderMatch>,
+    /// One of these is enough.
+    pub any: bool,
+}
+
+/// A header that a message must have.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HeaderMatch {
+    /// Its name.
+    pub name: String,
+    /// The bytes of its typed value; `None` = whatever that is.
+    pub value: Option<Vec<u8>>,
+}
+
+/// The headers of a message: name, and the bytes of the typed value.
+pub type Headers = Vec<(String, Vec<u8>)>;
+
+/// Reads headers of the messages in an entry. Messages never come into this room, so whoever applies the entry reads them where a
+/// headers exchange asks for them, and must come to the same answer on every node.
+pub trait MessageHeaders {
+    /// Those of an item of the publish at `place` in the entry; none where there is no such message.
+    fn headers(&self, place: u32, item: u32) -> Headers;
+}
+
+/// No message has any headers.
+impl MessageHeaders for () {
+    fn headers(&self, _: u32, _: u32) -> Headers {
+        Headers::new()
+    }
+}
+
+/// The way of a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RouteExplanation {
+    /// Each arrow that it takes, in the order in which it does, up to [`ROUTE_STEPS_TOLD_MAX`] of them.
+    pub steps: Vec<RouteStep>,
+    /// How many there are in all.
+    pub step_count: u64,
+    /// The queues that get it, in the order of their creation, up to as many.
+    pub queues: Vec<String>,
+    /// How many there are in all.
+    pub queue_count: u64,
+}
+
+/// One arrow on the way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteStep {
+    /// The exchange that it begins at; empty for the default one.
+    pub exchange: String,
+    /// Where it leads to.
+    pub to: Destination,
+    /// Why: what the binding takes. None for an alternate exchange, and for the default one, which needs no binding.
+    pub rule: Option<BindingRule>,
+}

@@ -1,0 +1,181 @@
+//! What readers of the state are shown: queues, messages, sessions, exchanges and producers.
+
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::data::exchange::ExchangeType;
+use crate::data::history::Death;
+use crate::data::id::{
+    BodyRef, ExchangeId, JobId, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
+    SessionId, WallTime,
+};
+use crate::data::row::Counters;
+use crate::data::settings::QueueSettings;
+
+/// Where a message is in its life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum MessageState {
+    /// To be granted next.
+    Ready,
+    /// To be ready when it is due.
+    Delayed,
+    /// Leased.
+    InFlight,
+    /// Given up and kept.
+    Parked,
+}
+
+/// A queue, as it is.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueView<'a> {
+    /// Its incarnation.
+    pub id: QueueId,
+    /// Changes of settings, from 1.
+    pub revision: u64,
+    /// Its namespace.
+    pub namespace: &'a str,
+    /// Its name.
+    pub name: &'a str,
+    /// Its settings.
+    pub settings: &'a QueueSettings,
+    /// What came and went.
+    pub counters: &'a Counters,
+    /// Messages ready.
+    pub ready: u64,
+    /// Messages delayed.
+    pub delayed: u64,
+    /// Messages leased.
+    pub in_flight: u64,
+    /// Messages given up and kept; above 0 an operator should look.
+    pub parked: u64,
+    /// Bytes of all these, exact to within a publish.
+    pub bytes: u64,
+    /// Sessions on it, those in their grace included.
+    pub consumers: u64,
+    /// The one of them that gets messages, in a queue with a single active consumer.
+    pub active: Option<SessionId>,
+    /// Offset that the next message gets.
+    pub next_offset: Offset,
+    /// When it was created; none where that was not recorded.
+    pub created_at: Option<WallTime>,
+    /// When the first ready message in the queue was published, whatever its priority.
+    pub oldest_ready: Option<WallTime>,
+    /// Whether a `Receive` gets messages, if any are ready: not from a paused queue, nor beside a single active consumer.
+    pub receivable: bool,
+    /// It was made for one consumer, and ends with it.
+    pub exclusive: bool,
+    /// When it is deleted unless somebody uses it.
+    pub unused_at: Option<LeaseTime>,
+}
+
+/// A message, looked at.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Peeked {
+    /// Its place in the queue.
+    pub offset: Offset,
+    /// Its id.
+    pub message_id: MessageId,
+    /// Its bytes.
+    pub body: BodyRef,
+    /// Where it is in its life.
+    pub state: MessageState,
+    /// How often it was granted.
+    pub delivery_count: u32,
+    /// Death history, oldest first; that of a parked message tells why it was parked.
+    pub deaths: Vec<Death>,
+    /// When it was published.
+    pub published_at: WallTime,
+    /// When a delayed message is ready, or a lease ends.
+    pub due: Option<LeaseTime>,
+    /// When it expires, if it is ready then.
+    pub expires_at: Option<WallTime>,
+    /// The job that sent this dead letter here; it is none any more, unless it is parked.
+    pub redriven_by: Option<JobId>,
+}
+
+/// A consumer's session, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionView {
+    /// Which.
+    pub session: SessionId,
+    /// The queue that it consumes.
+    pub queue: QueueId,
+    /// Who serves it, or last did.
+    pub owner: Owner,
+    /// False during its grace.
+    pub connected: bool,
+    /// Most unsettled deliveries.
+    pub prefetch: u32,
+    /// Unsettled deliveries.
+    pub held: u64,
+    /// Where its client connects from; none where that was not recorded.
+    pub client: Option<SocketAddr>,
+}
+
+/// An exchange, as it is.
+#[derive(Clone, Copy, Debug)]
+pub struct ExchangeView<'a> {
+    /// Its incarnation.
+    pub id: ExchangeId,
+    /// Its name.
+    pub name: &'a str,
+    /// How it chooses among its bindings.
+    pub kind: ExchangeType,
+    /// Name of the exchange that gets what none of them takes.
+    pub alternate_exchange: Option<&'a str>,
+    /// How many bindings it has.
+    pub bindings: u64,
+    /// Messages that were published to it and accepted, and reached no queue.
+    pub unroutable: u64,
+    /// When it was created; none where that was not recorded.
+    pub created_at: Option<WallTime>,
+}
+
+/// Which bindings of a namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindingFilter<'a> {
+    /// All.
+    All,
+    /// Those of an exchange.
+    Of(&'a str),
+    /// Those that lead to a queue.
+    ToQueue(&'a str),
+    /// Those that lead to an exchange.
+    ToExchange(&'a str),
+}
+
+/// A binding's place among all: its exchange, and its number there.
+pub type BindingPlace = (ExchangeId, u64);
+
+/// An idempotent producer, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProducerView {
+    /// Its newest epoch.
+    pub epoch: u32,
+    /// The last sequence stored, 0 at first.
+    pub last_sequence: u64,
+}
+
+/// A producer with a name, as it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NamedProducer<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its id.
+    pub id: ProducerId,
+    /// Its newest epoch.
+    pub epoch: u32,
+    /// The last sequence stored, 0 at first.
+    pub last_sequence: u64,
+    /// When it was last used, rounded down to [`crate::data::limits::PRODUCER_USE_STEP_MS`].
+    pub used_at: WallTime,
+}
+
+/// How much is live.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LiveBodies {
+    /// Messages.
+    pub messages: u64,
+    /// Their bytes, as their publishers stated them.
+    pub bytes: u64,
+}

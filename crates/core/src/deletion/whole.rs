@@ -1,0 +1,107 @@
+//! Removes a queue, a binding or a producer in one go.
+
+use alloc::vec::Vec;
+
+use crate::context::timer::Timer;
+use crate::data::event::{Event, SessionEnd};
+use crate::data::id::{ExchangeId, ProducerId, QueueId, SessionId};
+use crate::data::row::{LabelsOf, RouteTarget, RowKey};
+use crate::queue::Queue;
+use crate::state::State;
+
+impl State {
+    /// Removes a queue with its messages, its consumers and the bindings to it: how many these were.
+    pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
+        self.stop_waiting(id);
+        let bindings = self.remove_bindings_to(id);
+        if let Some(queue) = self.queues.remove(&id) {
+            for session in &queue.group.sessions {
+                self.end_with_queue(*session, &queue);
+            }
+            self.remove_queue(*queue);
+        }
+        bindings
+    }
+
+    fn remove_bindings_to(&mut self, id: QueueId) -> u64 {
+        let to = RouteTarget::Queue(id);
+        let all = self.arrows.bindings_to(to, (ExchangeId(0), 0));
+        let all: Vec<_> = all.collect();
+        for (exchange, number) in &all {
+            self.remove_binding(*exchange, *number);
+        }
+        all.len() as u64
+    }
+
+    /// Ends a session whose queue goes away with all leases.
+    fn end_with_queue(&mut self, id: SessionId, queue: &Queue) {
+        let Some(session) = self.context.sessions.remove(&id) else {
+            return;
+        };
+        if let Some(until) = session.row.grace_until {
+            self.context.timers.remove(&(until, Timer::Grace(id)));
+        }
+        let owner = session.row.owner;
+        for first in session.leases {
+            let lease = queue.group.leases.get(&first);
+            let count = lease.map_or(0, |lease| lease.count);
+            self.tell_lost(id, owner, queue.id, first, count);
+        }
+        self.context.events.push(Event::SessionEnded {
+            session: id,
+            owner,
+            why: SessionEnd::QueueDeleted,
+        });
+    }
+
+    fn remove_queue(&mut self, queue: Queue) {
+        queue.dismantle(&mut self.context);
+        self.labels.remove(&LabelsOf::Queue(queue.id));
+        if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
+            namespace.queues.remove(&*queue.name);
+        }
+        // Those whose parked messages were on their way here wait again.
+        let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();
+        for source in unparking {
+            self.wait_for_target(source);
+        }
+        self.context.events.push(Event::QueueDeleted {
+            queue: queue.id,
+            namespace: queue.namespace.into(),
+            name: queue.name.into(),
+        });
+    }
+
+    pub(crate) fn remove_binding(&mut self, exchange: ExchangeId, number: u64) {
+        let there = self.exchanges.get_mut(&exchange);
+        if let Some(binding) = there.and_then(|exchange| exchange.remove(number)) {
+            self.arrows.remove(exchange, number, binding.to);
+            self.labels.remove(&LabelsOf::Binding(exchange, number));
+            self.binding_count = self.binding_count.saturating_sub(1);
+        }
+    }
+
+    /// Forgets a producer with all that it stored.
+    pub(crate) fn forget_producer(&mut self, id: ProducerId) {
+        let Some(producer) = self.producers.remove(&id) else {
+            return;
+        };
+        if producer.row.rests {
+            self.resting_producers = self.resting_producers.saturating_sub(1);
+        }
+        if producer.row.name.is_some() {
+            self.named_producers = self.named_producers.saturating_sub(1);
+        }
+        self.producer_uses.remove(&(producer.row.used_at, id));
+        if let Some(namespace) = self.namespaces.get_unmarked(&producer.row.namespace) {
+            namespace.producers.remove(&id);
+            if let Some(name) = &producer.row.name {
+                namespace.producer_names.remove(name);
+            }
+        }
+        let chunks: Vec<u64> = producer.chunks.stored_keys();
+        let keys = chunks.into_iter();
+        let keys = keys.map(|chunk| RowKey::ProducerChunk(id, chunk));
+        self.context.gone.extend(keys);
+    }
+}

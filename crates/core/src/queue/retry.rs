@@ -1,0 +1,224 @@
+//! Puts messages back after a delivery that failed or was released, at once or after a backoff. `delivery/retry.rs` decides whether.
+
+use crate::context::ApplyContext;
+use crate::data::digest;
+use crate::data::id::Offset;
+use crate::data::limits::JITTER_OFFSETS;
+use crate::data::row::LeaseRow;
+use crate::data::settings::RetryBackoff;
+use crate::data::version::CAREFUL_DELIVERY;
+use crate::group::settled::fence_minus_offset;
+use crate::queue::Queue;
+
+/// How messages that are not in flight left their last lease; neighbours under one lease range have it in common.
+#[derive(Clone, Copy)]
+pub(crate) struct LastLease {
+    /// How often they were granted, as far as it counts.
+    pub(crate) deliveries: u32,
+    pub(crate) fence_minus_offset: u64,
+}
+
+impl LastLease {
+    /// Of the messages of a lease range that begins at `first`.
+    pub(crate) fn of(first: Offset, lease: &LeaseRow) -> Self {
+        Self {
+            deliveries: lease.delivery_count,
+            fence_minus_offset: fence_minus_offset(lease.first_fence, first),
+        }
+    }
+}
+
+impl Queue {
+    /// What the jitter of a message is drawn by, and up to where its neighbours have the same. In version 1 each had its own.
+    pub(crate) fn jitter_of(&self, at: Offset, context: &ApplyContext) -> Option<(u64, Offset)> {
+        if context.has(CAREFUL_DELIVERY) {
+            let draw = at.0 / JITTER_OFFSETS;
+            let end = draw.saturating_add(1).saturating_mul(JITTER_OFFSETS);
+            return Some((draw, Offset(end)));
+        }
+        let message = self.messages.get(at)?;
+        Some((message.id.0, at.plus(1)))
+    }
+
+    /// Puts messages that are in no state back, to be ready after a delay or now.
+    pub(crate) fn put_back(
+        &mut self,
+        first: Offset,
+        count: u64,
+        last: LastLease,
+        delay_ms: u64,
+        context: &mut ApplyContext,
+    ) {
+        self.remember_lease(first, count, last, context);
+        if delay_ms == 0 {
+            return self.make_ready(first, count, last.deliveries, context);
+        }
+        let due = context.lease_now.plus_ms(delay_ms);
+        self.group.delay(first, count, due, context);
+    }
+
+    /// Puts the messages of a lease range back that was given up unused: ready after a delay or now, and not counted.
+    pub(crate) fn take_back(
+        &mut self,
+        first: Offset,
+        lease: &LeaseRow,
+        delay_ms: u64,
+        context: &mut ApplyContext,
+    ) {
+        let mut last = LastLease::of(first, lease);
+        last.deliveries = last.deliveries.saturating_sub(1);
+        self.put_back(first, u64::from(lease.count), last, delay_ms, context);
+    }
+
+    /// Remembers of messages that stay in the queue how their last lease was.
+    pub(crate) fn remember_lease(
+        &mut self,
+        first: Offset,
+        count: u64,
+        last: LastLease,
+        context: &ApplyContext,
+    ) {
+        if last.deliveries > 0 {
+            self.group.returned.insert(first, count, last.deliveries);
+        }
+        if context.has(CAREFUL_DELIVERY) {
+            self.group
+                .left
+                .insert(first, count, last.fence_minus_offset);
+        }
+    }
+
+    /// After how many deliveries a message is granted alone.
+    pub(crate) fn deliveries_shared(&self, context: &ApplyContext) -> u32 {
+        if context.has(CAREFUL_DELIVERY) {
+            self.settings.deliveries_shared()
+        } else {
+            u32::MAX
+        }
+    }
+}
+
+impl RetryBackoff {
+    /// Whether a message waits after delivery `delivery_count` of it failed.
+    pub(crate) fn waits_after(&self, delivery_count: u32) -> bool {
+        self.base_ms > 0 && !(self.first_at_once && delivery_count <= 1)
+    }
+
+    /// The delay after delivery `delivery_count` (from 1) of a message failed, in ms. Those with an equal `draw` have equal jitter.
+    #[must_use]
+    pub fn delay_ms(&self, delivery_count: u32, hash_seed: u64, draw: u64) -> u64 {
+        if !self.waits_after(delivery_count) {
+            return 0;
+        }
+        let delay = self.delay_before_jitter_ms(delivery_count - u32::from(self.first_at_once));
+        let jitter = u128::from(delay) * u128::from(self.jitter_percent.min(100)) / 100;
+        let jitter = u64::try_from(jitter).unwrap_or(delay);
+        let hash = digest::word(digest::word(0, hash_seed), draw);
+        delay - hash % jitter.saturating_add(1)
+    }
+
+    /// Grows with 32 bits behind the point, so that small delays grow by small factors too.
+    fn delay_before_jitter_ms(&self, delivery_count: u32) -> u64 {
+        let max = u128::from(self.max_ms) << 32;
+        let mut delay = (u128::from(self.base_ms) << 32).min(max);
+        let next = |delay: u128| (delay * u128::from(self.factor_percent) / 100).min(max);
+        // Ends early: a factor above 1 reaches the longest delay soon, and 1 changes nothing.
+        for _ in 1..delivery_count {
+            let grown = next(delay);
+            if grown == delay {
+                break;
+            }
+            delay = grown;
+        }
+        u64::try_from(delay >> 32).unwrap_or(self.max_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::vec;
+
+    use super::*;
+    use crate::command::SettleKind;
+    use crate::data::row::{Row, RowKey};
+    use crate::data::settings::QueueSettings;
+    use crate::stories::script::*;
+    use crate::{SessionId, limits};
+
+    const DOUBLING: RetryBackoff = RetryBackoff {
+        base_ms: 100,
+        factor_percent: 200,
+        max_ms: 1_000,
+        jitter_percent: 0,
+        first_at_once: false,
+    };
+
+    #[test]
+    fn delays_grow_up_to_the_longest() {
+        let delay = |n| DOUBLING.delay_ms(n, 7, 1);
+        assert_eq!(
+            [1, 2, 3, 4, 5, u32::MAX].map(delay),
+            [100, 200, 400, 800, 1_000, 1_000]
+        );
+        let slow = RetryBackoff {
+            base_ms: 1,
+            factor_percent: 101,
+            ..DOUBLING
+        };
+        assert_eq!(slow.delay_ms(71, 7, 1), 2);
+        let longest = RetryBackoff {
+            base_ms: limits::DELAY_MS_MAX,
+            factor_percent: 10_000,
+            max_ms: limits::DELAY_MS_MAX,
+            jitter_percent: 0,
+            first_at_once: false,
+        };
+        assert_eq!(longest.delay_ms(u32::MAX, 7, 1), limits::DELAY_MS_MAX);
+    }
+
+    #[test]
+    fn the_first_retry_may_come_at_once() {
+        let backoff = RetryBackoff {
+            first_at_once: true,
+            ..DOUBLING
+        };
+        let delay = |n| backoff.delay_ms(n, 7, 1);
+        assert_eq!([1, 2, 3, 9].map(delay), [0, 100, 200, 1_000]);
+        let none = |n| RetryBackoff::NO_WAIT.delay_ms(n, 7, 1);
+        assert_eq!([1, 2, 9].map(none), [0, 0, 0]);
+    }
+
+    #[test]
+    fn jitter_takes_off_up_to_its_share_and_differs() {
+        let backoff = RetryBackoff {
+            jitter_percent: 50,
+            ..DOUBLING
+        };
+        let delays = (1..100).map(|draw| backoff.delay_ms(1, 7, draw));
+        let delays: alloc::collections::BTreeSet<u64> = delays.collect();
+        assert!(delays.iter().all(|delay| (50..=100).contains(delay)));
+        assert!(delays.len() > 30);
+    }
+
+    #[test]
+    fn what_fails_together_comes_back_in_few_pieces() {
+        let mut script = Script::newest();
+        script.run(create("q", QueueSettings::default()));
+        script.run(attach("q", 1, limits::PREFETCH_MAX));
+        script.run(publish("q", 1_000));
+        script.run(publish("q", 1_000));
+        let nack = SettleKind::Nack { delay_ms: None };
+        script.settle(vec![range(0, 2_000, 1, nack)]);
+        assert_eq!(script.state.held(SessionId(1)).len(), 2);
+        script.settle(vec![range(0, 2_000, 2_001, nack)]);
+        assert_eq!(script.counts("q"), [0, 2_000, 0, 0]);
+        let rows = script.state.rows();
+        let spans = rows.iter().filter_map(|row| match row {
+            (RowKey::DelayedSpans(..), Row::Spans(spans)) => Some(spans.len()),
+            _ => None,
+        });
+        assert_eq!(spans.sum::<usize>(), 8);
+        let delay = script.state.next_deadline().unwrap().0;
+        assert!((750..1_000).contains(&delay), "{delay}");
+    }
+}
