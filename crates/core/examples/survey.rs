@@ -8,7 +8,7 @@ use ticketrail_core::command::{Bootstrap, CreateQueue, Publish, PublishRun, Rece
 use ticketrail_core::{Command, Entry, QueueSettings, Stamps, State};
 
 /// What the checkpoint's worker asks for at a time.
-const STEPS: usize = 256;
+const LOOKS: usize = 256;
 
 fn main() {
     look("10 M in batches of 200", &filled(1, 50_000, 200, false));
@@ -26,7 +26,7 @@ fn look(what: &str, state: &State) {
     let mut at = Some(ticketrail_core::SurveyCursor::default());
     while let Some(from) = at {
         let start = Instant::now();
-        at = state.survey(from, STEPS, &mut |run| {
+        at = state.survey(from, LOOKS, &mut |run| {
             runs += 1;
             messages += u64::from(run.count);
         });

@@ -1,7 +1,7 @@
 //! What the broker is: its types and its pure state machine.
 //!
 //! Every node feeds the same committed log entries to [`State::apply`] and must come to the same
-//! state, the same answers and the same digest. So this room has no IO, no clock, no randomness,
+//! state, the same answers and the same digest. So this crate has no IO, no clock, no randomness,
 //! no threads and no hash maps with a random seed; it is `no_std`, and the compiler holds that
 //! wall. Message bodies never come in: the state refers to them by their place in the log
 //! ([`BodyRef`]).

@@ -22,7 +22,7 @@ impl Copies {
     pub(super) fn new(place: u32) -> Self {
         Self {
             place,
-            left: limits::ROUTE_STEPS_MAX,
+            left: limits::ROUTE_HOPS_MAX,
             is_counted: false,
         }
     }
@@ -65,7 +65,7 @@ impl Model {
         };
         if steps > copies.left {
             copies.left = 0;
-            let limit = limits::ROUTE_STEPS_MAX as u64;
+            let limit = limits::ROUTE_HOPS_MAX as u64;
             return Err(Rejection::TooManyCopies { limit });
         }
         copies.left -= steps;

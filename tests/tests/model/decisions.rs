@@ -177,10 +177,9 @@ fn the_limits_of_the_core_are_those_of_the_release() {
     if release.wants_fixture("limits") {
         fs::write(release.fixture("limits"), now.join("\n") + "\n").unwrap();
     }
-    for line in fs::read_to_string(release.fixture("limits"))
-        .unwrap()
-        .lines()
-    {
+    let released = fs::read_to_string(release.fixture("limits")).unwrap();
+    // Names may change; the fixture of a release does not.
+    for line in released.replace("ROUTE_STEPS_", "ROUTE_HOPS_").lines() {
         assert!(
             now.contains(&line),
             "release {} has `{line}`: {ADVICE}",

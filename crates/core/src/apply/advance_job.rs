@@ -24,18 +24,18 @@ struct Step {
     queue_name: String,
     end: Offset,
     task: JobTask,
-    routes: RouteSteps,
+    routes: RouteHops,
 }
 
 /// Exchanges and queues that the letters of one command may still pass.
-pub(super) struct RouteSteps(usize);
+pub(super) struct RouteHops(usize);
 
 /// What became of a letter.
 enum Done {
     Moved,
     /// It is not there, somebody holds it, or it has nowhere to go.
     Left,
-    /// A queue of this name has no room.
+    /// A queue of this name has no capacity.
     Waits(String),
 }
 
@@ -63,7 +63,7 @@ impl State {
             queue_name: job.queue_name.clone(),
             end: job.end,
             task: job.task.clone(),
-            routes: RouteSteps::new(),
+            routes: RouteHops::new(),
         };
         let (mut moved, mut left, mut waits) = (0, 0, None);
         for letter in &command.letters {
@@ -178,7 +178,7 @@ impl State {
         namespace: &str,
         to: &DeadLetter,
         letter: &Letter,
-        steps: &mut RouteSteps,
+        hops: &mut RouteHops,
     ) -> Route {
         if let Some(name) = to.to_queue() {
             let queue = self.find_queue(namespace, name).ok();
@@ -195,15 +195,15 @@ impl State {
             exchange,
             key,
             &mut headers,
-            steps.0,
+            hops.0,
             |_, _| {},
         ) {
             Some(routed) => {
-                steps.0 = steps.0.saturating_sub(routed.steps);
+                hops.0 = hops.0.saturating_sub(routed.hops);
                 Route::To(routed.queues)
             }
             // One that reaches too many by itself reaches none.
-            None if steps.0 >= limits::ROUTE_STEPS_MAX => Route::To(Vec::new()),
+            None if hops.0 >= limits::ROUTE_HOPS_MAX => Route::To(Vec::new()),
             None => Route::Later,
         }
     }
@@ -281,9 +281,9 @@ impl State {
     }
 }
 
-impl RouteSteps {
+impl RouteHops {
     pub(super) fn new() -> Self {
-        Self(limits::ROUTE_STEPS_MAX)
+        Self(limits::ROUTE_HOPS_MAX)
     }
 }
 

@@ -69,15 +69,15 @@ impl State {
             Err(Rejection::QueueNotFound { .. }) => {}
             Err(rejection) => return Err(rejection),
         }
-        self.check_room_for_queue()?;
-        self.check_room_for_session()?;
+        self.check_queue_count()?;
+        self.check_session_count()?;
         let settings = QueueSettings::default();
         let owner = Some(command.session);
         let queue = self.add_queue(&command.namespace, &command.queue, settings, owner);
         self.add_session(queue, command)
     }
 
-    fn check_room_for_session(&self) -> Result<(), Rejection> {
+    fn check_session_count(&self) -> Result<(), Rejection> {
         if self.context.sessions.len() < limits::SESSIONS_MAX {
             return Ok(());
         }
@@ -88,7 +88,7 @@ impl State {
     }
 
     fn add_session(&mut self, queue: QueueId, command: &AttachConsumer) -> Answer {
-        self.check_room_for_session()?;
+        self.check_session_count()?;
         let session = Session::new(SessionRow {
             queue,
             owner: command.owner,

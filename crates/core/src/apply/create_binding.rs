@@ -34,7 +34,7 @@ impl State {
         let to = binding.to;
         if let Some(exchange) = self.exchanges.get_mut(&id) {
             let number = exchange.add(binding);
-            self.arrows.add(id, number, to);
+            self.edges.add(id, number, to);
             self.binding_count = self.binding_count.saturating_add(1);
         }
         Ok(Outcome::Declared { created: true })
@@ -51,7 +51,7 @@ impl State {
 
     /// A message that an exchange sends to another one must not come back to it.
     pub(super) fn check_way(&self, from: ExchangeId, to: ExchangeId) -> Result<(), Rejection> {
-        let Some(way_back) = self.arrows.way(to, from) else {
+        let Some(way_back) = self.edges.way(to, from) else {
             return Ok(());
         };
         let exchanges = way_back.iter().filter_map(|id| self.exchanges.get(id));

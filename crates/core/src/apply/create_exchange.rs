@@ -42,7 +42,7 @@ impl State {
             created_at: self.creation_time(),
         };
         self.exchanges.insert(id, Exchange::new(row));
-        self.arrows.add_alternate(id, alternate);
+        self.edges.add_alternate(id, alternate);
         if let Some(namespace) = self.namespaces.get_unmarked(namespace) {
             namespace.exchanges.insert(exchange.clone(), id);
         }

@@ -26,7 +26,7 @@ impl State {
             Err(Rejection::QueueNotFound { .. }) => {}
             Err(rejection) => return Err(rejection),
         }
-        self.check_room_for_queue()?;
+        self.check_queue_count()?;
         let id = self.add_queue(&command.namespace, &command.queue, settings, None);
         Ok(Outcome::Queue {
             id,
@@ -60,7 +60,7 @@ impl State {
     }
 
     /// Whether there may be one queue more.
-    pub(super) fn check_room_for_queue(&self) -> Result<(), Rejection> {
+    pub(super) fn check_queue_count(&self) -> Result<(), Rejection> {
         if self.queues.len() < limits::QUEUES_MAX {
             return Ok(());
         }

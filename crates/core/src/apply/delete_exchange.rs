@@ -15,7 +15,7 @@ impl State {
         let id = self.find_exchange(&command.namespace, &command.exchange)?;
         let there = self.exchanges.get(&id);
         let bindings = there.map_or(0, |exchange| exchange.bindings.len() as u64);
-        let by = self.arrows.sources(id).take(IN_USE_TOLD_MAX);
+        let by = self.edges.sources(id).take(IN_USE_TOLD_MAX);
         let by = by.filter_map(|source| self.exchanges.get(&source));
         let by: Vec<_> = by.map(|source| source.row.name.clone()).collect();
         if !by.is_empty() || (bindings > 0 && !command.with_bindings) {
@@ -32,9 +32,9 @@ impl State {
         let Some(exchange) = self.exchanges.remove(&id) else {
             return;
         };
-        self.arrows.remove_alternate(id, exchange.row.alternate);
+        self.edges.remove_alternate(id, exchange.row.alternate);
         for (number, binding) in exchange.bindings.iter() {
-            self.arrows.remove(id, *number, binding.to);
+            self.edges.remove(id, *number, binding.to);
             self.labels.remove(&LabelsOf::Binding(id, *number));
         }
         self.labels.remove(&LabelsOf::Exchange(id));

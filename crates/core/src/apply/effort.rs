@@ -120,7 +120,7 @@ impl State {
                 };
                 effort += self
                     .effort_to_put(&routed.queues, alike)
-                    .max(routed.steps as u64);
+                    .max(routed.hops as u64);
                 item += alike;
             }
         }
@@ -159,7 +159,7 @@ impl State {
     fn effort_to_delete(&self, queue: &Queue) -> u64 {
         let group = &queue.group;
         let bindings = self
-            .arrows
+            .edges
             .bindings_to(RouteTarget::Queue(queue.id), (ExchangeId(0), 0));
         let others =
             bindings.take(COUNTED_MAX).count() + group.sessions.len() + group.attempts.len();
@@ -168,7 +168,7 @@ impl State {
 
     fn effort_to_find_cycle(&self, namespace: &str, exchange: &str) -> u64 {
         let id = self.find_exchange(namespace, exchange);
-        id.map_or(0, |id| self.arrows.looks_for_way(id, COUNTED_MAX) as u64)
+        id.map_or(0, |id| self.edges.looks_for_way(id, COUNTED_MAX) as u64)
     }
 
     fn held_count(&self, id: SessionId) -> u64 {

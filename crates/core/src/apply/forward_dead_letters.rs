@@ -1,7 +1,7 @@
 //! `ForwardDeadLetters`.
 
 use super::Answer;
-use super::advance_job::{Route, RouteSteps, check_letters};
+use super::advance_job::{Route, RouteHops, check_letters};
 use crate::command::{ForwardDeadLetters, Letter};
 use crate::data::event::GivenUp;
 use crate::data::outcome::Outcome;
@@ -13,9 +13,9 @@ impl State {
     pub(super) fn forward_dead_letters(&mut self, command: &ForwardDeadLetters) -> Answer {
         check_letters(&command.letters)?;
         let (mut moved, mut left) = (0, 0);
-        let mut steps = RouteSteps::new();
+        let mut hops = RouteHops::new();
         for letter in &command.letters {
-            if self.forward(letter, &mut steps) {
+            if self.forward(letter, &mut hops) {
                 moved += 1;
             } else {
                 left += 1;
@@ -25,7 +25,7 @@ impl State {
     }
 
     /// Sends a parked dead letter to the queues that its exchange leads to. False if it stays.
-    fn forward(&mut self, letter: &Letter, steps: &mut RouteSteps) -> bool {
+    fn forward(&mut self, letter: &Letter, hops: &mut RouteHops) -> bool {
         let at = letter.at;
         let Some(queue) = self.queues.get(&at.queue) else {
             return false;
@@ -35,7 +35,7 @@ impl State {
         let (Some(target), Some(LetterState::Parked(row))) = (target, queue.letter(&at)) else {
             return false;
         };
-        let route = self.letter_route(&queue.namespace, target, letter, steps);
+        let route = self.letter_route(&queue.namespace, target, letter, hops);
         let Route::To(mut targets) = route else {
             return false;
         };

@@ -10,7 +10,7 @@ use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ProducerRow;
 use crate::data::version::LASTING_NAMES;
 use crate::state::State;
-use crate::state::producer::{Producer, use_step};
+use crate::state::producer::{Producer, rounded_use};
 
 impl State {
     pub(super) fn open_producer(&mut self, command: &OpenProducer) -> Answer {
@@ -116,7 +116,7 @@ impl State {
 
     fn add_producer(&mut self, command: &OpenProducer) {
         let id = command.fresh_id;
-        let used_at = use_step(self.context.wall_now);
+        let used_at = rounded_use(self.context.wall_now);
         let producer = Producer::new(ProducerRow {
             namespace: command.namespace.clone(),
             name: command.name.clone(),
@@ -143,7 +143,7 @@ impl State {
 
     /// Notes that a producer was used now.
     pub(super) fn use_producer(&mut self, id: ProducerId) {
-        let now = use_step(self.context.wall_now);
+        let now = rounded_use(self.context.wall_now);
         let Some(producer) = self.producers.get_unmarked(&id) else {
             return;
         };

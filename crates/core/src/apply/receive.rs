@@ -10,7 +10,7 @@ use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
-use crate::queue::credit::Room;
+use crate::queue::credit::Credit;
 use crate::state::State;
 
 impl State {
@@ -51,11 +51,11 @@ impl State {
             let max = max.min(queue.allowed(now));
             let deadline = now.plus_ms(lease_ms);
             let turn = queue.group.begin_receive();
-            let mut room = match context.has(CAREFUL_DELIVERY) {
-                true => Room::in_an_answer(turn, max),
-                false => Room::of(turn, max),
+            let mut credit = match context.has(CAREFUL_DELIVERY) {
+                true => Credit::in_an_answer(turn, max),
+                false => Credit::of(turn, max),
             };
-            while let Some(grant) = queue.grant_front(&mut room, deadline, None, context) {
+            while let Some(grant) = queue.grant_front(&mut credit, deadline, None, context) {
                 grants.push(grant);
             }
             let group = &mut queue.group;

@@ -37,7 +37,7 @@ impl State {
                 next = JobPlace::default();
             }
         }
-        self.make_room_for_job()?;
+        self.forget_a_job_if_too_many()?;
         if let JobTask::Undo { job } = command.task {
             // It would go on sending what is taken back behind it.
             self.set_job_state(job, JobState::Cancelled);
@@ -94,7 +94,7 @@ impl State {
     }
 
     /// Forgets the oldest job that has ended, where there are as many as may be.
-    fn make_room_for_job(&mut self) -> Result<(), Rejection> {
+    fn forget_a_job_if_too_many(&mut self) -> Result<(), Rejection> {
         if self.jobs.len() < limits::JOBS_MAX {
             return Ok(());
         }

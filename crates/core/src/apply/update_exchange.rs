@@ -16,13 +16,13 @@ impl State {
             return Ok(Outcome::Done);
         }
         // The way that it has now must not count.
-        self.arrows.remove_alternate(id, before);
+        self.edges.remove_alternate(id, before);
         let checked = alternate.map_or(Ok(()), |alternate| self.check_way(id, alternate));
         if checked.is_err() {
-            self.arrows.add_alternate(id, before);
+            self.edges.add_alternate(id, before);
         }
         checked?;
-        self.arrows.add_alternate(id, alternate);
+        self.edges.add_alternate(id, alternate);
         if let Some(exchange) = self.exchanges.get_mut(&id) {
             exchange.row.alternate = alternate;
         }

@@ -61,7 +61,7 @@ impl State {
         if other_target {
             self.wait_for_target(id);
         }
-        // What waits for room here may have it now.
+        // What waits for capacity here may have it now.
         self.see_to_limit(id);
         Ok(Outcome::Queue {
             id,

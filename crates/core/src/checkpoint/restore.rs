@@ -310,7 +310,7 @@ fn index_exchange(state: &mut State, id: ExchangeId) -> bool {
     };
     let is_alone = namespace.exchanges.insert(name, id).is_none();
     let has_alternate = alternate.is_none_or(|to| state.exchanges.get(&to).is_some());
-    state.arrows.add_alternate(id, alternate);
+    state.edges.add_alternate(id, alternate);
     is_alone && has_alternate
 }
 
@@ -323,7 +323,7 @@ fn put_binding(state: &mut State, id: ExchangeId, number: u64, binding: BindingR
     let Some(exchange) = state.exchanges.get_unmarked(&id).filter(|_| is_there) else {
         return false;
     };
-    state.arrows.add(id, number, to);
+    state.edges.add(id, number, to);
     state.binding_count = state.binding_count.saturating_add(1);
     exchange.load(number, binding)
 }

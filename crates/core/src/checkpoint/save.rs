@@ -70,13 +70,13 @@ impl State {
         rows_max: usize,
         mut tell: impl FnMut(RowKey, Option<Row>),
     ) -> bool {
-        // What is gone may have come again, so nothing else has room before all of that is told.
+        // What is gone may have come again, so nothing else is told before all of that.
         let all_gone = &mut self.context.gone;
         let gone = match all_gone.len().saturating_sub(rows_max) {
             0 => core::mem::take(all_gone),
             later => all_gone.split_off(later),
         };
-        let room = &mut (rows_max - gone.len());
+        let rows_left = &mut (rows_max - gone.len());
         let mut gone: BTreeSet<RowKey> = gone.into_iter().collect();
         let mut tell_new = |key: RowKey, row| {
             if !gone.is_empty() {
@@ -84,36 +84,38 @@ impl State {
             }
             tell(key, row);
         };
-        self.namespaces.drain_dirty(room, |name, namespace| {
+        self.namespaces.drain_dirty(rows_left, |name, namespace| {
             let row = namespace.map(|namespace| Row::Namespace(namespace.row));
             tell_new(RowKey::Namespace(name.clone()), row);
         });
-        self.drain_producers(room, &mut tell_new);
-        self.drain_exchanges(room, &mut tell_new);
-        self.labels.drain_changes(room, &mut tell_new);
-        self.context.sessions.drain_dirty(room, |id, session| {
+        self.drain_producers(rows_left, &mut tell_new);
+        self.drain_exchanges(rows_left, &mut tell_new);
+        self.labels.drain_changes(rows_left, &mut tell_new);
+        self.context.sessions.drain_dirty(rows_left, |id, session| {
             let row = session.map(|session| Row::Session(session.row));
             tell_new(RowKey::Session(*id), row);
         });
-        self.nodes.drain_dirty(room, |id, node| {
+        self.nodes.drain_dirty(rows_left, |id, node| {
             tell_new(RowKey::Node(*id), node.map(|node| Row::Node(*node)));
         });
-        self.jobs.drain_dirty(room, |id, job| {
+        self.jobs.drain_dirty(rows_left, |id, job| {
             tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));
         });
-        self.requests.chunks.drain_dirty(room, |chunk, requests| {
-            let row = requests.map(|requests| Row::Requests(requests.clone()));
-            tell_new(RowKey::Requests(*chunk), row);
-        });
-        while *room > 0
+        self.requests
+            .chunks
+            .drain_dirty(rows_left, |chunk, requests| {
+                let row = requests.map(|requests| Row::Requests(requests.clone()));
+                tell_new(RowKey::Requests(*chunk), row);
+            });
+        while *rows_left > 0
             && let Some(id) = self.context.dirty.first()
         {
             let queue = self.queues.get_mut(id);
-            if queue.is_none_or(|queue| queue.drain_changes(room, &mut tell_new)) {
+            if queue.is_none_or(|queue| queue.drain_changes(rows_left, &mut tell_new)) {
                 self.context.dirty.pop_first();
             }
         }
-        let is_all = *room > 0;
+        let is_all = *rows_left > 0;
         if is_all && core::mem::take(&mut self.meta_dirty) {
             tell_new(RowKey::Meta, Some(self.meta_row()));
         }
@@ -122,18 +124,22 @@ impl State {
     }
 
     /// Chunks are found by their producer, so that stays changed until they are told.
-    fn drain_producers(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+    fn drain_producers(
+        &mut self,
+        rows_left: &mut usize,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
         while let Some(id) = self.producers.first_dirty() {
             if let Some(producer) = self.producers.get_unmarked(&id) {
-                producer.chunks.drain_dirty(room, |chunk, stored| {
+                producer.chunks.drain_dirty(rows_left, |chunk, stored| {
                     let row = stored.map(|stored| Row::ProducerChunk(stored.clone()));
                     tell(RowKey::ProducerChunk(id, *chunk), row);
                 });
             }
-            if *room == 0 {
+            if *rows_left == 0 {
                 return;
             }
-            *room -= 1;
+            *rows_left -= 1;
             self.producers.drain_dirty(&mut 1, |_, producer| {
                 let row = producer.map(|producer| Row::Producer(producer.row.clone()));
                 tell(RowKey::Producer(id), row);
@@ -142,18 +148,22 @@ impl State {
     }
 
     /// The same with bindings and their exchange.
-    fn drain_exchanges(&mut self, room: &mut usize, tell: &mut dyn FnMut(RowKey, Option<Row>)) {
+    fn drain_exchanges(
+        &mut self,
+        rows_left: &mut usize,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
         while let Some(id) = self.exchanges.first_dirty() {
             if let Some(exchange) = self.exchanges.get_unmarked(&id) {
-                exchange.bindings.drain_dirty(room, |number, binding| {
+                exchange.bindings.drain_dirty(rows_left, |number, binding| {
                     let row = binding.map(|binding| Row::Binding(binding.clone()));
                     tell(RowKey::Binding(id, *number), row);
                 });
             }
-            if *room == 0 {
+            if *rows_left == 0 {
                 return;
             }
-            *room -= 1;
+            *rows_left -= 1;
             self.exchanges.drain_dirty(&mut 1, |_, exchange| {
                 let row = exchange.map(|exchange| Row::Exchange(exchange.row.clone()));
                 tell(RowKey::Exchange(id), row);

@@ -163,14 +163,14 @@ impl Deadlines {
     /// Calls `each` with every row that changed since the last time, and what it is now.
     pub(crate) fn drain_dirty(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         each: impl FnMut(Offset, Option<Vec<StoredSpan>>),
     ) {
         let Some(inner) = &mut self.0 else {
             return;
         };
-        inner.spans.chunks.drain_dirty(room, each);
-        if inner.spans.len() == 0 && *room > 0 {
+        inner.spans.chunks.drain_dirty(rows_left, each);
+        if inner.spans.len() == 0 && *rows_left > 0 {
             self.0 = None;
         }
     }

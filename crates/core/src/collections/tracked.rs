@@ -170,16 +170,20 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         Some(key.clone())
     }
 
-    /// Calls `each` with every changed key and its present value, and forgets these changes. Each takes 1 of `room`: where some of that is
+    /// Calls `each` with every changed key and its present value, and forgets these changes. Each takes 1 of `rows_left`: where some of that is
     /// left, these were all.
-    pub(crate) fn drain_dirty(&mut self, room: &mut usize, mut each: impl FnMut(&K, Option<&V>)) {
+    pub(crate) fn drain_dirty(
+        &mut self,
+        rows_left: &mut usize,
+        mut each: impl FnMut(&K, Option<&V>),
+    ) {
         let Some(inner) = &mut self.0 else {
             return;
         };
-        while *room > 0
+        while *rows_left > 0
             && let Some((key, _)) = inner.dirty.pop_first()
         {
-            *room -= 1;
+            *rows_left -= 1;
             each(&key, inner.map.get(&key));
         }
         if inner.dirty.len() > 0 {

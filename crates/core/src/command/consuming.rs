@@ -53,7 +53,7 @@ pub struct AttachConsumer {
     pub prefetch_bytes: Option<u64>,
     /// 1..=[`crate::data::limits::LEASE_MS_MAX`]; `None` = the queue's.
     pub lease_ms: Option<u64>,
-    /// Who has a higher one comes first while it has room: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above and below 0. With
+    /// Who has a higher one comes first while it has credit: up to [`crate::data::limits::CONSUMER_PRIORITY_MAX`] above and below 0. With
     /// another one than before, a session that is known goes to the end of its equals in line.
     pub priority: i32,
     /// Where it comes from, for operators. Not known to version 1.

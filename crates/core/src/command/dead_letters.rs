@@ -10,7 +10,7 @@ use crate::data::settings::Rate;
 
 /// Sends dead letters on that are parked because their target is an exchange: they know neither key nor headers, which somebody has read
 /// for them. Each one that is parked and whose queue still has such a target goes to all queues that the exchange leads to, with one line of history
-/// more, or stays: where it leads to none, or one of them has no room. One whose last consumer is longer ago than its last visit to such a queue is
+/// more, or stays: where it leads to none, or one of them has no capacity. One whose last consumer is longer ago than its last visit to such a queue is
 /// not sent there again; if that leaves none, it is dropped: see [`crate::History::round`]. Up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`], else
 /// `InvalidField`. Answer: `Moved`. Like all that follows up to exchanges only from version 2 on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,11 +61,11 @@ pub struct StartJob {
 
 /// Does a part of a job: `letters`, in their order, up to [`crate::data::limits::MOVED_PER_COMMAND_MAX`]. It must be running and stand at `from`, else
 /// `JobElsewhere`: another one did this part already. A letter is left alone that is not there any more, that somebody holds, or that has nowhere to go.
-/// One whose target has no room ends the step, and the job goes on there. Answer: `Moved`.
+/// One whose target has no capacity ends the step, and the job goes on there. Answer: `Moved`.
 ///
 /// * Redriven letters go to the end of the queue that gave them up last, or to where the job says, and keep their history; what is parked and has no
 ///   other place to go is ready again in its old one, as if it had never been granted, with a history. They count as new for everything else. In a
-///   queue that gives up the oldest messages to keep its limit it waits for room, or it would be the first to go.
+///   queue that gives up the oldest messages to keep its limit it waits for capacity, or it would be the first to go.
 /// * Deleted ones are gone.
 /// * An undo takes those back that the other job moved and that were never granted since: to the end of its queue, or parked as they were.
 #[derive(Clone, Debug, PartialEq, Eq)]

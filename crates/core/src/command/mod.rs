@@ -24,7 +24,7 @@
 //!   [`crate::data::settings::Overflow`]. Each of them, by its id, as often as it holds too much and more than one message is ready: the first one in the
 //!   queue of the lowest priority. All together [`crate::data::limits::SHED_PER_ENTRY_MAX`] in an entry. Then queues hand out again, and so on
 //!   until none holds too much. What they hold are all messages but parked ones.
-//! * A queue with a limit has room for a dead letter, also for one that somebody sends, while it holds less: however large that letter is. So none
+//! * A queue with a limit has capacity for a dead letter, also for one that somebody sends, while it holds less: however large that letter is. So none
 //!   waits behind one that is larger than what is free.
 //! * A queue with a `rate` has a store of deliveries. It gains so many with the lease time, up to what
 //!   [`crate::data::limits::RATE_BURST_MS`] bring, but at least one; a new one is full, and so is that of a rate that was just changed. A grant takes one,
@@ -34,7 +34,7 @@
 //!   those that are connected and hold less than their prefetch. Whoever becomes able to take
 //!   messages goes to its end. The first in line gets up to [`crate::data::limits::ROUND_ROBIN_QUANTUM`]
 //!   messages, and goes to the end if it can take more; who is alone in line gets all in one go.
-//! * From version 2 on, who let leases lapse has room for one message, and gets it only while nobody else is
+//! * From version 2 on, who let leases lapse has credit for one message, and gets it only while nobody else is
 //!   connected and holds less than its prefetch. To the others it is as if it were not in line.
 //! * From version 2 on, messages that may have broken their consumers are granted alone. They and the others
 //!   have their turns by turns. One goes to the first in line that holds nothing. Where there is none, the

@@ -55,8 +55,8 @@ pub struct DeleteProducer {
 /// namespace, else `Unroutable`. Only an empty key without `mandatory` (in version 1: any) is
 /// accepted, counted as unroutable, gets an id, and is kept nowhere. On another exchange (`ExchangeNotFound`) a message goes to
 /// each queue that its bindings lead to, once; what reaches none is `Unroutable` with `mandatory`, else accepted and counted so.
-/// All copies have one id and one body. The messages of one publish may pass [`crate::data::limits::ROUTE_STEPS_MAX`] exchanges and queues, each
-/// as often as something leads there, where those of a run count once unless a headers exchange looked at them. One that has no room left
+/// All copies have one id and one body. The messages of one publish may pass [`crate::data::limits::ROUTE_HOPS_MAX`] exchanges and queues, each
+/// as often as something leads there, where those of a run count once unless a headers exchange looked at them. One that has no hops left
 /// is `TooManyCopies`, and so are all behind it that go to an exchange.
 ///
 /// `atomic`: one refusal refuses all, and the answer names each refused message; duplicates count

@@ -41,7 +41,7 @@ pub struct CreateQueue {
 /// Changes settings. They hold from now on: running leases and delays keep their times, messages expire when they would have, a message
 /// over a lowered `max_deliveries` is given up at its next failure. Another dead-letter target
 /// sets parked messages free: they move to it if it is there; without one they stay (in version 1 they were dropped). A limit
-/// that is set or lowered must have room for what is there: `LimitTooLow`. The revision grows if anything changed. Answer: `Queue`.
+/// that is set or lowered must have capacity for what is there: `LimitTooLow`. The revision grows if anything changed. Answer: `Queue`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateQueue {
     /// The queue's namespace.

@@ -35,7 +35,7 @@ impl Session {
     }
 
     /// How many more messages it may hold. It gets none of them while it holds one that was granted alone.
-    pub(crate) fn room(&self) -> u64 {
+    pub(crate) fn credit(&self) -> u64 {
         if !self.connected() {
             return 0;
         }

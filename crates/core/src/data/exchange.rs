@@ -72,7 +72,7 @@ pub struct HeaderMatch {
 /// The headers of a message: name, and the bytes of the typed value.
 pub type Headers = Vec<(String, Vec<u8>)>;
 
-/// Reads headers of the messages in an entry. Messages never come into this room, so whoever applies the entry reads them where a
+/// Reads headers of the messages in an entry. Messages never come into this crate, so whoever applies the entry reads them where a
 /// headers exchange asks for them, and must come to the same answer on every node.
 pub trait MessageHeaders {
     /// Those of an item of the publish at `place` in the entry; none where there is no such message.
@@ -89,7 +89,7 @@ impl MessageHeaders for () {
 /// The way of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RouteExplanation {
-    /// Each arrow that it takes, in the order in which it does, up to [`ROUTE_STEPS_TOLD_MAX`] of them.
+    /// Each edge that it takes, in the order in which it does, up to [`ROUTE_HOPS_TOLD_MAX`] of them.
     pub steps: Vec<RouteStep>,
     /// How many there are in all.
     pub step_count: u64,
@@ -99,7 +99,7 @@ pub struct RouteExplanation {
     pub queue_count: u64,
 }
 
-/// One arrow on the way.
+/// One edge on the way.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouteStep {
     /// The exchange that it begins at; empty for the default one.

@@ -11,7 +11,7 @@ use crate::data::limits;
 pub struct History {
     /// One line for each queue and reason; from version 2 on the last death is in the last one.
     pub deaths: Vec<Death>,
-    /// The queues that it left since a consumer gave it up the last time: because its time was over, or there was no room. It is not
+    /// The queues that it left since a consumer gave it up the last time: because its time was over, or the queue was over its limit. It is not
     /// sent to one of these again, or it might go round for ever.
     pub round: Vec<QueueId>,
     /// The job that sent it to where it is. In the queue that gave it up last it is no dead letter from then on.

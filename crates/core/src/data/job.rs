@@ -34,7 +34,7 @@ pub struct JobRow {
     pub moved: u64,
     /// Letters that were chosen and left alone.
     pub left: u64,
-    /// Name of the queue that had no room for the next letter.
+    /// Name of the queue that had no capacity for the next letter.
     pub waits_for: Option<String>,
     /// When it began.
     pub created_at: WallTime,

@@ -31,9 +31,9 @@ pub const BINDING_HEADERS_MAX: usize = 16;
 /// Longest key or pattern of a binding, in bytes; that of a message is as long.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 /// Exchanges and queues that the messages of one `Publish` pass, at most, each as often as something leads there: some 100 ms.
-pub const ROUTE_STEPS_MAX: usize = if cfg!(test) { 500 } else { 200_000 };
-/// Steps of an explained route that are told, and queues.
-pub const ROUTE_STEPS_TOLD_MAX: usize = 1_000;
+pub const ROUTE_HOPS_MAX: usize = if cfg!(test) { 500 } else { 200_000 };
+/// Hops of an explained route that are told, and queues.
+pub const ROUTE_HOPS_TOLD_MAX: usize = 1_000;
 /// Highest priority of a message.
 pub const PRIORITY_MAX: u8 = 31;
 /// Priority of a message that does not say.

@@ -62,7 +62,7 @@ pub enum Outcome {
     Moved {
         /// How many are where they should be.
         moved: u64,
-        /// How many were left alone. The others were not looked at, since a queue has no room.
+        /// How many were left alone. The others were not looked at, since a queue has no capacity.
         left: u64,
     },
     /// Delayed messages were removed, but for these.
@@ -220,7 +220,7 @@ pub enum Rejection {
         /// How many, in any state.
         messages: u64,
     },
-    /// A queue has no room for a message.
+    /// A queue has no capacity for a message.
     QueueFull {
         /// Its name.
         queue: String,
@@ -277,7 +277,7 @@ pub enum Rejection {
     BindingNotFound,
     /// A message could come back to an exchange that it went through.
     RoutingCycle {
-        /// The exchanges on that way, from the one that the new arrow leads to, to the one that it begins at.
+        /// The exchanges on that way, from the one that the new edge leads to, to the one that it begins at.
         through: Vec<String>,
     },
     /// The messages of one publish would pass too many exchanges and bindings.

@@ -14,7 +14,7 @@ pub struct QueueSettings {
     pub max_deliveries: Option<u32>,
     /// Delay before a nacked or expired message is ready again; `None` = [`RetryBackoff::DEFAULT`].
     pub retry_backoff: Option<RetryBackoff>,
-    /// Where given-up messages go; `None` = what ran out of deliveries is parked, and what expired or found no room is dropped.
+    /// Where given-up messages go; `None` = what ran out of deliveries is parked, and what expired or was over the limit is dropped.
     pub dead_letter: Option<DeadLetter>,
     /// What becomes of rejected messages where there is no target.
     pub on_reject: OnReject,

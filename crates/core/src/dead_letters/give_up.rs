@@ -1,6 +1,6 @@
 //! What becomes of a message that a queue gave up: it moves to the dead-letter target, or is parked: until
-//! that is there and has room, or where there is none until somebody decides (`apply/advance_job`). What a consumer rejected may be
-//! dropped and counted instead; so is what expired or found no room.
+//! that is there and has capacity, or where there is none until somebody decides (`apply/advance_job`). What a consumer rejected may be
+//! dropped and counted instead; so is what expired or was over the limit.
 //!
 //! Where the target is an exchange the message is parked, too: only who can read it knows its key and headers. Whoever leads does that at
 //! once, and says so by `ForwardDeadLetters`.
@@ -128,7 +128,7 @@ impl State {
         }
     }
 
-    /// Moves a message that is in no state now to the end of other queues, or of its own, in one step: it is never in
+    /// Moves a message that is in no state now to the end of other queues, or of its own, at once: it is never in
     /// both and never in none. It keeps its priority and its history.
     pub(crate) fn move_message(
         &mut self,
@@ -290,7 +290,7 @@ impl State {
         }
     }
 
-    /// If a queue takes dead letters, the first of those that wait for it goes on. Only that one: there may be very many, and room for a single
+    /// If a queue takes dead letters, the first of those that wait for it goes on. Only that one: there may be very many, and capacity for a single
     /// letter. The next one is called when the queue got a letter and takes more, or when who was called has none left.
     pub(crate) fn call_next(&mut self, target: QueueId) {
         if let Some(queue) = self.queues.get(&target)

@@ -21,7 +21,7 @@ impl State {
         }
     }
 
-    /// A queue with a limit changed: it may hold too much, or have room for dead letters that wait for that.
+    /// A queue with a limit changed: it may hold too much, or have capacity for dead letters that wait for that.
     pub(crate) fn see_to_limit(&mut self, id: QueueId) {
         self.note_overfull(id);
         self.call_next(id);

@@ -46,7 +46,7 @@ impl State {
 
     pub(crate) fn delete_some_bindings_to(&mut self, id: QueueId) -> Option<Outcome> {
         let bindings = self
-            .arrows
+            .edges
             .bindings_to(RouteTarget::Queue(id), (ExchangeId(0), 0));
         for (exchange, number) in self.part_of(bindings)? {
             self.remove_binding(exchange, number);

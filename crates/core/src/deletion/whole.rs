@@ -25,7 +25,7 @@ impl State {
 
     fn remove_bindings_to(&mut self, id: QueueId) -> u64 {
         let to = RouteTarget::Queue(id);
-        let all = self.arrows.bindings_to(to, (ExchangeId(0), 0));
+        let all = self.edges.bindings_to(to, (ExchangeId(0), 0));
         let all: Vec<_> = all.collect();
         for (exchange, number) in &all {
             self.remove_binding(*exchange, *number);
@@ -75,7 +75,7 @@ impl State {
     pub(crate) fn remove_binding(&mut self, exchange: ExchangeId, number: u64) {
         let there = self.exchanges.get_mut(&exchange);
         if let Some(binding) = there.and_then(|exchange| exchange.remove(number)) {
-            self.arrows.remove(exchange, number, binding.to);
+            self.edges.remove(exchange, number, binding.to);
             self.labels.remove(&LabelsOf::Binding(exchange, number));
             self.binding_count = self.binding_count.saturating_sub(1);
         }

@@ -62,13 +62,13 @@ impl State {
             && let Some(first) = session.leases.first().copied()
         {
             let (owner, queue) = (session.row.owner, session.row.queue);
-            let room = max.saturating_sub(taken) as u64;
-            if room == 0 {
+            let left = max.saturating_sub(taken) as u64;
+            if left == 0 {
                 return (taken, false);
             }
             let lease = self.queues.get(&queue);
             let lease = lease.and_then(|queue| queue.group.leases.get(&first));
-            let count = lease.map_or(0, |lease| u64::from(lease.count).min(room));
+            let count = lease.map_or(0, |lease| u64::from(lease.count).min(left));
             self.take_from_ended(id, owner, queue, first, saturating_u32(count), false);
             if self.context.broken.is_some() {
                 return (taken, false);

@@ -10,11 +10,11 @@ use crate::data::row::RouteTarget;
 /// Stands for the way to an alternate exchange where others have a binding's number.
 const ALTERNATE: u64 = u64::MAX;
 
-/// All arrows, by where they lead to.
+/// All edges, by where they lead to.
 #[derive(Default)]
-pub(crate) struct Arrows(BTreeSet<(RouteTarget, ExchangeId, u64)>);
+pub(crate) struct Edges(BTreeSet<(RouteTarget, ExchangeId, u64)>);
 
-impl Arrows {
+impl Edges {
     pub(crate) fn add(&mut self, from: ExchangeId, number: u64, to: RouteTarget) {
         self.0.insert((to, from, number));
     }
@@ -50,23 +50,23 @@ impl Arrows {
     /// Exchanges that lead to another one, each once.
     pub(crate) fn sources(&self, to: ExchangeId) -> impl Iterator<Item = ExchangeId> {
         let to = RouteTarget::Exchange(to);
-        let mut arrows = self.0.range((to, ExchangeId(0), 0)..);
+        let mut edges = self.0.range((to, ExchangeId(0), 0)..);
         let mut last = None;
         core::iter::from_fn(move || {
-            let mut arrow = arrows.next()?;
-            if last == Some(arrow.1) {
+            let mut edge = edges.next()?;
+            if last == Some(edge.1) {
                 // One exchange may have a great many bindings to it: they are passed over.
-                arrows = self
+                edges = self
                     .0
-                    .range((to, ExchangeId(arrow.1.0.checked_add(1)?), 0)..);
-                arrow = arrows.next()?;
+                    .range((to, ExchangeId(edge.1.0.checked_add(1)?), 0)..);
+                edge = edges.next()?;
             }
-            last = (arrow.0 == to).then_some(arrow.1);
+            last = (edge.0 == to).then_some(edge.1);
             last
         })
     }
 
-    /// How many arrows the search for a [`Arrows::way`] to an exchange may look at, counted up to `max`.
+    /// How many edges the search for a [`Edges::way`] to an exchange may look at, counted up to `max`.
     pub(crate) fn looks_for_way(&self, to: ExchangeId, max: usize) -> usize {
         if self.sources(to).next().is_none() {
             return 0;
@@ -109,24 +109,22 @@ mod tests {
 
     #[test]
     fn ways_are_found_by_bindings_and_alternates() {
-        let mut arrows = Arrows::default();
-        arrows.add(ExchangeId(1), 0, exchange(2));
-        arrows.add(ExchangeId(1), 1, exchange(2));
-        arrows.add_alternate(ExchangeId(2), Some(ExchangeId(3)));
-        let way = |arrows: &Arrows, from, to| {
-            let way = arrows.way(ExchangeId(from), ExchangeId(to));
+        let mut edges = Edges::default();
+        edges.add(ExchangeId(1), 0, exchange(2));
+        edges.add(ExchangeId(1), 1, exchange(2));
+        edges.add_alternate(ExchangeId(2), Some(ExchangeId(3)));
+        let way = |edges: &Edges, from, to| {
+            let way = edges.way(ExchangeId(from), ExchangeId(to));
             way.map(|way| way.iter().map(|id| id.0).collect::<Vec<_>>())
         };
-        assert_eq!(way(&arrows, 1, 3), Some(Vec::from([1, 2, 3])));
-        assert_eq!(way(&arrows, 3, 1), None);
-        assert_eq!(way(&arrows, 2, 2), Some(Vec::from([2])));
-        let sources: Vec<_> = arrows.sources(ExchangeId(2)).collect();
+        assert_eq!(way(&edges, 1, 3), Some(Vec::from([1, 2, 3])));
+        assert_eq!(way(&edges, 3, 1), None);
+        assert_eq!(way(&edges, 2, 2), Some(Vec::from([2])));
+        let sources: Vec<_> = edges.sources(ExchangeId(2)).collect();
         assert_eq!(sources, [ExchangeId(1)]);
-        arrows.remove_alternate(ExchangeId(2), Some(ExchangeId(3)));
-        assert_eq!(way(&arrows, 1, 3), None);
-        let bindings: Vec<_> = arrows
-            .bindings_to(exchange(2), (ExchangeId(1), 1))
-            .collect();
+        edges.remove_alternate(ExchangeId(2), Some(ExchangeId(3)));
+        assert_eq!(way(&edges, 1, 3), None);
+        let bindings: Vec<_> = edges.bindings_to(exchange(2), (ExchangeId(1), 1)).collect();
         assert_eq!(bindings, [(ExchangeId(1), 1)]);
     }
 }

@@ -15,7 +15,7 @@ use crate::data::digest;
 use crate::data::id::ExchangeId;
 use crate::data::row::{BindingRow, ExchangeRow, RouteTarget};
 
-pub(crate) use edges::Arrows;
+pub(crate) use edges::Edges;
 pub(crate) use route::{Asked, route};
 pub(crate) use topic::wrong_pattern;
 

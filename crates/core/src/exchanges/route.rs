@@ -37,7 +37,7 @@ pub(crate) struct Routed {
     /// Each once, ascending.
     pub(crate) queues: Vec<QueueId>,
     /// Exchanges and queues that it passes, each as often as something leads there.
-    pub(crate) steps: usize,
+    pub(crate) hops: usize,
 }
 
 impl Exchange {
@@ -52,26 +52,26 @@ impl Exchange {
     }
 }
 
-/// The queues that a message reaches from an exchange; none if it passes more than `steps_max` exchanges and queues, and then no
-/// more are looked at. `note` hears of each arrow on the way: an exchange, and the number of its binding, or none for the way to
+/// The queues that a message reaches from an exchange; none if it passes more than `hops_max` exchanges and queues, and then no
+/// more are looked at. `note` hears of each edge on the way: an exchange, and the number of its binding, or none for the way to
 /// its alternate exchange.
 pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,
     from: ExchangeId,
     key: &str,
     headers: &mut Asked<'_>,
-    steps_max: usize,
+    hops_max: usize,
     mut note: impl FnMut(ExchangeId, Option<u64>),
 ) -> Option<Routed> {
-    let (mut queues, mut steps) = (Vec::new(), 0);
-    let mut step = || {
-        steps += 1;
-        match steps > steps_max {
+    let (mut queues, mut hops) = (Vec::new(), 0);
+    let mut hop = || {
+        hops += 1;
+        match hops > hops_max {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
     };
-    step().continue_value()?;
+    hop().continue_value()?;
     let mut seen = BTreeSet::from([from]);
     let mut open = Vec::from([from]);
     while let Some(at) = open.pop() {
@@ -87,7 +87,7 @@ pub(crate) fn route(
                 Some(RouteTarget::Exchange(next)) if seen.insert(next) => open.push(next),
                 _ => {}
             }
-            step()
+            hop()
         });
         told.continue_value()?;
         if let (false, Some(alternate)) = (is_taken, exchange.row.alternate) {
@@ -95,10 +95,10 @@ pub(crate) fn route(
             if seen.insert(alternate) {
                 open.push(alternate);
             }
-            step().continue_value()?;
+            hop().continue_value()?;
         }
     }
     queues.sort_unstable();
     queues.dedup();
-    Some(Routed { queues, steps })
+    Some(Routed { queues, hops })
 }

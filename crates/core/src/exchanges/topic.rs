@@ -23,7 +23,7 @@ pub(super) struct PatternTree {
 struct Node {
     /// Where a pattern goes on with this word; `*` and `#` are words, too.
     next: SmallMap<Box<str>, usize>,
-    /// The same for `#`, which is asked for at each step.
+    /// The same for `#`, which is asked for at each word.
     any_words: Option<usize>,
     /// It is reached by a `#`, which takes further words.
     takes_more: bool,
@@ -68,7 +68,7 @@ impl PatternTree {
     pub(super) fn add(&mut self, pattern: &str, number: u64) {
         let mut at = ROOT;
         for word in words(pattern) {
-            at = self.step_made(at, word);
+            at = self.child_made(at, word);
         }
         if let Some(node) = self.nodes.get_mut(at) {
             node.ends.insert(number, ());
@@ -76,8 +76,8 @@ impl PatternTree {
     }
 
     /// The node behind one by a word, made if it is not there.
-    fn step_made(&mut self, from: usize, word: &str) -> usize {
-        if let Some(there) = self.step(from, word) {
+    fn child_made(&mut self, from: usize, word: &str) -> usize {
+        if let Some(there) = self.child(from, word) {
             return there;
         }
         let is_any = word == ANY_WORDS;
@@ -104,7 +104,7 @@ impl PatternTree {
         at
     }
 
-    fn step(&self, from: usize, word: &str) -> Option<usize> {
+    fn child(&self, from: usize, word: &str) -> Option<usize> {
         self.nodes.get(from)?.next.get(word).copied()
     }
 
@@ -112,7 +112,7 @@ impl PatternTree {
         let mut way = Vec::new();
         let mut at = ROOT;
         for word in words(pattern) {
-            let Some(next) = self.step(at, word) else {
+            let Some(next) = self.child(at, word) else {
                 return;
             };
             way.push((at, word));

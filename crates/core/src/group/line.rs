@@ -1,4 +1,4 @@
-//! The consumers of a queue that have room, in the order in which they get messages.
+//! The consumers of a queue that have credit, in the order in which they get messages.
 //!
 //! Who let leases lapse stands behind all others, and who holds a message that was granted alone between them. Among these those of a
 //! higher priority come first, and among equals the one that waits for the longest time.
@@ -52,9 +52,9 @@ impl Place {
 }
 
 impl ConsumerGroup {
-    /// Puts a consumer behind its equals in line if it has room and is not in it.
+    /// Puts a consumer behind its equals in line if it has credit and is not in it.
     pub(crate) fn join_line(&mut self, id: SessionId, context: &mut ApplyContext) {
-        let can = |session: &Session| session.row.turn.is_none() && session.room() > 0;
+        let can = |session: &Session| session.row.turn.is_none() && session.credit() > 0;
         if !context.sessions.get(&id).is_some_and(can) {
             return;
         }

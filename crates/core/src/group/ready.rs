@@ -169,18 +169,18 @@ impl Ready {
     /// Tells every row that changed since the last time, and what it is now.
     pub(crate) fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         queue: QueueId,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
         self.usual
-            .drain_changes(room, queue, PRIORITY_DEFAULT, tell);
+            .drain_changes(rows_left, queue, PRIORITY_DEFAULT, tell);
         let Some(others) = &mut self.others else {
             return;
         };
         others.retain(|priority, level| {
-            level.drain_changes(room, queue, *priority, tell);
-            level.len() > 0 || *room == 0
+            level.drain_changes(rows_left, queue, *priority, tell);
+            level.len() > 0 || *rows_left == 0
         });
         if others.is_empty() {
             self.others = None;
@@ -239,14 +239,14 @@ impl Level {
 
     fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         queue: QueueId,
         priority: u8,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
         for alone in [false, true] {
             let chunks = &mut self.of_mut(alone).chunks;
-            chunks.drain_dirty(room, |at, row| {
+            chunks.drain_dirty(rows_left, |at, row| {
                 tell(key(queue, priority, alone, at), row.map(Row::Spans));
             });
         }

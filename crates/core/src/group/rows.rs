@@ -64,38 +64,44 @@ impl ConsumerGroup {
     /// Tells every row that changed since the last time, and what it is now.
     pub(crate) fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
         let queue = self.queue;
-        self.ready.drain_changes(room, queue, tell);
-        self.leases.drain_dirty(room, |at, lease| {
+        self.ready.drain_changes(rows_left, queue, tell);
+        self.leases.drain_dirty(rows_left, |at, lease| {
             let row = lease.map(|lease| Row::Lease(*lease));
             tell(RowKey::Lease(queue, *at), row);
         });
-        self.parked.rows.drain_dirty(room, |at, parked| {
+        self.parked.rows.drain_dirty(rows_left, |at, parked| {
             let row = parked.map(|parked| Row::Parked(parked.row));
             tell(RowKey::Parked(queue, *at), row);
         });
         let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));
         let returned = &mut self.returned.chunks;
-        returned.drain_dirty(room, |at, row| spans(RowKey::ReturnedSpans(queue, at), row));
+        returned.drain_dirty(rows_left, |at, row| {
+            spans(RowKey::ReturnedSpans(queue, at), row)
+        });
         let left = &mut self.left.chunks;
-        left.drain_dirty(room, |at, row| spans(RowKey::LeftSpans(queue, at), row));
+        left.drain_dirty(rows_left, |at, row| {
+            spans(RowKey::LeftSpans(queue, at), row)
+        });
         let delayed = &mut self.delayed.chunks;
-        delayed.drain_dirty(room, |at, row| spans(RowKey::DelayedSpans(queue, at), row));
+        delayed.drain_dirty(rows_left, |at, row| {
+            spans(RowKey::DelayedSpans(queue, at), row)
+        });
         let scheduled = &mut self.scheduled;
-        scheduled.drain_dirty(room, |at, row| {
+        scheduled.drain_dirty(rows_left, |at, row| {
             spans(RowKey::ScheduledSpans(queue, at), row)
         });
         self.settled.retain(|bucket, settled| {
             let chunks = &mut settled.chunks;
-            chunks.drain_dirty(room, |at, row| {
+            chunks.drain_dirty(rows_left, |at, row| {
                 spans(RowKey::SettledSpans(queue, *bucket, at), row)
             });
-            settled.len() > 0 || *room == 0
+            settled.len() > 0 || *rows_left == 0
         });
-        self.attempts.drain_dirty(room, |number, attempt| {
+        self.attempts.drain_dirty(rows_left, |number, attempt| {
             let row = attempt.map(|attempt| Row::Attempt(attempt.clone()));
             tell(RowKey::Attempt(queue, *number), row);
         });

@@ -1,7 +1,7 @@
 //! Whose turn it is to get messages, and of which kind.
 //!
-//! Consumers that have room stand in line. Who let leases lapse stands behind all others, with room for one message, until it
-//! is heard of again. While anybody else has room it gets nothing, though that one may get nothing either for now.
+//! Consumers that have credit stand in line. Who let leases lapse stands behind all others, with credit for one message, until it
+//! is heard of again. While anybody else has credit it gets nothing, though that one may get nothing either for now.
 //!
 //! A message that is granted *alone* goes to a consumer that holds nothing. Where all of them are busy, the first one in
 //! line is kept free for it: it gets nothing else. A job may last for hours, so this ends after a moment. Then that consumer

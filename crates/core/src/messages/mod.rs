@@ -238,23 +238,23 @@ impl Messages {
     /// Tells every row that changed since the last time, and what it is now.
     pub(crate) fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         queue: QueueId,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
-        self.runs.chunks.drain_dirty(room, |at, chunk| {
+        self.runs.chunks.drain_dirty(rows_left, |at, chunk| {
             let row = chunk.map(|chunk| Row::Runs(runs::stored(*at, chunk)));
             tell(RowKey::Runs(queue, *at), row);
         });
-        self.deaths.drain_dirty(room, |at, deaths| {
+        self.deaths.drain_dirty(rows_left, |at, deaths| {
             let row = deaths.map(|deaths| Row::Deaths(deaths.clone()));
             tell(RowKey::Deaths(queue, *at), row);
         });
         let priorities = &mut self.priorities.chunks;
-        priorities.drain_dirty(room, |at, row| {
+        priorities.drain_dirty(rows_left, |at, row| {
             tell(RowKey::PrioritySpans(queue, at), row.map(Row::Spans))
         });
-        self.expiries.drain_dirty(room, |at, row| {
+        self.expiries.drain_dirty(rows_left, |at, row| {
             tell(RowKey::ExpirySpans(queue, at), row.map(Row::Spans))
         });
     }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use crate::data::exchange::{Binding, Destination, Headers, RouteExplanation, RouteStep};
 use crate::data::id::ExchangeId;
-use crate::data::limits::{ROUTE_STEPS_MAX, ROUTE_STEPS_TOLD_MAX};
+use crate::data::limits::{ROUTE_HOPS_MAX, ROUTE_HOPS_TOLD_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, RouteTarget};
 use crate::exchanges::{Asked, route};
@@ -15,7 +15,7 @@ impl State {
     /// The way of a message with this key and these headers.
     ///
     /// # Errors
-    /// No such namespace or exchange; too many steps for any publish.
+    /// No such namespace or exchange; too many hops for any publish.
     pub fn explain_route(
         &self,
         namespace: &str,
@@ -31,8 +31,8 @@ impl State {
         let read = || headers.clone();
         let note = |at: ExchangeId, number: Option<u64>| {
             told.step_count += 1;
-            if told.steps.len() < ROUTE_STEPS_TOLD_MAX {
-                told.steps.extend(self.step(at, number));
+            if told.steps.len() < ROUTE_HOPS_TOLD_MAX {
+                told.steps.extend(self.hop(at, number));
             }
         };
         let routed = route(
@@ -40,14 +40,14 @@ impl State {
             from,
             key,
             &mut Asked::new(&read),
-            ROUTE_STEPS_MAX,
+            ROUTE_HOPS_MAX,
             note,
         );
         let routed = routed.ok_or(Rejection::TooManyCopies {
-            limit: ROUTE_STEPS_MAX as u64,
+            limit: ROUTE_HOPS_MAX as u64,
         })?;
         told.queue_count = routed.queues.len() as u64;
-        let queues = routed.queues.iter().take(ROUTE_STEPS_TOLD_MAX);
+        let queues = routed.queues.iter().take(ROUTE_HOPS_TOLD_MAX);
         let queues = queues.filter_map(|id| self.queues.get(id));
         told.queues = queues.map(|queue| (*queue.name).into()).collect();
         Ok(told)
@@ -71,7 +71,7 @@ impl State {
         })
     }
 
-    fn step(&self, at: ExchangeId, number: Option<u64>) -> Option<RouteStep> {
+    fn hop(&self, at: ExchangeId, number: Option<u64>) -> Option<RouteStep> {
         let exchange = self.exchanges.get(&at)?;
         let (to, rule) = match number {
             Some(number) => {

@@ -157,7 +157,7 @@ impl State {
             BindingFilter::All | BindingFilter::Of(_) => None,
         };
         let leading = to.into_iter();
-        let leading = leading.flat_map(move |to| self.arrows.bindings_to(to, from));
+        let leading = leading.flat_map(move |to| self.edges.bindings_to(to, from));
         let of = match filter {
             BindingFilter::All => Some(from.0..ExchangeId(u64::MAX)),
             BindingFilter::Of(name) => exchange(name)
@@ -209,31 +209,31 @@ impl State {
     }
 
     /// Dead letters of a queue from an offset on: those that came from other queues, and those that are parked in it. Up to
-    /// `limit` of them, among `steps` messages that are or were some, and where to go on; none where that was all.
+    /// `limit` of them, among `looks_max` messages that are or were some, and where to go on; none where that was all.
     #[must_use]
     pub fn dead_letters(
         &self,
         queue: QueueId,
         from: Offset,
         limit: usize,
-        steps: usize,
+        looks_max: usize,
     ) -> (Vec<Peeked>, Option<Offset>) {
         let queue = self.queues.get(&queue);
         queue.map_or((Vec::new(), None), |queue| {
-            queue.dead_letters(from, limit, steps, &self.context)
+            queue.dead_letters(from, limit, looks_max, &self.context)
         })
     }
 
-    /// Messages that a job sent to where they are, from a place on, also those that somebody holds or gave back. They are sought among `steps` queues
+    /// Messages that a job sent to where they are, from a place on, also those that somebody holds or gave back. They are sought among `looks_max` queues
     /// and messages that are or were dead letters; and where to go on, none where that was all.
     #[must_use]
     pub fn redriven_by(
         &self,
         job: JobId,
         from: JobPlace,
-        steps: usize,
+        looks_max: usize,
     ) -> (Vec<MessageAt>, Option<JobPlace>) {
-        let (mut found, mut left) = (Vec::new(), steps.max(1));
+        let (mut found, mut left) = (Vec::new(), looks_max.max(1));
         for (id, queue) in self.queues.range(from.queue..) {
             let first = if *id == from.queue {
                 from.offset

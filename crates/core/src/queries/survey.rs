@@ -38,16 +38,16 @@ impl State {
         SurveyCursor::default()
     }
 
-    /// Tells the live messages from `from` on, in at most `steps` steps (a run or a queue each).
+    /// Tells the live messages from `from` on, with at most `looks_max` looks (at a run or a queue each).
     /// Answers where to go on, or none when that was all.
     pub fn survey(
         &self,
         from: SurveyCursor,
-        steps: usize,
+        looks_max: usize,
         tell: &mut dyn FnMut(LiveRun),
     ) -> Option<SurveyCursor> {
         let mut at = from;
-        let mut left = steps.max(1);
+        let mut left = looks_max.max(1);
         for (id, queue) in self.queues.range(from.queue..) {
             if *id != at.queue {
                 at = SurveyCursor {

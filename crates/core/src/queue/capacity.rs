@@ -5,7 +5,7 @@ use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueSettings};
 use crate::queue::Queue;
 
-/// Messages that take room.
+/// Messages that take capacity.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Load {
     pub(crate) messages: u64,
@@ -87,19 +87,19 @@ impl Queue {
     }
 
     /// Whether it takes what is published, if it holds so much.
-    pub(crate) fn has_room(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
+    pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
         let settings = &self.settings;
         let counted = match settings.overflow {
             Overflow::RejectPublish => held.all,
             Overflow::DropHead | Overflow::DeadLetterHead => held.unparked(),
         };
-        // What is ready makes room, but the last one stays.
+        // Ready messages are evicted, but the last one stays.
         let may_push = !is_delayed || coming.messages < held.ready;
-        settings.allows(counted.plus(coming)) || may_push && self.makes_room(held)
+        settings.allows(counted.plus(coming)) || may_push && self.evicts(held)
     }
 
     /// Whether it gives something up for what comes.
-    fn makes_room(&self, held: Held) -> bool {
+    fn evicts(&self, held: Held) -> bool {
         match self.settings.overflow {
             Overflow::RejectPublish => false,
             Overflow::DropHead => true,
@@ -107,14 +107,12 @@ impl Queue {
         }
     }
 
-    /// Whether it takes a dead letter of a queue. One of its own only changes its place. Of others it takes one while there is any room, however large
-    /// that letter is: if it waited for more, so did all behind it, and for ever if it is larger than the limit. Parked ones take no room here, or two
+    /// Whether it takes a dead letter of a queue. One of its own only changes its place. Of others it takes one while there is any capacity, however large
+    /// that letter is: if it waited for more, so did all behind it, and for ever if it is larger than the limit. Parked ones take no capacity here, or two
     /// queues would wait for each other for ever.
     pub(crate) fn takes_letter(&self, from: QueueId) -> bool {
         let held = self.held();
-        self.id == from
-            || self.settings.allows(held.unparked().plus(LETTER))
-            || self.makes_room(held)
+        self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
 
     /// Whether a parked message can be ready again. Where it would make the queue hold too much, it would be the first one to be given up.
@@ -173,7 +171,7 @@ const ONE: Load = Load {
     bytes: 0,
 };
 
-/// What a dead letter needs: any room at all.
+/// What a dead letter needs: any capacity at all.
 const LETTER: Load = Load {
     messages: 1,
     bytes: 1,

@@ -7,7 +7,7 @@ use crate::group::turns::Turn;
 use crate::messages::RunPart;
 
 /// See the top of the file.
-pub(crate) struct Room {
+pub(crate) struct Credit {
     pub(crate) turn: Turn,
     /// How many messages more.
     pub(crate) messages: u64,
@@ -24,7 +24,7 @@ struct Bytes {
     takes_any: bool,
 }
 
-impl Room {
+impl Credit {
     /// For so many messages.
     pub(crate) fn of(turn: Turn, messages: u64) -> Self {
         let most = if turn.alone { 1 } else { u64::MAX };
@@ -59,7 +59,7 @@ impl Room {
         });
         Self {
             bytes,
-            ..Self::of(turn, session.room())
+            ..Self::of(turn, session.credit())
         }
     }
 
@@ -68,7 +68,7 @@ impl Room {
         self.bytes.as_ref().map(|bytes| bytes.held)
     }
 
-    /// Takes the room that messages of a run need, from `first` on, or as many of `count` as there is room for.
+    /// Takes the credit that messages of a run need, from `first` on, or as many of `count` as there is credit for.
     pub(crate) fn take(&mut self, run_part: &RunPart, first: Offset, count: u32) -> u32 {
         let fitting = match &mut self.bytes {
             Some(bytes) => bytes.take(run_part, first, count),

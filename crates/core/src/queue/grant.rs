@@ -17,11 +17,11 @@ use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
 use crate::messages::RunPart;
 use crate::messages::runs::RunReader;
 use crate::queue::Queue;
-use crate::queue::credit::Room;
+use crate::queue::credit::Credit;
 
 impl Queue {
     /// Hands ready messages to the consumers in line: each in its turn at most a quantum, and
-    /// then to the end of the line if it has room left. Where nobody else takes any, it has all turns.
+    /// then to the end of the line if it has credit left. Where nobody else takes any, it has all turns.
     pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) {
         let is_single = self.settings.single_active_consumer;
         if is_single {
@@ -62,7 +62,7 @@ impl Queue {
         let Some(session) = context.sessions.get(&id) else {
             return context.halt("a consumer in line has no session");
         };
-        let mut room = Room::of_consumer(turn, session);
+        let mut credit = Credit::of_consumer(turn, session);
         let row = session.row;
         let lease_ms = row.lease_ms.unwrap_or(self.settings.lease_ms);
         let deadline = context.lease_now.plus_ms(lease_ms);
@@ -73,11 +73,11 @@ impl Queue {
         }
         if !self.group.nobody_else_takes(row.priority) {
             let quantum = u64::from(limits::ROUND_ROBIN_QUANTUM);
-            room.messages = room.messages.min(quantum);
+            credit.messages = credit.messages.min(quantum);
         }
-        room.messages = room.messages.min(self.allowed(context.lease_now));
-        room.messages = room.messages.min(self.left_to_hand_out(context));
-        while let Some(grant) = self.grant_front(&mut room, deadline, Some(id), context) {
+        credit.messages = credit.messages.min(self.allowed(context.lease_now));
+        credit.messages = credit.messages.min(self.left_to_hand_out(context));
+        while let Some(grant) = self.grant_front(&mut credit, deadline, Some(id), context) {
             self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
             context.events.push(Event::Delivered {
                 session: id,
@@ -85,7 +85,7 @@ impl Queue {
                 grant,
             });
         }
-        if let Some(bytes) = room.held_bytes()
+        if let Some(bytes) = credit.held_bytes()
             && let Some(session) = context.sessions.get_unmarked(&id)
         {
             session.held_bytes = bytes;
@@ -93,29 +93,32 @@ impl Queue {
         self.group.join_line(id, context);
     }
 
-    /// Grants those of the first ready messages that go together and that there is room for. `None` when there are none.
+    /// Grants those of the first ready messages that go together and that there is credit for. `None` when there are none.
     pub(crate) fn grant_front(
         &mut self,
-        room: &mut Room,
+        credit: &mut Credit,
         deadline: LeaseTime,
         session: Option<SessionId>,
         context: &mut ApplyContext,
     ) -> Option<Grant> {
-        let alone = room.turn.alone;
+        let alone = credit.turn.alone;
         let next = self.group.ready.next(alone)?;
-        if room.messages == 0 || next.priority < room.turn.least_priority {
+        if credit.messages == 0 || next.priority < credit.turn.least_priority {
             return None;
         }
         let first = next.first;
         // Whoever hands out goes on as long as something is ready: that nothing can be had of it
         // must end the entry, not the loop's hope.
-        let Some(run_part) = self.messages.run_part(first, next.count.min(room.messages)) else {
+        let Some(run_part) = self
+            .messages
+            .run_part(first, next.count.min(credit.messages))
+        else {
             context.halt("a ready message has no run");
             return None;
         };
         let group = &self.group;
         let (count, delivered) = group.delivered_alike(first, run_part.count);
-        let count = room.take(&run_part, first, count);
+        let count = credit.take(&run_part, first, count);
         if count == 0 {
             return None;
         }

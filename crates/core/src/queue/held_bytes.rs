@@ -1,6 +1,6 @@
 //! How many bytes a consumer holds. They are counted only for those that may hold so many.
 //!
-//! A consumer that has no room for the next message leaves the line in its turn, so that it holds nobody up, and comes back when
+//! A consumer that has no credit for the next message leaves the line in its turn, so that it holds nobody up, and comes back when
 //! something that it holds ends.
 
 use crate::context::ApplyContext;
@@ -51,7 +51,7 @@ impl Queue {
             None => 0,
         };
         let group = &mut self.group;
-        if session.room() == 0 {
+        if session.credit() == 0 {
             group.leave_line(id, context);
         }
         group.join_line(id, context);

@@ -35,18 +35,18 @@ impl Queue {
         peeked
     }
 
-    /// Dead letters from an offset on: those of other queues that were not sent back, and what is parked. Up to `limit` of them among `steps` messages
+    /// Dead letters from an offset on: those of other queues that were not sent back, and what is parked. Up to `limit` of them among `looks_max` messages
     /// that are or were some, and where to go on.
     pub(crate) fn dead_letters(
         &self,
         from: Offset,
         limit: usize,
-        steps: usize,
+        looks_max: usize,
         context: &ApplyContext,
     ) -> (Vec<Peeked>, Option<Offset>) {
         let mut found = Vec::new();
         let mut at = from;
-        for _ in 0..steps {
+        for _ in 0..looks_max {
             let moved = self.messages.deaths.first_in(at..).map(|(at, _)| *at);
             let parked = self.group.parked.first_in(at..).map(|(at, _)| at);
             let Some(next) = moved.into_iter().chain(parked).min() else {

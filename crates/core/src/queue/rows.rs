@@ -42,18 +42,18 @@ impl Queue {
         self.group.rows(rows);
     }
 
-    /// Tells every row that changed since the last time, as it is now, and last its own. False if there was no `room` for all.
+    /// Tells every row that changed since the last time, as it is now, and last its own. False if these were more than `rows_left`.
     pub(crate) fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) -> bool {
-        self.messages.drain_changes(room, self.id, tell);
-        self.group.drain_changes(room, tell);
-        if *room == 0 {
+        self.messages.drain_changes(rows_left, self.id, tell);
+        self.group.drain_changes(rows_left, tell);
+        if *rows_left == 0 {
             return false;
         }
-        *room -= 1;
+        *rows_left -= 1;
         self.stored = true;
         tell(RowKey::Queue(self.id), Some(self.row()));
         true

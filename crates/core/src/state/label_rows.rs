@@ -48,10 +48,10 @@ impl LabelRows {
 
     pub(crate) fn drain_changes(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
-        self.rows.drain_dirty(room, |of, labels| {
+        self.rows.drain_dirty(rows_left, |of, labels| {
             tell(RowKey::Labels(of.clone()), labels.cloned().map(Row::Labels));
         });
     }

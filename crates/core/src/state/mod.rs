@@ -21,7 +21,7 @@ use crate::data::id::{
 use crate::data::job::JobRow;
 use crate::data::row::NodeRow;
 use crate::data::version::CREATION_TIMES;
-use crate::exchanges::{Arrows, Exchange};
+use crate::exchanges::{Edges, Exchange};
 use crate::queue::Queue;
 use crate::state::label_rows::LabelRows;
 use crate::state::namespace::Namespace;
@@ -43,7 +43,7 @@ pub struct State {
     pub(crate) queues: BTreeMap<QueueId, Box<Queue>>,
     pub(crate) exchanges: Tracked<ExchangeId, Exchange>,
     /// What leads where.
-    pub(crate) arrows: Arrows,
+    pub(crate) edges: Edges,
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
     pub(crate) labels: LabelRows,

@@ -23,7 +23,7 @@ pub(crate) struct Producer {
 }
 
 /// Last use as it is stored.
-pub(crate) fn use_step(now: WallTime) -> WallTime {
+pub(crate) fn rounded_use(now: WallTime) -> WallTime {
     WallTime(now.0 - now.0 % limits::PRODUCER_USE_STEP_MS)
 }
 
@@ -125,8 +125,8 @@ impl Producer {
         let mut id = first_id.0;
         while !rest.is_empty() {
             let (chunk, entry) = place(self.row.last_sequence.saturating_add(1));
-            let room = (limits::PRODUCER_CHUNK as usize).saturating_sub(entry);
-            let (fitting, later) = rest.split_at(room.min(rest.len()));
+            let left = (limits::PRODUCER_CHUNK as usize).saturating_sub(entry);
+            let (fitting, later) = rest.split_at(left.min(rest.len()));
             let remembered = fitting.iter().zip(0_u64..).map(|(digest, k)| Remembered {
                 digest: *digest,
                 message_id: MessageId(id.saturating_add(k)),

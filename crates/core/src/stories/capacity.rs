@@ -58,13 +58,13 @@ fn full(queue: &str, never_fits: bool) -> Rejection {
 }
 
 #[test]
-fn a_full_queue_refuses_messages_and_takes_them_when_there_is_room() {
+fn a_full_queue_refuses_messages_and_takes_them_when_there_is_capacity() {
     let mut script = Script::newest();
     script.run(create("q", limited(3, Overflow::RejectPublish)));
     let some = refused(script.run(one_by_one("q", 5)));
     assert_eq!(some, vec![(3, full("q", false)), (4, full("q", false))]);
     script.receive("q", 1, "a");
-    // What somebody holds takes room, too.
+    // What somebody holds takes capacity, too.
     let all = refused(script.run(publish("q", 1)));
     assert_eq!(all, vec![(0, full("q", false))]);
     script.settle(vec![range(0, 1, 1, SettleKind::Ack)]);
@@ -105,7 +105,7 @@ fn a_message_that_also_goes_to_a_full_queue_goes_nowhere() {
 }
 
 #[test]
-fn the_oldest_of_the_lowest_priority_make_room() {
+fn the_oldest_of_the_lowest_priority_are_evicted() {
     let mut script = Script::newest();
     script.run(create("q", limited(3, Overflow::DropHead)));
     let at = |priority: u8| {
@@ -160,7 +160,7 @@ fn what_waits_for_its_time_does_not_push_out_the_last_message() {
 }
 
 #[test]
-fn what_makes_room_is_a_dead_letter_if_wanted() {
+fn what_is_evicted_is_a_dead_letter_if_wanted() {
     let mut script = Script::newest();
     script.run(create("q", to_dead(2)));
     script.run(create("dead", impatient()));
@@ -201,7 +201,7 @@ fn only_a_full_queue_refuses_messages_for_its_dead_letters() {
 }
 
 #[test]
-fn dead_letters_wait_until_their_queue_has_room() {
+fn dead_letters_wait_until_their_queue_has_capacity() {
     let mut script = Script::newest();
     script.run(create("q", dead_to("dead", 1)));
     script.run(create("dead", limited(1, Overflow::RejectPublish)));
@@ -223,7 +223,7 @@ fn dead_letters_wait_until_their_queue_has_room() {
     script.settle(vec![ack(0)]);
     assert_eq!(script.counts("q"), [0, 0, 0, 1]);
     assert_eq!(script.counts("dead"), [1, 0, 0, 0]);
-    // A higher limit is room, too.
+    // A higher limit is capacity, too.
     let changes = QueueChanges {
         max_messages: Some(None),
         ..QueueChanges::default()
@@ -324,7 +324,7 @@ fn a_dead_letter_that_is_larger_than_the_limit_holds_up_none_behind_it() {
 }
 
 #[test]
-fn queues_whose_dead_letters_wait_for_the_same_room_have_their_turns() {
+fn queues_whose_dead_letters_wait_for_the_same_capacity_have_their_turns() {
     let mut script = Script::newest();
     let many = limits::EXPIRIES_PER_ENTRY_MAX as u64 + 2;
     for (queue, letters) in [("a", many), ("b", 1), ("c", 1)] {
@@ -420,7 +420,7 @@ fn a_limit_below_what_is_there_is_refused_with_the_number() {
 }
 
 #[test]
-fn a_limit_that_is_raised_need_not_have_room_for_all_that_is_there() {
+fn a_limit_that_is_raised_need_not_have_capacity_for_all_that_is_there() {
     let mut script = Script::newest();
     script.run(create("q", limited(1, Overflow::DropHead)));
     for attempt in ["a", "b", "c"] {

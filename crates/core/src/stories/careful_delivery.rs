@@ -52,13 +52,13 @@ fn a_job_that_hangs_among_others_comes_back_alone_one_lease_after_it_was_renewed
 }
 
 #[test]
-fn who_let_a_lease_end_gets_one_message_and_only_while_nobody_else_has_room() {
+fn who_let_a_lease_end_gets_one_message_and_only_while_nobody_else_has_credit() {
     let mut script = with_queue(impatient());
     script.run(publish("q", 10));
     script.run(attach("q", 1, 10));
     script.run(attach("q", 2, 20));
     assert_eq!(script.pass(LEASE_MS).last().unwrap(), "s2 gets 9@20 x2");
-    // The other one has room.
+    // The other one has credit.
     script.run(publish("q", 5));
     assert_eq!(script.events, vec!["s2 gets 10-14@21 x1"]);
     script.run(publish("q", 9));

@@ -43,7 +43,7 @@ fn for_bytes(id: u64, prefetch: u32, bytes: u64) -> Command {
 }
 
 #[test]
-fn a_consumer_of_a_higher_priority_comes_first_while_it_has_room() {
+fn a_consumer_of_a_higher_priority_comes_first_while_it_has_credit() {
     let mut script = with_queue();
     script.run(attach("q", 1, 100));
     script.run(attach("q", 2, 100));
@@ -133,7 +133,7 @@ fn a_consumer_holds_no_more_bytes_than_it_asked_for_but_always_one_message() {
 }
 
 #[test]
-fn who_has_no_room_in_bytes_holds_nobody_up() {
+fn who_has_no_credit_in_bytes_holds_nobody_up() {
     let mut script = with_queue();
     for id in [1, 2] {
         script.run(for_bytes(id, 9, 15));
@@ -143,7 +143,7 @@ fn who_has_no_room_in_bytes_holds_nobody_up() {
     script.run(attach("q", 3, 9));
     script.run(publish("q", 1));
     assert_eq!(script.events, vec!["s3 gets 2@3 x1"]);
-    // The first one would have room for this one, but is not in line until something that it holds ends.
+    // The first one would have credit for this one, but is not in line until something that it holds ends.
     script.run(prefetch(3, 0));
     script.run(publish_of(5));
     assert_eq!(script.events, vec!["q1 ready"]);

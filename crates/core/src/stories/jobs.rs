@@ -153,7 +153,7 @@ fn an_undo_ends_the_redrive_that_it_takes_back() {
 }
 
 #[test]
-fn what_is_parked_waits_for_room_and_is_not_given_up_at_once() {
+fn what_is_parked_waits_for_capacity_and_is_not_given_up_at_once() {
     let mut script = Script::newest();
     let settings = QueueSettings {
         max_deliveries: Some(1),

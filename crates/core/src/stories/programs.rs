@@ -598,7 +598,7 @@ fn the_time_of_an_unused_queue_begins_when_it_is_set() {
 }
 
 #[test]
-fn a_long_backlog_of_an_unused_queue_goes_in_steps() {
+fn a_long_backlog_of_an_unused_queue_goes_in_parts() {
     let mut script = newest();
     script.run(create("r", idle(1_000)));
     let thousand = |_| publish("r", 1_000);

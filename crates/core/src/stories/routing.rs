@@ -344,7 +344,7 @@ fn a_publish_that_would_go_to_too_many_queues_is_refused() {
     let runs = (0..6).map(|key| run_to("x", &std::format!("{key}"), 1));
     let (queues, refused) = reached(script.run(publish_to(runs.collect())));
     assert_eq!((queues, refused.len()), (vec![100], 2));
-    let limit = limits::ROUTE_STEPS_MAX as u64;
+    let limit = limits::ROUTE_HOPS_MAX as u64;
     assert_eq!(refused[0].rejection, Rejection::TooManyCopies { limit });
 }
 
@@ -407,7 +407,7 @@ impl MessageHeaders for Counted {
 }
 
 #[test]
-fn after_the_first_message_without_room_nothing_is_looked_at() {
+fn after_the_first_message_without_hops_left_nothing_is_looked_at() {
     let mut script = Script::newest();
     script.run(exchange("x", ExchangeType::Headers, None));
     for n in 0..100 {

@@ -1,4 +1,4 @@
-//! The one helper of this room's tests: a state that is asked in scripts and answers in words.
+//! The one helper of this crate's tests: a state that is asked in scripts and answers in words.
 //!
 //! After every entry it also checks what must hold always: the drained changes add up to the
 //! rows, a state restored from the rows has the same rows, deadline and digest, and the counts of
@@ -169,7 +169,7 @@ impl Script {
         (moved, left)
     }
 
-    /// One step of a job that is running, as whoever leads makes it. None where it waits for room and nothing changed.
+    /// One step of a job that is running, as whoever leads makes it. None where it waits for capacity and nothing changed.
     pub(crate) fn step(&mut self, id: JobId, max: usize) -> Option<Outcome> {
         let job = self.state.job(id).unwrap();
         let from = job.next;

@@ -153,7 +153,7 @@ fn of_an_exchange_that_is_deleted() {
 fn between_exchanges() {
     let mut bench = Bench::new("bindings between exchanges");
     let last = (2 * size()).isqrt() - 1;
-    let arrow = |from: u64, to: u64| {
+    let edge = |from: u64, to: u64| {
         bind(
             &from.to_string(),
             Destination::Exchange(to.to_string()),
@@ -168,9 +168,9 @@ fn between_exchanges() {
         "bind",
         (0..last)
             .rev()
-            .flat_map(|from| (from + 1..=last).map(move |to| arrow(from, to))),
+            .flat_map(|from| (from + 1..=last).map(move |to| edge(from, to))),
     );
-    bench.apply("look for a cycle", (1..6).map(|n| arrow(last, last + n)));
+    bench.apply("look for a cycle", (1..6).map(|n| edge(last, last + n)));
     bench.report();
 }
 

@@ -2,7 +2,7 @@
 //! and leases can have. Each test prints the longest time of each thing that it does.
 //!
 //! `TICKETRAIL_HOLDS_SIZE=1000000 cargo test --release -p ticketrail-core --test holds -- --nocapture --test-threads 1` is the long form. It
-//! fails beyond 100 ms. The short form runs beside other tests, where times say nothing: it checks that all work in steps comes to its end.
+//! fails beyond 100 ms. The short form runs beside other tests, where times say nothing: it checks that all work in parts comes to its end.
 #![allow(clippy::unwrap_used)]
 
 mod bench;

@@ -206,7 +206,7 @@ fn check_survey(state: &mut State, seed: u64) {
     assert_eq!((live.messages, left), (bodies, None), "seed {seed}");
 }
 
-/// A restored state explains each route as the other one does, step by step.
+/// A restored state explains each route as the other one does, hop by hop.
 fn check_routes(state: &State, twin: &State, seed: u64) {
     for (exchange, key) in EXCHANGES.iter().flat_map(|x| KEYS.map(|key| (x, key))) {
         let headers = DrawnHeaders.headers(0, key.len() as u32);
@@ -347,18 +347,18 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
         let mut stored = Stored::default();
         let mut twin: Option<State> = None;
         let mut index = 1;
-        for step in 0..400 {
+        for round in 0..400 {
             let entry = generator.entry(&state);
             index += 1 + generator.random.below(40);
             let applied = state
                 .apply(index, &entry, &DrawnHeaders)
-                .unwrap_or_else(|halt| panic!("seed {seed}, step {step}: {halt}"));
+                .unwrap_or_else(|halt| panic!("seed {seed}, round {round}: {halt}"));
             if let Some(twin) = &mut twin {
                 let same = twin
                     .apply(index, &entry, &DrawnHeaders)
                     .expect("the other one went on");
-                assert_eq!(same, applied, "seed {seed}, step {step}");
-                assert_eq!(twin.digest(), state.digest(), "seed {seed}, step {step}");
+                assert_eq!(same, applied, "seed {seed}, round {round}");
+                assert_eq!(twin.digest(), state.digest(), "seed {seed}, round {round}");
             }
             check_nobody_waits(&state, seed);
             generator.learn(&applied);
@@ -367,10 +367,10 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
             if generator.random.one_in(15) {
                 stored.follow(&mut state);
                 let rows: Vec<_> = stored.0.clone().into_iter().collect();
-                assert_eq!(rows, state.rows(), "seed {seed}, step {step}");
+                assert_eq!(rows, state.rows(), "seed {seed}, round {round}");
                 reached.note_rows(&rows);
                 if let Some(twin) = &mut twin {
-                    assert_eq!(twin.rows(), rows, "seed {seed}, step {step}");
+                    assert_eq!(twin.rows(), rows, "seed {seed}, round {round}");
                     check_survey(twin, seed);
                 }
                 let restored = State::restore(rows).expect("rows of a state");
@@ -404,12 +404,12 @@ fn wild_commands_never_panic_nor_break_an_invariant() {
             bootstrapped(seed)
         };
         let mut index = 1;
-        for step in 0..300 {
+        for round in 0..300 {
             let entry = generator.entry(&state);
             index += 1;
             let applied = state
                 .apply(index, &entry, &DrawnHeaders)
-                .unwrap_or_else(|halt| panic!("seed {seed}, step {step}: {halt}"));
+                .unwrap_or_else(|halt| panic!("seed {seed}, round {round}: {halt}"));
             assert_eq!(applied.outcomes.len(), entry.commands.len());
             generator.learn(&applied);
         }

@@ -36,7 +36,7 @@ pub(super) fn many_copies() -> Played {
     // A run counts once.
     assert_eq!(refused(stage.one(publish("all", vec![1_000]))?), 0);
     // Each of these counts, with the exchange itself and what it leads to.
-    let fitting = limits::ROUTE_STEPS_MAX / (1 + BEHIND);
+    let fitting = limits::ROUTE_HOPS_MAX / (1 + BEHIND);
     let runs = vec![1; fitting + 3];
     assert_eq!(refused(stage.one(publish("all", runs))?), 3);
     // Its headers may send each message elsewhere.
@@ -106,7 +106,7 @@ fn refused(outcome: Outcome) -> usize {
     let Outcome::Published { refused, .. } = outcome else {
         panic!("not published: {outcome:?}");
     };
-    let limit = limits::ROUTE_STEPS_MAX as u64;
+    let limit = limits::ROUTE_HOPS_MAX as u64;
     for item in &refused {
         assert_eq!(item.rejection, Rejection::TooManyCopies { limit });
     }

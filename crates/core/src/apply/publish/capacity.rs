@@ -10,7 +10,7 @@ use crate::data::settings::Overflow;
 use crate::queue::capacity::Load;
 use crate::state::State;
 
-/// What must find room at once, for somebody to be told that it never will.
+/// What must find capacity at once, for somebody to be told that it never will.
 #[derive(Clone, Copy)]
 pub(crate) enum Together {
     /// A message and all that were accepted before it.
@@ -38,7 +38,7 @@ impl Coming {
         }
     }
 
-    /// Adds neighbours, of which `count` have so many bytes, to these queues: as many as there is room for in all of them, and why not more.
+    /// Adds neighbours, of which `count` have so many bytes, to these queues: as many as there is capacity for in all of them, and why not more.
     pub(crate) fn add(
         &mut self,
         state: &State,
@@ -63,11 +63,11 @@ impl Coming {
                 messages: u64::from(messages),
                 bytes: u128::from(share(bytes, messages, count)),
             };
-            let fits = |n: u32| queue.has_room(held, coming.plus(load(n)), is_delayed);
+            let fits = |n: u32| queue.has_capacity(held, coming.plus(load(n)), is_delayed);
             if fits(fitting) {
                 continue;
             }
-            // More messages never need less room.
+            // More messages never need less capacity.
             let (mut most, mut too_many) = (0, fitting);
             while most + 1 < too_many {
                 let middle = most + (too_many - most) / 2;
@@ -83,10 +83,10 @@ impl Coming {
                 Together::One => load(1),
                 Together::Unknown => Load::default(),
             };
-            let makes_room = queue.settings.overflow != Overflow::RejectPublish && !is_delayed;
+            let evicts = queue.settings.overflow != Overflow::RejectPublish && !is_delayed;
             refusal = Some(Rejection::QueueFull {
                 queue: (*queue.name).into(),
-                never_fits: !makes_room && !queue.settings.allows(at_once),
+                never_fits: !evicts && !queue.settings.allows(at_once),
             });
         }
         if fitting > 0 {

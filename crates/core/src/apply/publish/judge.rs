@@ -113,7 +113,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// How many of `count` neighbours have room in all their queues, and why the others have none.
+    /// How many of `count` neighbours have capacity in all their queues, and why the others have none.
     fn add_to_queues(
         &mut self,
         run: &PublishRun,

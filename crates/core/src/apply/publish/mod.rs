@@ -96,7 +96,7 @@ impl State {
             namespace,
             at,
             headers,
-            steps_left: limits::ROUTE_STEPS_MAX,
+            hops_left: limits::ROUTE_HOPS_MAX,
         };
         let mut first_item = 0;
         for (place, run) in command.runs.iter().enumerate() {

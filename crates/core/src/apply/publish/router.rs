@@ -62,8 +62,8 @@ pub(super) struct Router<'a> {
     pub(super) namespace: &'a Namespace,
     pub(super) at: Position,
     pub(super) headers: &'a dyn MessageHeaders,
-    /// Steps that the messages of this publish may still take.
-    pub(super) steps_left: usize,
+    /// Hops that the messages of this publish may still take.
+    pub(super) hops_left: usize,
 }
 
 impl Router<'_> {
@@ -83,7 +83,7 @@ impl Router<'_> {
         };
         let read = || self.headers.headers(self.at.place, item);
         let mut headers = Asked::new(&read);
-        let left = self.steps_left;
+        let left = self.hops_left;
         let routed = route(
             &self.state.exchanges,
             exchange,
@@ -94,11 +94,11 @@ impl Router<'_> {
         );
         let Some(routed) = routed else {
             // To find that out took all that was left.
-            self.steps_left = 0;
-            let limit = limits::ROUTE_STEPS_MAX as u64;
+            self.hops_left = 0;
+            let limit = limits::ROUTE_HOPS_MAX as u64;
             return (Err(Rejection::TooManyCopies { limit }), count);
         };
-        self.steps_left = left.saturating_sub(routed.steps);
+        self.hops_left = left.saturating_sub(routed.hops);
         let alike = if headers.were_asked_for() { 1 } else { count };
         (Ok(routed.queues.into()), alike)
     }

@@ -242,10 +242,10 @@ impl<V: Value> SpanChunks<V> {
     /// Calls `each` with every row that changed since the last time, and what it is now.
     pub(crate) fn drain_dirty(
         &mut self,
-        room: &mut usize,
+        rows_left: &mut usize,
         mut each: impl FnMut(Offset, Option<Vec<StoredSpan>>),
     ) {
-        self.0.drain_dirty(room, |start, chunk| {
+        self.0.drain_dirty(rows_left, |start, chunk| {
             each(*start, chunk.map(|chunk| chunk.row()))
         });
     }
