@@ -9,130 +9,130 @@ use super::{ConfigError, WrittenSnapshots, WrittenTracing};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenConfig {
-    /// Number of this node; never used again once its disk is gone (required; at least 1).
+    /// Number of this node. A number is never used again once its disk is lost (required; at least 1).
     pub node_id: Option<u64>,
-    /// Where clients are served, `host:port` (required).
+    /// Address for clients, `host:port` (required).
     pub listen: Option<String>,
-    /// Where other nodes are served, `host:port`; peers are trusted, so keep it away from clients
+    /// Address for the other nodes, `host:port`. Nodes trust their peers, so keep clients away from it
     /// (required).
     pub peer_listen: Option<String>,
-    /// Folder of everything that this node keeps (required).
+    /// Folder for all data of this node (required).
     pub data_dir: Option<PathBuf>,
-    /// Whether clients may ask the server for its protos (default `true`).
+    /// Whether clients may ask the server for its protos, by gRPC reflection (default `true`).
     pub reflection: Option<bool>,
-    /// The first members, alike on each of them: `1=PEER_HOST:PORT@CLIENT_HOST:PORT,2=...`. Used by
-    /// the very first start only (default none).
+    /// The first members, the same on each of them: `1=PEER_HOST:PORT@CLIENT_HOST:PORT,2=...`. Only the very
+    /// first start uses it (default none).
     pub bootstrap: Option<String>,
-    /// Identity of the cluster, 32 hexadecimal digits, alike on all nodes; used by the very first
-    /// start only. Give a random one where the same addresses have served another cluster before
-    /// (default made from `bootstrap`; 32 hexadecimal digits, not all 0).
+    /// Identity of the cluster, the same on all nodes. Only the very first start uses it. Give a random one if
+    /// the same addresses have served another cluster before (default made from `bootstrap`; 32 hexadecimal
+    /// digits, not all 0).
     pub cluster_id: Option<String>,
-    /// Members to come in through, as clients reach them, instead of `bootstrap`: `host:port,...`. For a
-    /// node with a new id (default none).
+    /// Client addresses of members through which a node with a new number joins: `host:port,...`. It replaces
+    /// `bootstrap` (default none).
     pub join: Option<String>,
-    /// With `join`: follow and never vote (default `false`).
+    /// With `join`: the node gets the log, but never votes (default `false`).
     pub learner: Option<bool>,
-    /// A disk that was put back to an older state is not refused: the node takes what it lacks from the others before it votes
-    /// again (default `false`).
+    /// Accept a disk that was put back to an older state. The node fetches the missing entries from the others
+    /// before it votes again (default `false`).
     pub catch_up: Option<bool>,
-    /// After a restart of its machine the node votes without waiting for the others to vouch for its disk. If that disk was put back to an
-    /// older state, confirmed messages can be lost (default `false`).
+    /// After a restart of its machine, the node votes without waiting for the others to verify its disk. If
+    /// that disk was put back to an older state, confirmed messages can be lost (default `false`).
     pub trust_disk: Option<bool>,
-    /// The node votes with a disk that is known to be an older state. What only absent nodes hold is lost (default `false`).
+    /// The node votes with a disk that is known to be an older state. Messages that only absent nodes have are
+    /// lost (default `false`).
     pub accept_loss: Option<bool>,
-    /// Where clients reach this node, `host:port`. For a node that joins, or moved; of a first member
-    /// `bootstrap` says it (default `listen`).
+    /// Address at which clients reach this node, `host:port`. For a node that joins or has moved; a first
+    /// member takes it from `bootstrap` (default `listen`).
     pub advertise: Option<String>,
-    /// Where other nodes reach this node, `host:port`. For a node that joins, or moved; of a first
-    /// member `bootstrap` says it (default `peer_listen`).
+    /// Address at which other nodes reach this node, `host:port`. For a node that joins or has moved; a first
+    /// member takes it from `bootstrap` (default `peer_listen`).
     pub peer_advertise: Option<String>,
-    /// Bounds of what clients may send.
+    /// Limits on what clients may send.
     #[serde(default)]
     pub limits: WrittenLimits,
-    /// What is kept on disk.
+    /// Compaction of the disk.
     #[serde(default)]
     pub storage: WrittenStorage,
-    /// What is kept for nodes that lag, and how they catch up.
+    /// Snapshots and log for nodes that lag.
     #[serde(default)]
     pub snapshots: WrittenSnapshots,
-    /// How the node stops.
+    /// Stopping the node.
     #[serde(default)]
     pub stop: WrittenStop,
-    /// What watchers are told, and where.
+    /// Metrics and health checks, for monitoring.
     #[serde(default)]
     pub metrics: WrittenMetrics,
-    /// Pages that show the cluster.
+    /// The console, which shows the cluster in a browser.
     #[serde(default)]
     pub console: WrittenConsole,
-    /// What is logged, and how.
+    /// The node's log.
     #[serde(default)]
     pub log: WrittenLog,
-    /// Where spans of messages go.
+    /// Export of spans.
     #[serde(default)]
     pub tracing: WrittenTracing,
 }
 
-/// What is kept on disk.
+/// Compaction of the disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenStorage {
-    /// Bytes of settled messages that may stay because others in the same file do, before those are
-    /// moved together (default 1 GiB; at least 64 MiB).
+    /// Bytes of deleted messages that may stay on disk because they share a file with live ones. Beyond that,
+    /// compaction moves the live ones and frees the files (default 1 GiB; at least 64 MiB).
     pub dead_bytes_max: Option<u64>,
 }
 
-/// How the node stops.
+/// Stopping the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenStop {
-    /// How long calls and streams have to end, in milliseconds (default 10,000; 1,000 to 600,000).
+    /// Time in milliseconds that calls and streams get to end (default 10,000; 1,000 to 600,000).
     pub timeout_ms: Option<u64>,
 }
 
-/// What is logged, and how.
+/// The node's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenLog {
-    /// How a line looks: for people or one JSON object (default `text`; `text` or `json`).
+    /// Form of a line: text for people, or one JSON object (default `text`; `text` or `json`).
     pub format: Option<String>,
-    /// Which lines are written: a level, or directives such as `info,ticketrail_raft=debug` (default
+    /// The lines to write: a level, or directives such as `info,ticketrail_raft=debug` (default
     /// `info,openraft=off`).
     pub filter: Option<String>,
 }
 
-/// What watchers are told, and where.
+/// Metrics and health checks, for monitoring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenMetrics {
-    /// Where `/metrics`, `/healthz` and `/readyz` are served over plain HTTP, `host:port` (default
-    /// nowhere).
+    /// Address of `/metrics`, `/healthz` and `/readyz`, over plain HTTP: `host:port` (default off).
     pub listen: Option<String>,
-    /// Queues that have series of their own, the oldest; all others are summed up (default 1,000;
-    /// 0 to 20,000).
+    /// Number of queues that have their own series. The oldest queues get them, and all others are summed up
+    /// (default 1,000; 0 to 20,000).
     pub queues_max: Option<usize>,
 }
 
-/// Pages that show the cluster.
+/// The console, which shows the cluster in a browser.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenConsole {
-    /// Where they are served, `host:port`. On an address that others reach, the log has the token that they need (default
-    /// nowhere).
+    /// Address of the console, `host:port`. On any address except loopback, users need the token from the
+    /// node's log (default off).
     pub listen: Option<String>,
 }
 
-/// Bounds of what clients may send.
+/// Limits on what clients may send.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenLimits {
-    /// Largest body in bytes (default 1 MiB; 1 B to 16 MiB).
+    /// Largest message body, in bytes (default 1 MiB; 1 B to 16 MiB).
     pub body_bytes_max: Option<usize>,
-    /// Most messages of a batch (default 100; 100 to 1,000).
+    /// Most messages in a batch (default 100; 100 to 1,000).
     pub batch_messages_max: Option<usize>,
-    /// Most bytes of a batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from 256 KiB where
-    /// that is smaller).
+    /// Most bytes in a batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from 256
+    /// KiB if `body_bytes_max` allows it).
     pub batch_bytes_max: Option<usize>,
-    /// Bytes of publishes under way; a quarter is for unary calls alone (default 64 MiB; at least 24 MiB,
+    /// Bytes of publishes under way. A quarter is reserved for unary calls (default 64 MiB; at least 24 MiB,
     /// four of the largest requests).
     pub publish_bytes_max: Option<u32>,
     /// Bytes of publishes under way on one connection (default 32 MiB; at least 24 MiB, four of the largest
@@ -140,17 +140,17 @@ pub struct WrittenLimits {
     pub connection_bytes_max: Option<u32>,
     /// Bytes of all other requests under way (default 32 MiB; at least 6 MiB, the largest request).
     pub reserved_bytes_max: Option<u32>,
-    /// Resident memory in bytes at which publishes are refused; an eighth is for messages in answers (default 60 % of the
-    /// machine's or its control group's; at least 256 MiB).
+    /// Resident memory in bytes at which the node refuses publishes. Messages in answers may take an eighth of
+    /// it (default 60 % of the machine's or its control group's; at least 256 MiB).
     pub memory_bytes_max: Option<u64>,
-    /// Free bytes of the disk below which publishes are refused (default 512 MiB; at least 0 B).
+    /// Free bytes on the disk below which the node refuses publishes (default 512 MiB; at least 0 B).
     pub disk_free_bytes_min: Option<u64>,
-    /// The same in percent of the disk; the larger counts (default 1; 0 to 90).
+    /// The same in percent of the disk. The larger of the two counts (default 1; 0 to 90).
     pub disk_free_percent_min: Option<u8>,
-    /// Committed entries that are not applied yet at which publishes are refused (default 4,096; at
+    /// The node refuses publishes when so many entries are committed but not yet applied (default 4,096; at
     /// least 1).
     pub apply_lag_entries_max: Option<u32>,
-    /// Connections of clients; the process needs as many open files (default 16,384; at least 1).
+    /// Connections of clients. The process needs an open file for each (default 16,384; at least 1).
     pub connections_max: Option<u32>,
     /// Open publish streams (default 8,192, or as many as the memory allows; at least 1, at most 512 per GiB
     /// of `memory_bytes_max`).
@@ -160,8 +160,8 @@ pub struct WrittenLimits {
     pub consumers_max: Option<u32>,
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
-    /// Bytes a second that backlogs are delivered with from the disk while anything is published; each gets twice the rate of
-    /// publishes on top (default by the cores, 1 MiB for each; at least 1 MiB).
+    /// Rate at which backlogs are delivered from the disk while anything is published. Each backlog gets twice
+    /// the rate of the publishes on top (default by the cores, 1 MiB for each; at least 1 MiB).
     pub backlog_bytes_per_second: Option<u64>,
 }
 
