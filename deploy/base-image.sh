@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Makes a small base image of the Debian that this machine runs, from the mirror that its apt uses, where no registry can
-# be reached: debootstrap, then `docker import`. Prints the image's tag. Does nothing where an image of that tag is there.
+# Makes a small base image of this machine's Debian, for when no registry can be reached. It runs debootstrap with the mirror
+# that apt uses, then `docker import`, and prints the image's tag. It does nothing if an image with that tag exists.
 #
 #     deploy/base-image.sh [TAG]            # ticketrail-base:bookworm, say
 #
-# What was built on this machine runs in it, since both have the same libc. Needs root, debootstrap and a Docker engine.
+# Programs that were built on this machine run in the image, since both have the same libc. Needs root, debootstrap and a Docker engine.
 set -euo pipefail
 
 say() { printf 'base-image: %s\n' "$1" >&2; }

@@ -2,15 +2,15 @@
 #
 #     docker compose -f deploy/compose.yaml up --detach
 #
-# Clients outside take the published ports; containers on the same network take node-1:7400, node-2:7400, node-3:7400. Any
-# node serves any call. For nodes on machines of their own, take the same image and `serve` as in docs/clusters.md.
+# Clients outside use the published ports. Containers on the same network use node-1:7400, node-2:7400, node-3:7400. Any
+# node serves any call. For nodes on machines of their own, use the same image and `serve` as in docs/clusters.md.
 #
 # TICKETRAIL_IMAGE            the image [ticketrail]
 # TICKETRAIL_PORT_1, _2, _3   the ports that clients outside use [7400, 7401, 7402]
 # TICKETRAIL_METRICS_1, ...   the ports of /metrics, /healthz and /readyz [7600, 7601, 7602]
 # TICKETRAIL_BIND             the address of this machine at which they are published [127.0.0.1]
-# TICKETRAIL_HOST             the name at which clients reach this machine: a node that stops sends its clients to the
-#                             others there [127.0.0.1]
+# TICKETRAIL_HOST             the name at which clients reach this machine: a stopping node redirects its clients to the
+#                             other nodes under this name [127.0.0.1]
 
 x-node: &node
   image: ${TICKETRAIL_IMAGE:-ticketrail}
@@ -23,7 +23,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # The image's, said again for whoever changes it: ready is a node that clients should be sent to.
+  # The same check as the image's, repeated here so that you can change it. It passes when the node is ready for clients.
   healthcheck:
     test: [CMD, ticketrail, health]
     interval: 5s
@@ -32,7 +32,7 @@ x-node: &node
     start_period: 60s
 
 x-environment: &environment
-  # How the others reach each node, and after the @ how clients outside do.
+  # Each node's address for the other nodes, and after the @ its address for clients outside.
   TICKETRAIL_BOOTSTRAP: >-
     1=node-1:7500@${TICKETRAIL_HOST:-127.0.0.1}:${TICKETRAIL_PORT_1:-7400},2=node-2:7500@${TICKETRAIL_HOST:-127.0.0.1}:${TICKETRAIL_PORT_2:-7401},3=node-3:7500@${TICKETRAIL_HOST:-127.0.0.1}:${TICKETRAIL_PORT_3:-7402}
 

@@ -2,9 +2,9 @@
 # Makes a Debian package of the program, its service with the user and the folders that it needs, manual pages and completions:
 #
 #     deploy/package.sh                                  # ticketrail_0.3.0_amd64.deb, say; builds the program first
-#     deploy/package.sh --program FILE --to FOLDER       # around a program that is there
+#     deploy/package.sh --program FILE --to FOLDER       # packs a program that is already built
 #
-# It runs on the Debian that it was made on, and on newer ones. Prints the name of the file.
+# The package runs on the Debian that it was made on, and on newer ones. The script prints the name of its file.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -82,13 +82,13 @@ if [ "$1" = configure ]; then
     if [ -d /run/systemd/system ]; then
         systemctl daemon-reload
     fi
-    # Of an installation by hand, as release 0.1.0 had it: both are found before those of a package.
+    # Left by a manual installation, as of release 0.1.0. Both take precedence over the files of the package.
     for old in /etc/systemd/system/ticketrail.service /usr/local/bin/ticketrail; do
         if [ -e "$old" ]; then
             echo "ticketrail: $old is used instead of this package's: rm $old && systemctl daemon-reload"
         fi
     done
-    # Nodes are restarted one after the other, which no package manager knows: the old program runs on until then.
+    # No restart here: nodes must be restarted one after the other, which a package manager cannot arrange.
     if [ -z "$2" ]; then
         echo "ticketrail: put this node's settings into /etc/ticketrail/ticketrail.toml (\`ticketrail init\` writes them), then: systemctl enable --now ticketrail"
     else

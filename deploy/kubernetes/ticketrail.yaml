@@ -7,9 +7,9 @@
 #
 #     TICKETRAIL_ENDPOINTS=ticketrail-1.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-2.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-3.ticketrail-nodes.NAMESPACE.svc:7400
 #
-# docs/operations.md tells of clients, upgrades, lost disks and more nodes.
+# docs/operations.md explains clients, upgrades, lost disks and adding nodes.
 ---
-# Where the nodes find each other: also before they are ready, else a cluster that lost its majority never gets it back.
+# The nodes find each other here, also before they are ready. Otherwise a cluster that lost its majority could never regain it.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,7 +24,7 @@ spec:
     - {name: peers, port: 7500, targetPort: peers}
     - {name: metrics, port: 7600, targetPort: metrics}
 ---
-# One address for any node that is ready. A connection stays with its node, so programs that run for long name the nodes instead.
+# One address for any node that is ready. A connection stays with its node, so long-running programs should name the nodes instead.
 apiVersion: v1
 kind: Service
 metadata:
@@ -59,7 +59,7 @@ spec:
   # All at once: no node is ready before a majority is there. An upgrade still takes one after the other.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
-  # A node's number is bound to its disk for ever: never let go of one by accident.
+  # A node's number is bound to its disk for ever: never delete a claim by accident.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: ticketrail}
@@ -100,7 +100,7 @@ spec:
               value: >-
                 1=ticketrail-1.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-1.ticketrail-nodes.$(POD_NAMESPACE).svc:7400,2=ticketrail-2.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-2.ticketrail-nodes.$(POD_NAMESPACE).svc:7400,3=ticketrail-3.ticketrail-nodes.$(POD_NAMESPACE).svc:7500@ticketrail-3.ticketrail-nodes.$(POD_NAMESPACE).svc:7400
             - {name: TICKETRAIL_LOG_FORMAT, value: json}
-            # The image listens on IPv4. Where pods have IPv6 addresses, take these three in:
+            # The image listens on IPv4. If pods have IPv6 addresses, uncomment these three:
             # - {name: TICKETRAIL_LISTEN, value: "[::]:7400"}
             # - {name: TICKETRAIL_PEER_LISTEN, value: "[::]:7500"}
             # - {name: TICKETRAIL_METRICS_LISTEN, value: "[::]:7600"}
@@ -108,19 +108,19 @@ spec:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}
             - {name: metrics, containerPort: 7600}
-          # The process works, with or without a majority, and from its first moment on: a node that fetches its state for hours is left
-          # alone.
+          # Passes while the process works, with or without a majority, and from its first moment. So a node that fetches its state for
+          # hours is not restarted.
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Clients should be sent here.
+          # Passes while the node is ready for clients.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
             timeoutSeconds: 5
-          # Publishes are refused at 60 % of the limit.
+          # The node refuses publishes at 60 % of the limit.
           resources:
             requests: {cpu: "1", memory: 1Gi}
             limits: {memory: 2Gi}

@@ -92,7 +92,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ticketrail, instance: c, why: wrong}
             exp_annotations:
-              summary: "c took its state from another node when it started: its own was wrong"
+              summary: "c copied its state from another node when it started: its own was wrong"
       - {eval_time: 70m, alertname: TicketrailStateReplaced}
 
   - name: three nodes that all differ
@@ -106,7 +106,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ticketrail}
             exp_annotations:
-              summary: "The states of nodes differ, and no majority agrees: none is stopped for it. Start every node that is down"
+              summary: "The states of nodes differ, and no majority agrees, so no node stops itself. Start every node that is down"
 
   - name: a disk that fills, bodies that stay, snapshots that fail
     interval: 1m
@@ -129,7 +129,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: ticketrail, instance: a, bound: disk}
             exp_annotations:
-              summary: "a will refuse publishes for want of disk within 4 hours, at the pace of the last one"
+              summary: "a will refuse publishes within 4 hours, if its disk keeps filling as in the last hour"
       - eval_time: 15m
         alertname: TicketrailPublishesBlocked
         exp_alerts:
@@ -189,7 +189,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
             exp_annotations:
               summary: >-
-                orders gave 4 messages up in 15 minutes: its workers fail, reject them or come too late; `ticketrail dead list` on its dead-letter
+                orders gave 4 messages up in 15 minutes: its workers fail, reject them or are too slow; `ticketrail dead list` on its dead-letter
                 queue shows why
       - eval_time: 10m
         alertname: TicketrailDropped
@@ -197,14 +197,14 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: mails}
             exp_annotations:
               summary: >-
-                2 messages of mails were dropped in 15 minutes: rejected, or too many for it. To keep such messages, name a dead-letter queue
+                2 messages of mails were dropped in 15 minutes: rejected, or over its limit. To keep such messages, name a dead-letter queue
       - eval_time: 10m
         alertname: TicketrailExpired
         exp_alerts:
           - exp_labels: {severity: info, job: ticketrail, namespace: default, queue: offers}
             exp_annotations:
               summary: >-
-                3 messages of offers expired in 15 minutes and are gone: if they matter, name a dead-letter queue, or add workers
+                3 messages of offers expired in 15 minutes and were dropped: if they matter, name a dead-letter queue, or add workers
       - {eval_time: 30m, alertname: TicketrailGivenUp}
       - {eval_time: 30m, alertname: TicketrailDropped}
       - {eval_time: 30m, alertname: TicketrailExpired}
@@ -228,7 +228,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: jobs}
             exp_annotations:
               summary: >-
-                jobs is full and refuses messages: add workers, or raise its limit; `ticketrail lease list` shows who holds messages, and
+                jobs is full and refuses messages: add workers, or raise its limit; `ticketrail lease list` shows who has leased messages, and
                 `ticketrail lease end` takes them back
       - eval_time: 15m
         alertname: TicketrailDeadLettersWait
@@ -236,7 +236,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: jobs}
             exp_annotations:
               summary: >-
-                5 dead letters of jobs wait for their target, which is missing, leads nowhere or is full: repair that, or send them elsewhere with
+                5 dead letters of jobs wait for their target, which is missing, leads nowhere or is full: repair the target, or send them elsewhere with
                 `ticketrail dead redrive`
       # They are parked for another reason than that nobody named a queue for them.
       - {eval_time: 15m, alertname: TicketrailParked}
@@ -247,8 +247,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail}
             exp_annotations:
               summary: >-
-                2 jobs on dead letters have waited for room for 15 minutes: `ticketrail dead jobs` shows in which queue; make room there, or cancel
-                them
+                2 jobs on dead letters have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue, or cancel the jobs
 
   - name: no leader, and a node that is cut off
     interval: 15s
@@ -285,7 +284,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
             exp_annotations:
               summary: >-
-                The first message in orders waits for 30m 0s: too few workers, or stuck ones, which `ticketrail lease list` shows
+                The first message in orders has waited for 30m 0s: too few workers, or stuck ones, which `ticketrail lease list` shows
 
   - name: disk, lag, clocks, parked messages
     interval: 1m
@@ -317,7 +316,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ticketrail, instance: a}
             exp_annotations:
-              summary: "No majority of the nodes' clocks agrees within 5 s: replicated wall time only slews. Repair NTP"
+              summary: "No majority of the nodes' clocks agrees within 5 s: the cluster's time of day is corrected only slowly. Repair NTP"
       - eval_time: 15m
         alertname: TicketrailClockOff
         exp_alerts:
@@ -335,7 +334,7 @@ tests:
         alertname: TicketrailNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: ticketrail, instance: b}
-            exp_annotations: {summary: "b does not answer; another node that fails may cost the majority"}
+            exp_annotations: {summary: "b does not answer. If another node fails, the cluster may lose its majority"}
       - eval_time: 15m
         alertname: TicketrailSlowSyncs
         exp_alerts:
@@ -354,7 +353,7 @@ tests:
         alertname: TicketrailClusterDown
         exp_alerts: &cluster_down
           - exp_labels: {severity: critical, job: ticketrail}
-            exp_annotations: {summary: "No node answers Prometheus: the cluster is down, or cannot be watched. Start the nodes"}
+            exp_annotations: {summary: "No node answers Prometheus: the cluster is down, or Prometheus cannot reach it. Start the nodes"}
 
   - name: Prometheus starts while all nodes are down, and so has no targets
     alert_rule_test:
@@ -377,7 +376,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: new}
             exp_annotations:
               summary: >-
-                2 messages of new were dropped in 15 minutes: rejected, or too many for it. To keep such messages, name a dead-letter queue
+                2 messages of new were dropped in 15 minutes: rejected, or over its limit. To keep such messages, name a dead-letter queue
       - {eval_time: 25m, alertname: TicketrailDropped}
 
   - name: what a young process counted before its first sample is told, what an old one did is not

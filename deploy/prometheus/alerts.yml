@@ -1,25 +1,25 @@
-# Alerts for Ticketrail. Each says what is wrong and what to look at; thresholds are a start, not a law.
+# Alerts for Ticketrail. Each says what is wrong and what to look at; adjust the thresholds to your cluster.
 # Checked by: promtool check rules alerts.yml; promtool test rules alerts.test.yml
 #
-# `increase` does not see what was counted before the first sample. So a counter of a process is also taken whole while that process is
-# younger than the rule looks back.
+# `increase` does not see what was counted before the first sample. So a rule also uses the whole value of a counter while the process
+# is younger than the rule's window.
 groups:
   - name: ticketrail-cluster
     rules:
       - alert: TicketrailClusterDown
-        # Also where there are no targets at all: it is the nodes that tell Prometheus of them.
+        # Also fires without any targets, since Prometheus gets its targets from the nodes.
         expr: absent(up{job="ticketrail"} == 1)
         for: 30s
         labels: {severity: critical, job: ticketrail}
         annotations:
-          summary: "No node answers Prometheus: the cluster is down, or cannot be watched. Start the nodes"
+          summary: "No node answers Prometheus: the cluster is down, or Prometheus cannot reach it. Start the nodes"
 
       - alert: TicketrailNodeDown
         expr: up{job="ticketrail"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer; another node that fails may cost the majority"
+          summary: "{{ $labels.instance }} does not answer. If another node fails, the cluster may lose its majority"
 
       - alert: TicketrailNoLeader
         expr: sum by (job) (ticketrail_raft_is_leader) == 0
@@ -58,7 +58,7 @@ groups:
           summary: "Node {{ $labels.peer }} is {{ $value }} entries behind the leader"
 
       - alert: TicketrailReplicaOverdue
-        # However few entries they are.
+        # Fires even for a single entry.
         expr: max by (job, peer) (ticketrail_raft_peer_overdue_entries) > 0
         for: 2m
         labels: {severity: warning}
@@ -83,7 +83,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The states of nodes differ, and no majority agrees: none is stopped for it. Start every node that is down"
+          summary: "The states of nodes differ, and no majority agrees, so no node stops itself. Start every node that is down"
 
       - alert: TicketrailStateReplaced
         expr: >-
@@ -91,7 +91,7 @@ groups:
           and on (job, instance) time() - process_start_time_seconds < 3600
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} took its state from another node when it started: its own was {{ $labels.why }}"
+          summary: "{{ $labels.instance }} copied its state from another node when it started: its own was {{ $labels.why }}"
 
       - alert: TicketrailSnapshotsFail
         expr: >-
@@ -102,7 +102,7 @@ groups:
           summary: "{{ $labels.instance }} lags, and {{ $value | humanize }} snapshots failed to reach it: its log says why"
 
       - alert: TicketrailPeerSilent
-        # Whoever leads hears all others, and nobody else does.
+        # Only the leader hears all other nodes.
         expr: max by (job, peer) (ticketrail_raft_peer_answer_age_seconds) > 30
         for: 30s
         labels: {severity: warning}
@@ -110,19 +110,19 @@ groups:
           summary: "Node {{ $labels.peer }} has not answered its leader for {{ $value | humanizeDuration }}"
 
       - alert: TicketrailBackupOld
-        # Silent where there never was a backup.
+        # Silent if there never was a backup.
         expr: time() - max by (job) (ticketrail_last_backup_timestamp_seconds) > 36 * 3600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The last backup was taken {{ $value | humanizeDuration }} ago: is what takes it still running?"
+          summary: "The last backup was taken {{ $value | humanizeDuration }} ago: is your backup job still running?"
 
       - alert: TicketrailClockAlarm
         expr: ticketrail_clock_alarm == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No majority of the nodes' clocks agrees within 5 s: replicated wall time only slews. Repair NTP"
+          summary: "No majority of the nodes' clocks agrees within 5 s: the cluster's time of day is corrected only slowly. Repair NTP"
 
       - alert: TicketrailClockOff
         expr: abs(ticketrail_clock_ahead_seconds) > 2
@@ -150,7 +150,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} dead letters of {{ $labels.queue }} wait for their target, which is missing, leads nowhere or is full: repair that, or
+            {{ $value }} dead letters of {{ $labels.queue }} wait for their target, which is missing, leads nowhere or is full: repair the target, or
             send them elsewhere with `ticketrail dead redrive`
 
       - alert: TicketrailParked
@@ -164,8 +164,9 @@ groups:
             {{ $value }} messages of {{ $labels.queue }} are parked, since it has no dead-letter queue: `ticketrail dead list` shows why,
             `ticketrail dead redrive` tries them again, `ticketrail dead delete` removes them
 
-      # The nodes say what was lost in the last 15 minutes, which needs no sample from before. The counter is asked, too: for nodes of
-      # release 0.2.0, and for parked messages that go later. A node that was not well may have counted old losses anew while it caught up.
+      # The nodes report the losses of the last 15 minutes, which needs no earlier sample. The rules also use the counter: for nodes of
+      # release 0.2.0, and for parked messages that leave later. They skip a node that was not well, since it may have counted old losses
+      # again while it caught up.
       - alert: TicketrailGivenUp
         expr: >-
           max by (job, namespace, queue) (ticketrail_queue_recent_losses{how="dead_lettered"}) > 0
@@ -175,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.queue }} gave {{ $value | printf "%.0f" }} messages up in 15 minutes: its workers fail, reject them or come too late;
+            {{ $labels.queue }} gave {{ $value | printf "%.0f" }} messages up in 15 minutes: its workers fail, reject them or are too slow;
             `ticketrail dead list` on its dead-letter queue shows why
 
       - alert: TicketrailDropped
@@ -187,7 +188,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value | printf "%.0f" }} messages of {{ $labels.queue }} were dropped in 15 minutes: rejected, or too many for it. To keep such
+            {{ $value | printf "%.0f" }} messages of {{ $labels.queue }} were dropped in 15 minutes: rejected, or over its limit. To keep such
             messages, name a dead-letter queue
 
       - alert: TicketrailExpired
@@ -199,7 +200,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: >-
-            {{ $value | printf "%.0f" }} messages of {{ $labels.queue }} expired in 15 minutes and are gone: if they matter, name a dead-letter
+            {{ $value | printf "%.0f" }} messages of {{ $labels.queue }} expired in 15 minutes and were dropped: if they matter, name a dead-letter
             queue, or add workers
 
       - alert: TicketrailQueueFull
@@ -208,7 +209,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.queue }} is full and refuses messages: add workers, or raise its limit; `ticketrail lease list` shows who holds
+            {{ $labels.queue }} is full and refuses messages: add workers, or raise its limit; `ticketrail lease list` shows who has leased
             messages, and `ticketrail lease end` takes them back
 
       - alert: TicketrailJobWaits
@@ -217,8 +218,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} jobs on dead letters have waited for room for 15 minutes: `ticketrail dead jobs` shows in which queue; make room there,
-            or cancel them
+            {{ $value }} jobs on dead letters have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue,
+            or cancel the jobs
 
       - alert: TicketrailOldMessages
         expr: >-
@@ -229,7 +230,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            The first message in {{ $labels.queue }} waits for {{ $value | humanizeDuration }}: too few workers, or stuck ones, which
+            The first message in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}: too few workers, or stuck ones, which
             `ticketrail lease list` shows
 
       - alert: TicketrailWorkerHolds
@@ -238,7 +239,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Somebody has held a message of {{ $labels.queue }} for {{ $value | humanizeDuration }} and does not settle it:
+            A consumer has leased a message of {{ $labels.queue }} for {{ $value | humanizeDuration }} and does not settle it:
             `ticketrail lease list` shows who, and `ticketrail lease end` takes it back
 
       - alert: TicketrailQueuePaused
@@ -246,7 +247,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.queue }} has been paused for an hour and gives no messages out: `ticketrail queue resume` ends that"
+          summary: "{{ $labels.queue }} has been paused for an hour and delivers nothing: `ticketrail queue resume` resumes it"
 
       - alert: TicketrailUnroutable
         expr: >-
@@ -255,8 +256,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and are gone: `ticketrail exchange list` shows through which
-            exchange, `ticketrail route explain` where a key leads, and `mandatory` has the broker refuse them
+            {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and were dropped: `ticketrail exchange list` shows through which
+            exchange, `ticketrail route explain` where a key leads, and `mandatory` makes the broker refuse them
 
       - alert: TicketrailRefusing
         expr: sum by (job, instance, reason) (rate(ticketrail_refusals_total{reason="OVERLOADED"}[5m])) > 1
@@ -303,7 +304,7 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
 
       - alert: TicketrailDiskWasFull
-        # However short it was: what fills a disk for a moment at night is over before the other alerts fire.
+        # Fires however briefly the disk was full. The other alerts miss a disk that is full for a moment.
         expr: >-
           increase(ticketrail_disk_recoveries_total[1h]) > 0
           or (ticketrail_disk_recoveries_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600)
@@ -318,7 +319,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} will refuse publishes for want of disk within 4 hours, at the pace of the last one"
+          summary: "{{ $labels.instance }} will refuse publishes within 4 hours, if its disk keeps filling as in the last hour"
 
       - alert: TicketrailBodiesNotCompacted
         expr: >-

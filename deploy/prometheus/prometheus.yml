@@ -1,4 +1,4 @@
-# Scrapes the nodes of a cluster; every node tells of all queues, so what is asked of queues is asked with `max by`.
+# Scrapes the nodes of a cluster. Every node reports all queues, so query queues with `max by`, never with `sum`.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -8,8 +8,8 @@ rule_files:
 
 scrape_configs:
   - job_name: ticketrail
-    # Each node knows where all of them are, so that others come and go without a change here. Name two or three; one that was removed
-    # from the cluster is taken out, since its last answer would count for ever.
+    # Name two or three nodes. Each lists all nodes, so others can join and leave without a change here. When you remove one of these
+    # from the cluster, remove it here, too: Prometheus would use its last answer for ever.
     http_sd_configs:
       - {url: "http://10.0.0.1:7600/targets", refresh_interval: 15s}
       - {url: "http://10.0.0.2:7600/targets", refresh_interval: 15s}
