@@ -10,8 +10,8 @@ const MIB: u64 = 1 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenSnapshots {
-    /// The node writes a snapshot file when it has applied so many bytes since the last one (default 1 GiB; 1
-    /// MiB to 1 TiB).
+    /// The node writes a snapshot file when it has applied so many bytes since the last one (default 1 GiB;
+    /// 1 MiB to 1 TiB).
     pub every_bytes: Option<u64>,
     /// Bytes of log that are kept for nodes that lag. A node that lags further gets a snapshot (default 1 GiB;
     /// 1 MiB to 1 TiB).

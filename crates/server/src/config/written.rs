@@ -129,8 +129,8 @@ pub struct WrittenLimits {
     pub body_bytes_max: Option<usize>,
     /// Most messages in a batch (default 100; 100 to 1,000).
     pub batch_messages_max: Option<usize>,
-    /// Most bytes in a batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from 256
-    /// KiB if `body_bytes_max` allows it).
+    /// Most bytes in a batch (default 4 MiB; 1 MiB to 16 MiB, never less than `body_bytes_max`, and from
+    /// 256 KiB if `body_bytes_max` allows it).
     pub batch_bytes_max: Option<usize>,
     /// Bytes of publishes under way. A quarter is reserved for unary calls (default 64 MiB; at least 24 MiB,
     /// four of the largest requests).
