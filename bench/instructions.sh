@@ -6,8 +6,8 @@
 # The first program is also the client of all of them, so put the oldest first.
 set -euo pipefail
 
-: "${NODES:=3}" "${ROUNDS:=3}" "${MESSAGES:=100000}" "${BATCH:=100}" "${SIZE:=100}" "${PORT:=27600}"
-: "${OUT:=$(dirname "$0")/target/instructions}"
+: "${NODES:=3}" "${ROUNDS:=3}" "${MESSAGES:=100000}" "${BATCH:=100}" "${SIZE:=100}" "${CLIENTS:=1}"
+: "${PORT:=27600}" "${OUT:=$(dirname "$0")/target/instructions}"
 
 fail() {
     echo "$0: $*" >&2
@@ -73,11 +73,11 @@ leader() {
     fail "no leader; see the logs in $OUT"
 }
 
-# load NODE MESSAGES: publishes them all, then consumes and acknowledges them. One batch is under way at a time, so the
+# load NODE MESSAGES: publishes them all, then consumes and acknowledges them. Each client has one batch under way, so the
 # batches do not depend on how fast the machine is.
 load() {
     "$client" bench drain --endpoints "127.0.0.1:$((PORT + $1))" --timeout 60s --count "$2" --size "$SIZE" \
-        --producers 1 --consumers 1 --batch "$BATCH" --window "$BATCH" --prefetch "$BATCH" >"$data/load" 2>&1 ||
+        --producers "$CLIENTS" --consumers "$CLIENTS" --batch "$BATCH" --window "$BATCH" --prefetch "$BATCH" >"$data/load" 2>&1 ||
         fail "the load failed: $(cat "$data/load")"
 }
 
@@ -117,7 +117,7 @@ for round in $(seq "$ROUNDS"); do
     done
 done
 
-echo "Instructions per message of $NODES node(s): $MESSAGES messages of $SIZE B, in batches of $BATCH"
+echo "Instructions per message of $NODES node(s): $MESSAGES messages of $SIZE B, in batches of $BATCH, $CLIENTS client(s)"
 for place in $(seq $#); do
     mapfile -t sorted < <(xargs -n 1 <<<"${counts[place]}" | sort -n)
     echo "${sorted[(ROUNDS - 1) / 2]} (${sorted[0]} to ${sorted[-1]})  ${!place}"
