@@ -221,7 +221,7 @@ const SEEDS_SPARE: u64 = 4;
 /// Kills in the middle of snapshots while members come and go: in every role, and never a body lost or
 /// exchanged, nor a membership forgotten.
 #[test]
-#[ignore = "minutes without optimisation: a long form, see CONTRIBUTING.md"]
+#[ignore = "minutes without optimisation: a long form, see tests/README.md"]
 fn a_snapshot_survives_the_death_of_all_who_take_part() {
     let (first, kills) = (
         number("TICKETRAIL_SIM_FIRST", 1),
