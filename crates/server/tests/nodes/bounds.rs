@@ -229,7 +229,7 @@ impl ByHand {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn streams_of_a_connection_are_bounded() {
-    /// What ARCHITECTURE.md tells.
+    /// As in docs/decisions.md.
     const STREAMS: u32 = 1_024;
     let cluster = Cluster::start(1).await;
     let mut client = ByHand::connect(&cluster).await;
