@@ -3,10 +3,11 @@
 //! Others may begin with `TICKETRAIL_`, too: those of somebody's own scripts, and those that Kubernetes makes for a service of that name.
 
 use clap::CommandFactory;
+use ticketrail_proto::error::nearest_name;
 
 use crate::args::Arguments;
 use crate::failure::{Failure, Result};
-use crate::verbs::{is_of_a_message, nearest};
+use crate::verbs::is_of_a_message;
 
 const PREFIX: &str = "TICKETRAIL_";
 
@@ -61,7 +62,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let as_flag = known.iter().find(|one| one.flag == rest);
         let variables = || known.iter().map(|one| one.variable.as_str());
         let meant = as_flag.map(|one| one.variable.as_str());
-        match meant.or_else(|| nearest(rest, variables())) {
+        match meant.or_else(|| nearest_name(rest, variables())) {
             Some(meant) => {
                 return Err(Failure::Usage(format!(
                     "`{name}` is no variable of this program: did you mean `{PREFIX}{meant}`?"

@@ -42,7 +42,6 @@ use crate::show::Show;
 use crate::{dev, serve};
 pub(crate) use consume::variables::is_of_a_message;
 use suggest::OfVerb;
-pub(crate) use suggest::nearest;
 
 /// What every verb that talks to a cluster has at hand.
 pub(crate) struct Context {

@@ -1,6 +1,7 @@
 //! What may help after a refusal: names close to the one that does not exist, most of all.
 
 use ticketrail_client::Error;
+use ticketrail_proto::error::nearest_name;
 
 use super::Context;
 use super::consume::variables::is_in_a_command;
@@ -126,7 +127,7 @@ pub(super) async fn missing_queue(
     // A second failure would only hide the first.
     let queues = context.client.list_queues().await.unwrap_or_default();
     let names = queues.iter().map(|queue| queue.name.as_str());
-    let nearest = nearest(wanted, names).filter(|name| !is_told(told, name));
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(told, name));
     hint("queue", wanted, nearest, may_create)
 }
 
@@ -138,7 +139,7 @@ async fn exchange(context: &Context, error: &Error, may_create: bool) -> Option<
     }
     let exchanges = context.client.list_exchanges().await.unwrap_or_default();
     let names = exchanges.iter().map(|one| one.name.as_str());
-    let nearest = nearest(wanted, names).filter(|name| !is_told(for_people(error), name));
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(for_people(error), name));
     hint("exchange", wanted, nearest, may_create)
 }
 
@@ -146,7 +147,7 @@ async fn namespace(context: &Context, error: &Error, may_create: bool) -> Option
     let wanted = error.metadata("namespace")?;
     let namespaces = context.client.list_namespaces().await.unwrap_or_default();
     let names = namespaces.iter().map(|one| one.name.as_str());
-    hint("namespace", wanted, nearest(wanted, names), may_create)
+    hint("namespace", wanted, nearest_name(wanted, names), may_create)
 }
 
 async fn producer(context: &Context, error: &Error) -> Option<String> {
@@ -155,7 +156,7 @@ async fn producer(context: &Context, error: &Error) -> Option<String> {
     let page = context.client.list_producers_page("", "").await;
     let producers = page.unwrap_or_default().producers;
     let names = producers.iter().map(|producer| producer.name.as_str());
-    hint("producer", wanted, nearest(wanted, names), false)
+    hint("producer", wanted, nearest_name(wanted, names), false)
 }
 
 /// Whether the refusal itself says which name may have been meant.
@@ -230,60 +231,9 @@ pub(super) fn quoted(name: &str) -> String {
     }
 }
 
-/// The name that the fewest edits lead to, if these are few for its length.
-pub(crate) fn nearest<'a>(wanted: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let limit = 1 + wanted.chars().count() / 4;
-    names
-        .map(|name| (distance(&wanted.to_lowercase(), &name.to_lowercase()), name))
-        .filter(|(distance, _)| *distance <= limit)
-        .min()
-        .map(|(_, name)| name)
-}
-
-/// How many insertions, deletions and replacements lead from one to the other (Levenshtein).
-fn distance(from: &str, to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (line, letter) in from.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = line + 1;
-        for (column, other) in to.iter().enumerate() {
-            let replaced = diagonal + usize::from(letter != *other);
-            diagonal = row[column + 1];
-            row[column + 1] = replaced.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[to.len()]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn counts_edits() {
-        let cases = [
-            ("", "", 0),
-            ("a", "", 1),
-            ("kitten", "sitting", 3),
-            ("orders", "oders", 1),
-        ];
-        for (from, to, expected) in cases {
-            assert_eq!(distance(from, to), expected, "{from} {to}");
-            assert_eq!(distance(to, from), expected, "{to} {from}");
-        }
-    }
-
-    #[test]
-    fn finds_the_nearest_and_nothing_far_away() {
-        let names = ["orders", "orders.dead", "tasks"];
-        assert_eq!(nearest("oders", names.into_iter()), Some("orders"));
-        assert_eq!(
-            nearest("Orders.Ded", names.into_iter()),
-            Some("orders.dead")
-        );
-        assert_eq!(nearest("invoices", names.into_iter()), None);
-    }
 
     #[test]
     fn nobody_creates_what_was_to_be_removed() {

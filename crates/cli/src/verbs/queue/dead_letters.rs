@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use ticketrail_client::proto::{DeclaredQueue, Queue, Topology};
 use ticketrail_client::{Reason, RejectPolicy};
+use ticketrail_proto::error::nearest_name;
 
 use crate::show;
 use crate::units::show_count;
 use crate::verbs::Context;
-use crate::verbs::suggest::{in_same_place, nearest, quoted};
+use crate::verbs::suggest::{in_same_place, quoted};
 use crate::verbs::target::Target;
 
 /// So many queues of a file are told one by one.
@@ -137,7 +138,7 @@ fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>)
     if target == queue {
         return format!("what `{queue}` gives up on comes back to `{queue}`, again and again");
     }
-    let nearest = nearest(target, names.filter(|name| *name != queue));
+    let nearest = nearest_name(target, names.filter(|name| *name != queue));
     let meant = nearest.map(|name| format!(" (did you mean `{}`?)", show::name(name)));
     format!(
         "there is no queue `{target}` yet{}: dead letters stay in `{queue}`, parked, until: ticketrail queue create {}",

@@ -1,8 +1,7 @@
 //! What is wrong in a file, in which line, and the way out.
 
+use ticketrail_proto::error::nearest_name;
 use toml::de::Error;
-
-use crate::verbs::suggest::nearest;
 
 /// How the library names what it wants, and how people would.
 const WANTED: [(&str, &str); 6] = [
@@ -66,7 +65,7 @@ fn unknown(message: &str) -> Option<(&str, &str, Vec<&str>)> {
 
 fn unknown_in_words(what: &str, wrong: &str, known: &[&str]) -> String {
     let what = if what == "field" { "setting" } else { "value" };
-    match nearest(wrong, known.iter().copied()) {
+    match nearest_name(wrong, known.iter().copied()) {
         Some(meant) => format!("there is no {what} `{wrong}` here: did you mean `{meant}`?"),
         None => format!(
             "there is no {what} `{wrong}` here, only {}",
