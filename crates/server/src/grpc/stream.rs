@@ -150,6 +150,31 @@ fn cut_off(after: Duration) -> Problem {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Gone;
 
+/// Why a stream ends early.
+pub(crate) enum End {
+    /// The client is told this problem.
+    Problem(Problem),
+    /// The client is gone, or reads nothing.
+    Gone,
+}
+
+impl From<Problem> for End {
+    fn from(problem: Problem) -> Self {
+        Self::Problem(problem)
+    }
+}
+
+impl From<Gone> for End {
+    fn from(_: Gone) -> Self {
+        Self::Gone
+    }
+}
+
+/// The refusal of a stream that does not begin with `open`, or sends it again.
+pub(crate) fn first_frame_missing() -> Problem {
+    Problem::invalid_field("open", "the first frame of the stream, and only the first")
+}
+
 /// The next frame of a client; `None`: it closed its side. Cancel safe.
 pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>, Problem> {
     frames

@@ -13,7 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::grpc::convert;
-use crate::grpc::stream::Frames;
+use crate::grpc::stream::{End, Frames};
 use crate::limits;
 use crate::node::{Node, SharedNode};
 
@@ -43,20 +43,6 @@ struct Sending {
     node: SharedNode,
     frames: mpsc::Sender<Result<v1::BackupResponse, Status>>,
     _place: OwnedSemaphorePermit,
-}
-
-/// Why a copy ended early.
-enum End {
-    /// The client is gone, or reads nothing.
-    Gone,
-    /// It is told.
-    Problem(Problem),
-}
-
-impl From<Problem> for End {
-    fn from(problem: Problem) -> Self {
-        Self::Problem(problem)
-    }
 }
 
 impl Sending {

@@ -29,7 +29,7 @@ use tonic::Streaming;
 use self::open::{open, prefetch, prefetch_bytes};
 use super::call::MessageShares;
 use super::convert::{self, Checked};
-use super::stream::{Gone, Outbox, frame_at_hand, next_frame};
+use super::stream::{End, Outbox, first_frame_missing, frame_at_hand, next_frame};
 use crate::limits;
 use crate::node::SharedNode;
 use crate::spans::{Delivered, Settling};
@@ -72,30 +72,8 @@ pub(super) async fn serve(
     }
 }
 
-/// Why a stream ends other than well.
-enum End {
-    Problem(Problem),
-    Gone,
-}
-
-impl From<Problem> for End {
-    fn from(problem: Problem) -> Self {
-        Self::Problem(problem)
-    }
-}
-
-impl From<Gone> for End {
-    fn from(_: Gone) -> Self {
-        Self::Gone
-    }
-}
-
 fn frame(frame: consume_response::Frame) -> v1::ConsumeResponse {
     v1::ConsumeResponse { frame: Some(frame) }
-}
-
-fn first_frame_missing() -> Problem {
-    Problem::invalid_field("open", "the first frame of the stream, and only the first")
 }
 
 /// The queue that a stream consumes, as its client called it.

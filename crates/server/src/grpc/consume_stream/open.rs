@@ -10,9 +10,9 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::{self, consume_request};
 use tokio::time::{Instant, timeout};
 
-use super::{Credit, Frames, QueueName, Session, first_frame_missing};
+use super::{Credit, Frames, QueueName, Session};
 use crate::grpc::convert::{self, Checked, duration_to_proto};
-use crate::grpc::stream::next_frame;
+use crate::grpc::stream::{first_frame_missing, next_frame};
 use crate::limits;
 use crate::node::SharedNode;
 

@@ -21,7 +21,7 @@ use tonic::Streaming;
 use self::flow::Flow;
 use super::call::MessageShares;
 use super::convert::{self, Checked};
-use super::stream::{Gone, Outbox, next_frame};
+use super::stream::{End, Outbox, first_frame_missing, next_frame};
 use crate::clients::Client;
 use crate::limits;
 use crate::node::SharedNode;
@@ -78,30 +78,8 @@ pub(super) async fn serve(
     }
 }
 
-/// Why a stream ends other than well.
-enum End {
-    Problem(Problem),
-    Gone,
-}
-
-impl From<Problem> for End {
-    fn from(problem: Problem) -> Self {
-        Self::Problem(problem)
-    }
-}
-
-impl From<Gone> for End {
-    fn from(_: Gone) -> Self {
-        Self::Gone
-    }
-}
-
 fn frame(frame: publish_stream_response::Frame) -> v1::PublishStreamResponse {
     v1::PublishStreamResponse { frame: Some(frame) }
-}
-
-fn first_frame_missing() -> Problem {
-    Problem::invalid_field("open", "the first frame of the stream, and only the first")
 }
 
 /// A stream that was opened.
