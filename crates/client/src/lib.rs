@@ -242,6 +242,7 @@ mod random_id;
 mod receive;
 mod retry;
 mod topology;
+mod upgraded;
 mod worker;
 
 pub use backup::{Backup, BackupPart};

@@ -10,9 +10,6 @@ use tonic::Code;
 use crate::client::Client;
 use crate::error::{Error, Result};
 
-/// From this version of the state machine on, all nodes know offsets.
-const STATE_VERSION_MIN: u32 = 3;
-
 impl Client {
     /// A filter of dead letters as all nodes of this cluster understand it.
     ///
@@ -27,9 +24,7 @@ impl Client {
         let Some(mut filter) = filter else {
             return Ok(None);
         };
-        if filter.offsets.is_empty()
-            || self.cluster().await?.state_machine_version >= STATE_VERSION_MIN
-        {
+        if filter.offsets.is_empty() || self.is_upgraded().await? {
             return Ok(Some(filter));
         }
         let offsets = std::mem::take(&mut filter.offsets);

@@ -82,8 +82,6 @@ impl Client {
         if all.into_iter().all(Labels::is_empty) {
             return Ok(());
         }
-        let always_there = self.with_namespace("default");
-        let read = always_there.update_labels(Labelled::Namespace, Labels::new(), Vec::new());
-        read.await.map(drop)
+        self.check_upgraded().await
     }
 }
