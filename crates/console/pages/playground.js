@@ -22,6 +22,15 @@ const REACHED_OVER = 5;
 /** @typedef {{ms: number, fails: number}} Worker */
 /** @typedef {{exchange: string, rate: number, workers: Worker[], ttl_ms: number | null, limit: number | null, overflow: string, prefetch: number}} Settings */
 
+/** The exchanges to choose from, and how many queues a message reaches on average. @type {Record<string, {label: string, copies: number}>} */
+const EXCHANGES = {
+  default: { label: "by the queue's name", copies: 1 },
+  direct: { label: "by the key", copies: 1 },
+  fanout: { label: "a copy for each", copies: 2 },
+  topic: { label: "by patterns", copies: 4 / 3 },
+  headers: { label: "by headers", copies: 4 / 3 },
+};
+
 /** Worth a try: each shows one thing. */
 const TRIES = [
   ["Too few workers", "rate=20&workers=100:0"],
@@ -114,7 +123,7 @@ export function playgroundPage(query) {
 
   function begin(/** @type {any} */ told) {
     [id, before, samples] = [told.id, null, []];
-    copies = settings.exchange === "fanout" ? told.queues.length : settings.exchange === "topic" || settings.exchange === "headers" ? 4 / 3 : 1;
+    copies = EXCHANGES[settings.exchange].copies;
     const box = (/** @type {string} */ name, /** @type {string} */ title, /** @type {string} */ kind) => {
       const element = h("div", { class: `actor ${kind}` }, h("b", {}, title), h("span", { class: "held" }));
       boxes.set(name, element);
@@ -270,7 +279,7 @@ function controls(settings, turned) {
   } }, "Add a worker"));
   draw();
   return h("div", { class: "controls" },
-    choice("Exchange", "exchange", [["default", "default: by the queue's name"], ["direct", "direct: by the key"], ["fanout", "fanout: a copy for each"], ["topic", "topic: by patterns"], ["headers", "headers: by headers"]]),
+    choice("Exchange", "exchange", Object.entries(EXCHANGES).map(([type, { label }]) => [type, `${type}: ${label}`])),
     slider("Messages", RATES, settings.rate, (value) => {
       settings.rate = value;
     }, rate),

@@ -11,6 +11,7 @@
 
 mod backup;
 pub mod error;
+mod exchange_type;
 mod peer_header;
 pub mod receipt;
 pub mod stored;

@@ -80,7 +80,11 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
     if rule.key.len() > limits::ROUTING_KEY_BYTES_MAX {
         return Err(invalid("binding.routing_key"));
     }
-    if kind == ExchangeType::Topic && !rule.key.split('.').all(is_word) {
+    let is_good_key = match kind {
+        ExchangeType::Direct | ExchangeType::Fanout | ExchangeType::Headers => true,
+        ExchangeType::Topic => rule.key.split('.').all(is_word),
+    };
+    if !is_good_key {
         return Err(invalid("binding.routing_key"));
     }
     let names: BTreeSet<&str> = rule.headers.iter().map(|h| h.name.as_str()).collect();

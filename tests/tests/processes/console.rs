@@ -411,13 +411,16 @@ async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
         command.current_dir(folder.path()).kill_on_drop(true);
         command
     };
-    for (exchange, queue) in [
-        ("default", "orders"),
-        ("direct", "cards"),
-        ("fanout", "mail"),
-        ("topic", "errors"),
-        ("headers", "png"),
-    ] {
+    let types = ExchangeType::all().map(|kind| (kind.word(), kind));
+    for (exchange, kind) in types.chain([("default", ExchangeType::Unspecified)]) {
+        // A queue of the playground's plan for this type.
+        let queue = match kind {
+            ExchangeType::Unspecified => "orders",
+            ExchangeType::Direct => "cards",
+            ExchangeType::Fanout => "mail",
+            ExchangeType::Topic => "errors",
+            ExchangeType::Headers => "png",
+        };
         let settings = json!({
             "exchange": exchange, "rate": 50, "workers": [{ "ms": 0, "fails": 0 }], "ttl_ms": 60_000,
             "limit": 1_000, "overflow": "drop", "prefetch": 4,

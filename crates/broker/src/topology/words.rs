@@ -3,6 +3,7 @@
 use ticketrail_core::{
     DeadLetter, ExchangeType, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
 };
+use ticketrail_proto::v1;
 
 use super::changes::SettingChange;
 
@@ -140,13 +141,8 @@ pub(super) fn label_change(key: &str, there: Option<&str>, wanted: &str) -> Sett
 }
 
 /// A type as it is written in a request.
-pub(super) fn exchange_type(kind: ExchangeType) -> &'static str {
-    match kind {
-        ExchangeType::Direct => "DIRECT",
-        ExchangeType::Fanout => "FANOUT",
-        ExchangeType::Topic => "TOPIC",
-        ExchangeType::Headers => "HEADERS",
-    }
+pub(super) fn exchange_type(kind: ExchangeType) -> String {
+    v1::ExchangeType::from(kind).word().to_uppercase()
 }
 
 /// The shortest exact form: `1h30m`, `250ms`, `0s`.

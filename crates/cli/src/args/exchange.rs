@@ -1,8 +1,11 @@
 //! `exchange ...`
 
-use clap::builder::NonEmptyStringValueParser;
+use std::sync::LazyLock;
+
+use clap::builder::{NonEmptyStringValueParser, PossibleValue};
 use clap::{Args, Subcommand, ValueEnum};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de};
+use ticketrail_client::proto;
 
 use super::{LabelChanges, LabelOptions};
 
@@ -71,17 +74,38 @@ pub(crate) enum Exchange {
 }
 
 /// How an exchange chooses among its bindings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum ExchangeType {
-    /// Those with the message's routing key
-    Direct,
-    /// All of them
-    Fanout,
-    /// Those whose pattern fits the routing key, such as '*.error'
-    Topic,
-    /// Those whose headers the message has
-    Headers,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ExchangeType(pub(crate) proto::ExchangeType);
+
+impl ValueEnum for ExchangeType {
+    fn value_variants<'a>() -> &'a [Self] {
+        static ALL: LazyLock<Vec<ExchangeType>> =
+            LazyLock::new(|| proto::ExchangeType::all().map(ExchangeType).collect());
+        &ALL
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        let help = match self.0 {
+            proto::ExchangeType::Unspecified => return None,
+            proto::ExchangeType::Direct => "Those with the message's routing key",
+            proto::ExchangeType::Fanout => "All of them",
+            proto::ExchangeType::Topic => {
+                "Those whose pattern fits the routing key, such as '*.error'"
+            }
+            proto::ExchangeType::Headers => "Those whose headers the message has",
+        };
+        Some(PossibleValue::new(self.0.word()).help(help))
+    }
+}
+
+impl<'de> Deserialize<'de> for ExchangeType {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        static WORDS: LazyLock<Vec<&str>> =
+            LazyLock::new(|| proto::ExchangeType::all().map(|kind| kind.word()).collect());
+        let word = String::deserialize(from)?;
+        let kind = proto::ExchangeType::from_word(&word).map(Self);
+        kind.ok_or_else(|| de::Error::unknown_variant(&word, &WORDS))
+    }
 }
 
 /// What becomes of messages that no binding takes.

@@ -1,7 +1,7 @@
 //! `ticketrail exchange ...`
 
 use serde_json::json;
-use ticketrail_client::{Error, ExchangeSettings, Labelled, Labels, proto};
+use ticketrail_client::{Error, ExchangeSettings, Labelled, Labels};
 
 use super::suggest::quoted;
 use super::{Context, labels};
@@ -36,14 +36,8 @@ pub(super) async fn run(context: &Context, verb: Exchange) -> Result {
 
 /// The settings of an exchange, in the words of the API.
 pub(super) fn settings(kind: ExchangeType, alternate: Option<String>) -> ExchangeSettings {
-    let kind = match kind {
-        ExchangeType::Direct => proto::ExchangeType::Direct,
-        ExchangeType::Fanout => proto::ExchangeType::Fanout,
-        ExchangeType::Topic => proto::ExchangeType::Topic,
-        ExchangeType::Headers => proto::ExchangeType::Headers,
-    };
     ExchangeSettings {
-        r#type: kind.into(),
+        r#type: kind.0.into(),
         alternate_exchange: alternate.unwrap_or_default(),
     }
 }

@@ -1,7 +1,6 @@
 //! Exchanges.
 
 use serde_json::{Value, json};
-use ticketrail_client::ExchangeType;
 use ticketrail_client::proto::{Exchange, ExchangeSettings};
 
 use super::time;
@@ -23,13 +22,7 @@ pub fn json(exchange: &Exchange) -> Value {
 
 /// The type, as it is written.
 pub fn type_word(settings: &ExchangeSettings) -> &'static str {
-    match settings.r#type() {
-        ExchangeType::Unspecified => "unknown",
-        ExchangeType::Direct => "direct",
-        ExchangeType::Fanout => "fanout",
-        ExchangeType::Topic => "topic",
-        ExchangeType::Headers => "headers",
-    }
+    settings.r#type().word()
 }
 
 /// The exchange that gets what no binding takes.

@@ -2,8 +2,6 @@
 
 use std::fmt::Write;
 
-use ticketrail_client::ExchangeType;
-
 use super::names::DEAD;
 use super::plan::{BACKOFF_MS, MAX_DELIVERIES, Plan, Rule, Sent};
 use super::settings::{Overflow, Settings};
@@ -20,7 +18,7 @@ pub(super) fn python(settings: &Settings) -> String {
         declared.join(",\n        ")
     );
     if let Some(exchange) = plan.exchange {
-        let kind = type_word(plan.kind).to_uppercase();
+        let kind = plan.kind.word().to_uppercase();
         let _ = write!(
             topology,
             "    exchanges=[\n        tr.DeclaredExchange(\n            name=\"{exchange}\",\n            settings=tr.ExchangeSettings(type=tr.EXCHANGE_TYPE_{kind}),\n        )\n    ],\n",
@@ -161,7 +159,7 @@ pub(super) fn shell(settings: &Settings) -> String {
         lines.push(format!("ticketrail queue create {queue} {options}"));
     }
     if let Some(exchange) = plan.exchange {
-        let kind = type_word(plan.kind);
+        let kind = plan.kind.word();
         lines.push(format!(
             "ticketrail exchange create {exchange} --type {kind}"
         ));
@@ -203,15 +201,6 @@ pub(super) fn shell(settings: &Settings) -> String {
         ));
     }
     lines.join("\n") + "\n"
-}
-
-fn type_word(kind: ExchangeType) -> &'static str {
-    match kind {
-        ExchangeType::Unspecified | ExchangeType::Direct => "direct",
-        ExchangeType::Fanout => "fanout",
-        ExchangeType::Topic => "topic",
-        ExchangeType::Headers => "headers",
-    }
 }
 
 /// As the command line has it.

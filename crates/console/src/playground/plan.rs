@@ -120,12 +120,12 @@ static HEADERS: Plan = Plan {
 
 impl Plan {
     pub(super) fn of(exchange: Exchange) -> &'static Self {
-        match exchange {
-            Exchange::Default => &DEFAULT,
-            Exchange::Direct => &DIRECT,
-            Exchange::Fanout => &FANOUT,
-            Exchange::Topic => &TOPIC,
-            Exchange::Headers => &HEADERS,
+        match exchange.0 {
+            ExchangeType::Unspecified => &DEFAULT,
+            ExchangeType::Direct => &DIRECT,
+            ExchangeType::Fanout => &FANOUT,
+            ExchangeType::Topic => &TOPIC,
+            ExchangeType::Headers => &HEADERS,
         }
     }
 

@@ -1,6 +1,7 @@
 //! What somebody turns on the playground's page.
 
 use serde::{Deserialize, Serialize};
+use ticketrail_client::ExchangeType;
 
 use crate::api::Refused;
 
@@ -38,14 +39,32 @@ pub(super) struct Worker {
     pub(super) fails: u8,
 }
 
+/// A type of exchange. `Unspecified` stands for the default exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Exchange {
-    Default,
-    Direct,
-    Fanout,
-    Topic,
-    Headers,
+#[serde(try_from = "String", into = "&str")]
+pub(super) struct Exchange(pub(super) ExchangeType);
+
+const DEFAULT_EXCHANGE: &str = "default";
+
+impl TryFrom<String> for Exchange {
+    type Error = String;
+
+    fn try_from(word: String) -> Result<Self, String> {
+        let default = (word == DEFAULT_EXCHANGE).then_some(ExchangeType::Unspecified);
+        let kind = default.or_else(|| ExchangeType::from_word(&word)).map(Self);
+        kind.ok_or_else(|| {
+            format!("`{word}` is neither `{DEFAULT_EXCHANGE}` nor a type of exchange")
+        })
+    }
+}
+
+impl From<Exchange> for &str {
+    fn from(Exchange(kind): Exchange) -> Self {
+        match kind {
+            ExchangeType::Unspecified => DEFAULT_EXCHANGE,
+            kind => kind.word(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -58,7 +58,7 @@ impl Asking {
 
     async fn exchanges(&mut self) {
         let mut topology = self.clients.topology.clone();
-        for kind in (1..).map_while(|number| ExchangeType::try_from(number).ok()) {
+        for kind in ExchangeType::all() {
             let (since, field) = match kind {
                 ExchangeType::Unspecified
                 | ExchangeType::Direct

@@ -15,6 +15,14 @@ use super::{Checked, WireLabels, timestamp};
 /// Tag and length of a header's value where it is text or bytes.
 const VALUE_HEAD_BYTES: usize = 3;
 
+/// All types as a request names them: `DIRECT, FANOUT or TOPIC`.
+fn type_names() -> String {
+    let names = v1::ExchangeType::all().map(|kind| kind.word().to_uppercase());
+    let mut names: Vec<_> = names.collect();
+    let last = names.pop().unwrap_or_default();
+    format!("{} or {last}", names.join(", "))
+}
+
 /// A declaration of an exchange.
 pub(crate) fn exchange_settings(wire: Option<&v1::ExchangeSettings>) -> Checked<ExchangeSettings> {
     let wire = wire.cloned().unwrap_or_default();
@@ -24,7 +32,7 @@ pub(crate) fn exchange_settings(wire: Option<&v1::ExchangeSettings>) -> Checked<
         Ok(v1::ExchangeType::Topic) => ExchangeType::Topic,
         Ok(v1::ExchangeType::Headers) => ExchangeType::Headers,
         Ok(v1::ExchangeType::Unspecified) | Err(_) => {
-            let must = format!("DIRECT, FANOUT, TOPIC or HEADERS, it is {}", wire.r#type);
+            let must = format!("{}, it is {}", type_names(), wire.r#type);
             return Err(Problem::invalid_field("settings.type", must));
         }
     };
@@ -89,14 +97,8 @@ pub(super) fn exchange_settings_to_proto(
     kind: ExchangeType,
     alternate_exchange: Option<&str>,
 ) -> v1::ExchangeSettings {
-    let kind = match kind {
-        ExchangeType::Direct => v1::ExchangeType::Direct,
-        ExchangeType::Fanout => v1::ExchangeType::Fanout,
-        ExchangeType::Topic => v1::ExchangeType::Topic,
-        ExchangeType::Headers => v1::ExchangeType::Headers,
-    };
     v1::ExchangeSettings {
-        r#type: kind as i32,
+        r#type: v1::ExchangeType::from(kind).into(),
         alternate_exchange: alternate_exchange.unwrap_or_default().to_owned(),
     }
 }
