@@ -13,3 +13,4 @@ pub use nearest::{edits, nearest_name};
 pub use problem::{Problem, reason_of, retry_after_of};
 pub use problems::Problems;
 pub use reason::{DOMAIN, Reason};
+pub use rejection::public_field;

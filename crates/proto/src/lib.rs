@@ -10,6 +10,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod backup;
+#[doc(hidden)]
+pub mod checklist;
 pub mod error;
 mod exchange_type;
 mod peer_header;

@@ -10,20 +10,15 @@ use ticketrail_core::outcome::{Outcome, Rejection, SettleStatus};
 
 /// Everything that a run must have reached.
 const WANTED: &[(&str, &[&str])] = &[
-    ("command", &COMMANDS),
-    ("settle", &["Ack", "Nack", "Reject", "Release", "Extend"]),
-    (
-        "death",
-        &["Rejected", "MaxDeliveries", "Expired", "MaxLength"],
-    ),
-    (
-        "settle status",
-        &["Ok", "AlreadySettled", "LeaseLost", "NotFound", "Invalid"],
-    ),
-    ("outcome", &OUTCOMES),
-    ("rejection", &REJECTIONS),
-    ("event", &EVENTS),
-    ("session end", &["Closed", "GraceOver", "QueueDeleted"]),
+    ("command", COMMANDS),
+    ("settle", SETTLE_KINDS),
+    ("death", DEATH_REASONS),
+    ("settle status", &["Ok"]),
+    ("settle status", SETTLE_STATUSES),
+    ("outcome", OUTCOMES),
+    ("rejection", REJECTIONS),
+    ("event", EVENTS),
+    ("session end", SESSION_ENDS),
     ("place", &PLACES),
     (
         "check",
@@ -36,110 +31,66 @@ const WANTED: &[(&str, &[&str])] = &[
     ),
 ];
 
-const COMMANDS: [&str; 33] = [
-    "Bootstrap",
-    "SetVersion",
-    "CreateNamespace",
-    "DeleteNamespace",
-    "CreateQueue",
-    "UpdateQueue",
-    "DeleteQueue",
-    "PurgeQueue",
-    "ForwardDeadLetters",
-    "StartJob",
-    "AdvanceJob",
-    "ChangeJob",
-    "CancelDelayed",
-    "EndLeases",
-    "CreateExchange",
-    "UpdateExchange",
-    "DeleteExchange",
-    "CreateBinding",
-    "DeleteBinding",
-    "CreateLabelled",
-    "UpdateLabels",
-    "OpenProducer",
-    "DeleteProducer",
-    "Publish",
-    "Receive",
-    "AttachConsumer",
-    "SetPrefetch",
-    "DetachConsumer",
-    "Settle",
-    "NodeBooted",
-    "SessionsLost",
-    "AdmitNode",
-    "RetireNode",
-];
+/// Defines the names of all variants of an enum, and a function that gives the name of one. The compiler refuses a list that lacks a variant.
+macro_rules! names {
+    ($all:ident, $name_of:ident, $kind:ident: $($variant:ident),*) => {
+        #[doc = concat!("The variants of `", stringify!($kind), "`.")]
+        pub const $all: &[&str] = &[$(stringify!($variant)),*];
 
-const OUTCOMES: [&str; 16] = [
-    "Done",
-    "Rejected",
-    "Queue",
-    "Declared",
-    "Unbound",
-    "Deleted",
-    "Purged",
-    "Job",
-    "Moved",
-    "Cancelled",
-    "LeasesEnded",
-    "Producer",
-    "Published",
-    "Received",
-    "Attached",
-    "Settled",
-];
+        fn $name_of(value: &$kind) -> &'static str {
+            match value { $($kind::$variant { .. } => stringify!($variant),)* }
+        }
+    };
+}
 
-const REJECTIONS: [&str; 36] = [
-    "NotBootstrapped",
-    "AlreadyBootstrapped",
-    "VersionTooLow",
-    "InvalidField",
-    "InvalidName",
-    "NamespaceNotFound",
-    "NamespaceNotEmpty",
-    "QueueNotFound",
-    "QueueExists",
-    "QueueNotEmpty",
-    "QueueFull",
-    "LimitTooLow",
-    "DeadLetterNotFound",
-    "JobNotFound",
-    "JobEnded",
-    "JobElsewhere",
-    "RevisionMismatch",
-    "ExchangeNotFound",
-    "ExchangeExists",
-    "ExchangeInUse",
-    "BindingNotFound",
-    "RoutingCycle",
-    "TooManyCopies",
-    "Unroutable",
-    "ProducerFenced",
-    "UnknownProducer",
-    "ProducerExists",
-    "ProducerNotFound",
-    "RequestReused",
-    "QueueIsExclusive",
-    "SequenceReused",
-    "OutOfSequence",
-    "BatchRefused",
-    "TooMany",
-    "SessionNotFound",
-    "NodeIdUsed",
-];
+names! {
+    COMMANDS, command_name, Command:
+    Bootstrap, SetVersion, CreateNamespace, DeleteNamespace, CreateQueue, UpdateQueue, DeleteQueue, PurgeQueue,
+    ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
+    DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
+    Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode
+}
 
-const EVENTS: [&str; 8] = [
-    "Delivered",
-    "LeasesLost",
-    "SessionEnded",
-    "SessionMoved",
-    "Ready",
-    "GivenUp",
-    "RemovedUnused",
-    "QueueDeleted",
-];
+names! {
+    SETTLE_KINDS, settle_name, SettleKind:
+    Ack, Nack, Reject, Release, Extend
+}
+
+names! {
+    SETTLE_STATUSES, status_name, SettleStatus:
+    AlreadySettled, LeaseLost, NotFound, Invalid
+}
+
+names! {
+    OUTCOMES, outcome_name, Outcome:
+    Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
+    Producer, Published, Received, Attached, Settled
+}
+
+names! {
+    REJECTIONS, rejection_name, Rejection:
+    NotBootstrapped, AlreadyBootstrapped, VersionTooLow, InvalidField, InvalidName, NamespaceNotFound,
+    NamespaceNotEmpty, QueueNotFound, QueueExists, QueueNotEmpty, QueueFull, LimitTooLow, DeadLetterNotFound,
+    JobNotFound, JobEnded, JobElsewhere, RevisionMismatch, ExchangeNotFound, ExchangeExists, ExchangeInUse,
+    BindingNotFound, RoutingCycle, TooManyCopies, Unroutable, ProducerFenced, UnknownProducer, ProducerExists,
+    ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
+    SessionNotFound, NodeIdUsed
+}
+
+names! {
+    EVENTS, event_name, Event:
+    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted
+}
+
+names! {
+    DEATH_REASONS, reason_name, DeathReason:
+    Rejected, MaxDeliveries, Expired, MaxLength
+}
+
+names! {
+    SESSION_ENDS, end_name, SessionEnd:
+    Closed, GraceOver, QueueDeleted
+}
 
 /// Rare ways through the model.
 const PLACES: [&str; 78] = [
@@ -245,22 +196,22 @@ impl Coverage {
                     let went_wrong = exceptions.iter().filter(|e| e.range == place);
                     let wrong: u32 = went_wrong.map(|e| e.count).sum();
                     if wrong < range.count {
-                        self.add("settle", settle_name(range.kind), 1);
+                        self.add("settle", settle_name(&range.kind), 1);
                         self.add("settle status", "Ok", 1);
                     }
                 }
                 for exception in exceptions {
-                    self.add("settle status", status_name(exception.status), 1);
+                    self.add("settle status", status_name(&exception.status), 1);
                 }
             }
         }
         for event in events {
             self.add("event", event_name(event), 1);
             if let Event::SessionEnded { why, .. } = event {
-                self.add("session end", end_name(*why), 1);
+                self.add("session end", end_name(why), 1);
             }
             if let Event::GivenUp { reason, .. } = event {
-                self.add("death", reason_name(*reason), 1);
+                self.add("death", reason_name(reason), 1);
             }
         }
     }
@@ -304,155 +255,5 @@ impl Coverage {
             writeln!(table, "{kind:14} {name:44} {count:>12}").expect("a string grows");
         }
         table
-    }
-}
-
-fn command_name(command: &Command) -> &'static str {
-    match command {
-        Command::Bootstrap(_) => "Bootstrap",
-        Command::SetVersion(_) => "SetVersion",
-        Command::CreateNamespace(_) => "CreateNamespace",
-        Command::DeleteNamespace(_) => "DeleteNamespace",
-        Command::CreateQueue(_) => "CreateQueue",
-        Command::UpdateQueue(_) => "UpdateQueue",
-        Command::DeleteQueue(_) => "DeleteQueue",
-        Command::PurgeQueue(_) => "PurgeQueue",
-        Command::ForwardDeadLetters(_) => "ForwardDeadLetters",
-        Command::StartJob(_) => "StartJob",
-        Command::AdvanceJob(_) => "AdvanceJob",
-        Command::ChangeJob(_) => "ChangeJob",
-        Command::CancelDelayed(_) => "CancelDelayed",
-        Command::EndLeases(_) => "EndLeases",
-        Command::CreateExchange(_) => "CreateExchange",
-        Command::UpdateExchange(_) => "UpdateExchange",
-        Command::DeleteExchange(_) => "DeleteExchange",
-        Command::CreateBinding(_) => "CreateBinding",
-        Command::DeleteBinding(_) => "DeleteBinding",
-        Command::CreateLabelled(_) => "CreateLabelled",
-        Command::UpdateLabels(_) => "UpdateLabels",
-        Command::OpenProducer(_) => "OpenProducer",
-        Command::DeleteProducer(_) => "DeleteProducer",
-        Command::Publish(_) => "Publish",
-        Command::Receive(_) => "Receive",
-        Command::AttachConsumer(_) => "AttachConsumer",
-        Command::SetPrefetch(_) => "SetPrefetch",
-        Command::DetachConsumer(_) => "DetachConsumer",
-        Command::Settle(_) => "Settle",
-        Command::NodeBooted(_) => "NodeBooted",
-        Command::SessionsLost(_) => "SessionsLost",
-        Command::AdmitNode(_) => "AdmitNode",
-        Command::RetireNode(_) => "RetireNode",
-    }
-}
-
-fn settle_name(kind: SettleKind) -> &'static str {
-    match kind {
-        SettleKind::Ack => "Ack",
-        SettleKind::Nack { .. } => "Nack",
-        SettleKind::Reject => "Reject",
-        SettleKind::Release { .. } => "Release",
-        SettleKind::Extend { .. } => "Extend",
-    }
-}
-
-fn status_name(status: SettleStatus) -> &'static str {
-    match status {
-        SettleStatus::AlreadySettled => "AlreadySettled",
-        SettleStatus::LeaseLost => "LeaseLost",
-        SettleStatus::NotFound => "NotFound",
-        SettleStatus::Invalid => "Invalid",
-    }
-}
-
-fn outcome_name(outcome: &Outcome) -> &'static str {
-    match outcome {
-        Outcome::Done => "Done",
-        Outcome::Rejected(_) => "Rejected",
-        Outcome::Queue { .. } => "Queue",
-        Outcome::Declared { .. } => "Declared",
-        Outcome::Unbound { .. } => "Unbound",
-        Outcome::PartlyDeleted { .. } => "PartlyDeleted",
-        Outcome::Deleted { .. } => "Deleted",
-        Outcome::Purged { .. } => "Purged",
-        Outcome::Job { .. } => "Job",
-        Outcome::Moved { .. } => "Moved",
-        Outcome::Cancelled { .. } => "Cancelled",
-        Outcome::LeasesEnded { .. } => "LeasesEnded",
-        Outcome::Producer { .. } => "Producer",
-        Outcome::Published { .. } => "Published",
-        Outcome::Received { .. } => "Received",
-        Outcome::Attached { .. } => "Attached",
-        Outcome::Settled { .. } => "Settled",
-    }
-}
-
-fn rejection_name(rejection: &Rejection) -> &'static str {
-    match rejection {
-        Rejection::NotBootstrapped => "NotBootstrapped",
-        Rejection::AlreadyBootstrapped => "AlreadyBootstrapped",
-        Rejection::VersionTooLow { .. } => "VersionTooLow",
-        Rejection::InvalidField { .. } => "InvalidField",
-        Rejection::InvalidName { .. } => "InvalidName",
-        Rejection::NamespaceNotFound { .. } => "NamespaceNotFound",
-        Rejection::NamespaceNotEmpty { .. } => "NamespaceNotEmpty",
-        Rejection::QueueNotFound { .. } => "QueueNotFound",
-        Rejection::QueueExists { .. } => "QueueExists",
-        Rejection::QueueNotEmpty { .. } => "QueueNotEmpty",
-        Rejection::QueueFull { .. } => "QueueFull",
-        Rejection::LimitTooLow { .. } => "LimitTooLow",
-        Rejection::DeadLetterNotFound => "DeadLetterNotFound",
-        Rejection::JobNotFound { .. } => "JobNotFound",
-        Rejection::JobEnded { .. } => "JobEnded",
-        Rejection::JobElsewhere => "JobElsewhere",
-        Rejection::RevisionMismatch { .. } => "RevisionMismatch",
-        Rejection::ExchangeNotFound { .. } => "ExchangeNotFound",
-        Rejection::ExchangeExists { .. } => "ExchangeExists",
-        Rejection::ExchangeInUse { .. } => "ExchangeInUse",
-        Rejection::BindingNotFound => "BindingNotFound",
-        Rejection::RoutingCycle { .. } => "RoutingCycle",
-        Rejection::TooManyCopies { .. } => "TooManyCopies",
-        Rejection::Unroutable { .. } => "Unroutable",
-        Rejection::ProducerFenced { .. } => "ProducerFenced",
-        Rejection::UnknownProducer => "UnknownProducer",
-        Rejection::ProducerExists { .. } => "ProducerExists",
-        Rejection::ProducerNotFound { .. } => "ProducerNotFound",
-        Rejection::RequestReused => "RequestReused",
-        Rejection::QueueIsExclusive { .. } => "QueueIsExclusive",
-        Rejection::SequenceReused { .. } => "SequenceReused",
-        Rejection::OutOfSequence { .. } => "OutOfSequence",
-        Rejection::BatchRefused => "BatchRefused",
-        Rejection::TooMany { .. } => "TooMany",
-        Rejection::SessionNotFound => "SessionNotFound",
-        Rejection::NodeIdUsed { .. } => "NodeIdUsed",
-    }
-}
-
-fn event_name(event: &Event) -> &'static str {
-    match event {
-        Event::Delivered { .. } => "Delivered",
-        Event::LeasesLost { .. } => "LeasesLost",
-        Event::SessionEnded { .. } => "SessionEnded",
-        Event::SessionMoved { .. } => "SessionMoved",
-        Event::Ready { .. } => "Ready",
-        Event::GivenUp { .. } => "GivenUp",
-        Event::RemovedUnused { .. } => "RemovedUnused",
-        Event::QueueDeleted { .. } => "QueueDeleted",
-    }
-}
-
-fn reason_name(reason: DeathReason) -> &'static str {
-    match reason {
-        DeathReason::Rejected => "Rejected",
-        DeathReason::MaxDeliveries => "MaxDeliveries",
-        DeathReason::Expired => "Expired",
-        DeathReason::MaxLength => "MaxLength",
-    }
-}
-
-fn end_name(why: SessionEnd) -> &'static str {
-    match why {
-        SessionEnd::Closed => "Closed",
-        SessionEnd::GraceOver => "GraceOver",
-        SessionEnd::QueueDeleted => "QueueDeleted",
     }
 }

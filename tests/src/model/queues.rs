@@ -187,23 +187,24 @@ impl Model {
 
     pub(super) fn update_queue(&mut self, c: &UpdateQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        let mut settings = queue.settings.clone();
-        let changes = c.changes.clone();
-        settings.lease_ms = changes.lease_ms.unwrap_or(settings.lease_ms);
-        settings.max_deliveries = changes.max_deliveries.unwrap_or(settings.max_deliveries);
-        settings.retry_backoff = changes.retry_backoff.unwrap_or(settings.retry_backoff);
-        settings.dead_letter = changes.dead_letter.unwrap_or(settings.dead_letter);
-        settings.on_reject = changes.on_reject.unwrap_or(settings.on_reject);
-        settings.message_ttl_ms = changes.message_ttl_ms.unwrap_or(settings.message_ttl_ms);
-        settings.max_messages = changes.max_messages.unwrap_or(settings.max_messages);
-        settings.max_bytes = changes.max_bytes.unwrap_or(settings.max_bytes);
-        settings.overflow = changes.overflow.unwrap_or(settings.overflow);
-        settings.rate = changes.rate.unwrap_or(settings.rate);
-        settings.single_active_consumer = changes
-            .single_active_consumer
-            .unwrap_or(settings.single_active_consumer);
-        settings.idle_expiry_ms = changes.idle_expiry_ms.unwrap_or(settings.idle_expiry_ms);
-        settings.paused = changes.paused.unwrap_or(settings.paused);
+        let (there, changes) = (queue.settings.clone(), c.changes.clone());
+        let mut settings = QueueSettings {
+            lease_ms: changes.lease_ms.unwrap_or(there.lease_ms),
+            max_deliveries: changes.max_deliveries.unwrap_or(there.max_deliveries),
+            retry_backoff: changes.retry_backoff.unwrap_or(there.retry_backoff),
+            dead_letter: changes.dead_letter.unwrap_or(there.dead_letter),
+            on_reject: changes.on_reject.unwrap_or(there.on_reject),
+            message_ttl_ms: changes.message_ttl_ms.unwrap_or(there.message_ttl_ms),
+            max_messages: changes.max_messages.unwrap_or(there.max_messages),
+            max_bytes: changes.max_bytes.unwrap_or(there.max_bytes),
+            overflow: changes.overflow.unwrap_or(there.overflow),
+            rate: changes.rate.unwrap_or(there.rate),
+            single_active_consumer: changes
+                .single_active_consumer
+                .unwrap_or(there.single_active_consumer),
+            idle_expiry_ms: changes.idle_expiry_ms.unwrap_or(there.idle_expiry_ms),
+            paused: changes.paused.unwrap_or(there.paused),
+        };
         if !self.is_careful() {
             settings = filled_in(settings);
         }

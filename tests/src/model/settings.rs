@@ -1,5 +1,7 @@
 //! What the owner of a queue chose, and what holds where nothing was chosen.
 
+use std::sync::LazyLock;
+
 use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{DeadLetter, Overflow, QueueSettings, RetryBackoff, limits};
 
@@ -43,17 +45,13 @@ pub(super) fn backoff(settings: &QueueSettings) -> RetryBackoff {
 pub(super) fn filled_in(settings: QueueSettings) -> QueueSettings {
     let to_queue = |target: &DeadLetter| target.to_queue().is_some();
     QueueSettings {
+        lease_ms: settings.lease_ms,
         max_deliveries: settings.max_deliveries.or(Some(10)),
         retry_backoff: settings.retry_backoff.or(Some(NO_WAIT)),
         dead_letter: settings.dead_letter.filter(to_queue),
-        message_ttl_ms: None,
-        max_messages: None,
-        max_bytes: None,
-        overflow: Overflow::RejectPublish,
-        rate: None,
-        single_active_consumer: false,
-        idle_expiry_ms: None,
-        ..settings
+        on_reject: settings.on_reject,
+        paused: settings.paused,
+        ..QueueSettings::default()
     }
 }
 
@@ -144,30 +142,25 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         Some(wanted) => backoff(there) == wanted,
         None => [None, Some(NO_WAIT)].contains(&there.retry_backoff),
     };
-    let fields = [
-        ("lease_ms", there.lease_ms == wanted.lease_ms),
-        ("max_deliveries", same_deliveries),
-        ("retry_backoff", same_backoff),
-        ("dead_letter", there.dead_letter == wanted.dead_letter),
-        ("on_reject", there.on_reject == wanted.on_reject),
-        (
-            "message_ttl_ms",
-            there.message_ttl_ms == wanted.message_ttl_ms,
-        ),
-        ("max_messages", there.max_messages == wanted.max_messages),
-        ("max_bytes", there.max_bytes == wanted.max_bytes),
-        ("overflow", there.overflow == wanted.overflow),
-        ("rate", there.rate == wanted.rate),
-        (
-            "single_active_consumer",
-            there.single_active_consumer == wanted.single_active_consumer,
-        ),
-        (
-            "idle_expiry_ms",
-            there.idle_expiry_ms == wanted.idle_expiry_ms,
-        ),
-        ("paused", there.paused == wanted.paused),
-    ];
-    let differ = fields.into_iter().filter(|(_, same)| !same);
-    differ.map(|(name, _)| name).collect()
+    static DEFAULT: LazyLock<String> = LazyLock::new(|| format!("{:#?}", QueueSettings::default()));
+    let (there, wanted) = (format!("{there:#?}"), format!("{wanted:#?}"));
+    let all = fields(&DEFAULT).zip(fields(&there).zip(fields(&wanted)));
+    let differ = all.filter(|((name, _), (there, wanted))| match *name {
+        "max_deliveries" => !same_deliveries,
+        "retry_backoff" => !same_backoff,
+        _ => there != wanted,
+    });
+    differ.map(|((name, _), _)| name).collect()
+}
+
+/// The names and values of a struct's fields, from its `{:#?}`. The model has no list of settings, so it finds one that the core's list lacks.
+fn fields(printed: &str) -> impl Iterator<Item = (&str, Vec<&str>)> {
+    let mut fields: Vec<(&str, Vec<&str>)> = Vec::new();
+    for line in printed.lines().filter_map(|line| line.strip_prefix("    ")) {
+        match line.split_once(": ").filter(|_| !line.starts_with(' ')) {
+            Some((name, value)) => fields.push((name, vec![value])),
+            None => fields.last_mut().expect("a field came before").1.push(line),
+        }
+    }
+    fields.into_iter()
 }

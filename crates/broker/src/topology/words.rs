@@ -3,6 +3,7 @@
 use ticketrail_core::{
     DeadLetter, ExchangeType, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
 };
+use ticketrail_proto::error::public_field;
 use ticketrail_proto::v1;
 
 use super::changes::SettingChange;
@@ -57,14 +58,7 @@ pub(super) fn queue_changes(
     };
     let told = differs.iter().filter_map(|name| {
         Some(SettingChange {
-            name: match *name {
-                "lease_ms" => "lease_duration",
-                "message_ttl_ms" => "message_ttl",
-                "idle_expiry_ms" => "idle_expiry",
-                "rate" => "messages_per_second",
-                same => same,
-            }
-            .to_owned(),
+            name: public_field(name).to_owned(),
             before: queue_setting(name, there)?,
             after: queue_setting(name, wanted)?,
         })
@@ -74,28 +68,42 @@ pub(super) fn queue_changes(
 
 /// None for what is not declared: whether a queue is paused.
 fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
+    // Without `..`: a new setting needs an arm below.
+    let QueueSettings {
+        lease_ms,
+        max_deliveries: deliveries,
+        retry_backoff: backoff,
+        dead_letter: ref target,
+        on_reject,
+        message_ttl_ms,
+        max_messages,
+        max_bytes,
+        overflow,
+        rate,
+        single_active_consumer,
+        idle_expiry_ms,
+        paused: _,
+    } = *settings;
     Some(match name {
-        "lease_ms" => duration(settings.lease_ms),
-        "max_deliveries" => max_deliveries(settings.max_deliveries),
-        "retry_backoff" => retry_backoff(settings.retry_backoff),
-        "dead_letter" => or_none(settings.dead_letter.as_ref(), dead_letter),
-        "on_reject" => match settings.on_reject {
+        "lease_ms" => duration(lease_ms),
+        "max_deliveries" => max_deliveries(deliveries),
+        "retry_backoff" => retry_backoff(backoff),
+        "dead_letter" => or_none(target.as_ref(), dead_letter),
+        "on_reject" => match on_reject {
             OnReject::Drop => "drop".to_owned(),
             OnReject::Park => "park".to_owned(),
         },
-        "message_ttl_ms" => or_none(settings.message_ttl_ms, duration),
-        "idle_expiry_ms" => or_none(settings.idle_expiry_ms, duration),
-        "max_messages" => or_none(settings.max_messages, |max| max.to_string()),
-        "max_bytes" => or_none(settings.max_bytes, bytes),
-        "overflow" => match settings.overflow {
+        "message_ttl_ms" => or_none(message_ttl_ms, duration),
+        "idle_expiry_ms" => or_none(idle_expiry_ms, duration),
+        "max_messages" => or_none(max_messages, |max| max.to_string()),
+        "max_bytes" => or_none(max_bytes, bytes),
+        "overflow" => match overflow {
             Overflow::RejectPublish => "reject_publish".to_owned(),
             Overflow::DropHead => "drop_head".to_owned(),
             Overflow::DeadLetterHead => "dead_letter_head".to_owned(),
         },
-        "rate" => or_none(settings.rate, |Rate(rate)| {
-            (rate as f64 / 1_000.0).to_string()
-        }),
-        "single_active_consumer" => match settings.single_active_consumer {
+        "rate" => or_none(rate, |Rate(rate)| (rate as f64 / 1_000.0).to_string()),
+        "single_active_consumer" => match single_active_consumer {
             true => "on".to_owned(),
             false => "off".to_owned(),
         },

@@ -1,7 +1,7 @@
 //! Fields of the API as somebody at a terminal knows them: by the options that fill them.
 
 /// Fields, and their options. A part of a field, such as `headers[3].key`, has the same one.
-const OPTIONS: [(&str, &str); 47] = [
+const OPTIONS: &[(&str, &str)] = &[
     ("properties.ttl", "--ttl"),
     ("properties.delay", "--delay"),
     ("properties.deliver_at", "--at"),

@@ -72,7 +72,7 @@ async fn change_settings(State(shared): State<Arc<Shared>>, Json(wanted): Json<C
     let fields = settings::change(&mut changed, &wanted.settings)?;
     let declared = DeclaredQueue {
         name: wanted.of.queue.clone(),
-        settings: Some(changed.clone()),
+        settings: Some(changed),
         ..DeclaredQueue::default()
     };
     let request = ApplyTopologyRequest {
@@ -85,21 +85,13 @@ async fn change_settings(State(shared): State<Arc<Shared>>, Json(wanted): Json<C
     };
     let changes = client.apply_topology(request).await?;
     if !wanted.preview && !fields.is_empty() {
-        client
-            .update_queue(&wanted.of.queue, only(&changed, &fields), fields)
-            .await?;
+        // An update refuses settings that its mask does not name.
+        let mut named = QueueSettings::default();
+        settings::change(&mut named, &wanted.settings)?;
+        client.update_queue(&wanted.of.queue, named, fields).await?;
     }
     let changes = changes.iter().map(change::json);
     Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
-}
-
-/// These settings alone: an update refuses others.
-fn only(all: &QueueSettings, fields: &[&str]) -> QueueSettings {
-    let mut some = QueueSettings::default();
-    for field in fields {
-        settings::copy(field, all, &mut some);
-    }
-    some
 }
 
 async fn pause(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {

@@ -26,25 +26,6 @@ pub(super) fn change(
     Ok(fields)
 }
 
-/// Takes one field over.
-pub(super) fn copy(field: &str, from: &QueueSettings, to: &mut QueueSettings) {
-    match field {
-        "lease_duration" => to.lease_duration = from.lease_duration,
-        "max_deliveries" => to.max_deliveries = from.max_deliveries,
-        "dead_letter" => to.dead_letter.clone_from(&from.dead_letter),
-        "on_reject" => to.on_reject = from.on_reject,
-        "message_ttl" => to.message_ttl = from.message_ttl,
-        "max_messages" => to.max_messages = from.max_messages,
-        "max_bytes" => to.max_bytes = from.max_bytes,
-        "overflow" => to.overflow = from.overflow,
-        "messages_per_second" => to.messages_per_second = from.messages_per_second,
-        "idle_expiry" => to.idle_expiry = from.idle_expiry,
-        "retry_backoff" => to.retry_backoff = from.retry_backoff,
-        "single_active_consumer" => to.single_active_consumer = from.single_active_consumer,
-        _ => {}
-    }
-}
-
 fn set(settings: &mut QueueSettings, name: &str, value: Value) -> Result<&'static str, String> {
     let field = match name {
         "lease_seconds" => {
@@ -183,6 +164,53 @@ fn word<T: Copy>(value: Value, words: &[(&str, T)]) -> Result<Option<T>, String>
         .ok_or_else(|| format!("`{given}` is none of {}", known()))
 }
 
+/// The console has each setting of a queue.
+#[cfg(test)]
+mod forgotten {
+    use ticketrail_proto::checklist::{Setting, each_setting};
+
+    use super::*;
+    use crate::json::queue::settings_json;
+
+    /// Settings that the form does not offer.
+    const NOT_IN_THE_FORM: &[&str] = &["retry_backoff"];
+
+    /// The keys and values in which the JSON of this setting differs from that of the defaults.
+    fn written(setting: &Setting) -> Map<String, Value> {
+        let default = settings_json(&QueueSettings::default());
+        let mut all = settings_json(&setting.alone).as_object().unwrap().clone();
+        all.retain(|key, value| default[key] != *value);
+        all
+    }
+
+    #[test]
+    fn json_has_each_setting() {
+        let advice = "Add it to `settings_json` in crates/console/src/json/queue.rs.";
+        each_setting(advice, |setting| !written(setting).is_empty());
+    }
+
+    #[test]
+    fn a_page_can_change_each_setting() {
+        let advice = "Give its JSON key an arm in `set` in crates/console/src/api/settings.rs.";
+        each_setting(advice, |setting| {
+            let mut read = QueueSettings::default();
+            let fields = change(&mut read, &written(setting));
+            fields.is_ok_and(|fields| fields == [&setting.name]) && read == setting.alone
+        });
+    }
+
+    #[test]
+    fn the_form_has_each_setting() {
+        let advice = "Add its JSON key to `SETTINGS` in crates/console/pages/settings.js.";
+        let page = include_str!("../../pages/settings.js");
+        each_setting(advice, |setting| {
+            let is_in_form = |key: &String| page.contains(&format!("{{ name: \"{key}\""));
+            NOT_IN_THE_FORM.contains(&setting.name.as_str())
+                || written(setting).keys().any(is_in_form)
+        });
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -213,16 +241,12 @@ mod tests {
             panic!("it is one");
         };
         let mut settings = QueueSettings::default();
-        let fields = change(&mut settings, wanted).unwrap();
-        let mut again = settings_json(&settings);
-        assert_eq!(again["kind"].take(), "work");
-        again.as_object_mut().unwrap().remove("kind");
-        assert_eq!(again, written);
-        let mut copied = QueueSettings::default();
-        for field in fields {
-            copy(field, &settings, &mut copied);
+        change(&mut settings, wanted).unwrap();
+        let again = settings_json(&settings);
+        assert_eq!(again["kind"], "work");
+        for (name, value) in wanted {
+            assert_eq!(again.get(name), Some(value), "{name}");
         }
-        assert_eq!(copied, settings);
     }
 
     #[test]

@@ -126,7 +126,8 @@ impl From<&Rejection> for Problem {
 }
 
 /// The name of a command's field in the public requests.
-fn public_field(field: &'static str) -> &'static str {
+#[must_use]
+pub fn public_field(field: &'static str) -> &'static str {
     match field {
         "lease_ms" => "lease_duration",
         "settings.lease_ms" => "settings.lease_duration",

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod arbitrary;
+mod forgotten;
 mod garbage;
 mod golden;
 mod message;

@@ -150,7 +150,7 @@ fn only_the_public_package_is_reflected() {
     );
 }
 
-fn descriptors() -> FileDescriptorSet {
+pub(crate) fn descriptors() -> FileDescriptorSet {
     let bytes: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/ticketrail_all.fds"));
     FileDescriptorSet::decode(bytes).unwrap()
 }

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 
 use prost_types::{FieldMask, Timestamp};
+use ticketrail_core::STATE_VERSION;
+use ticketrail_proto::checklist;
 use ticketrail_proto::v1::*;
 use ticketrail_tests::cluster::consumer::{open, receive, settle_items};
 use ticketrail_tests::cluster::producer::{batch, item};
@@ -311,7 +313,14 @@ impl Asking {
         let exchange = with!(DeadLetterTarget {
             exchange: "failures"
         });
-        for (since, field, settings) in [
+        let released = [
+            (
+                1,
+                "lease_duration",
+                with!(QueueSettings {
+                    lease_duration: hour
+                }),
+            ),
             (
                 1,
                 "max_deliveries",
@@ -356,7 +365,19 @@ impl Asking {
                     dead_letter: exchange
                 }),
             ),
-        ] {
+        ];
+        // A setting that is not listed above is new in the next release.
+        let is_released = |name: &str| {
+            released
+                .iter()
+                .any(|(_, field, _)| field.split('.').next() == Some(name))
+        };
+        let mut new = checklist::settings();
+        new.retain(|setting| !is_released(&setting.name));
+        let new = new
+            .iter()
+            .map(|setting| (STATE_VERSION, setting.name.as_str(), setting.alone.clone()));
+        for (since, field, settings) in released.into_iter().chain(new) {
             let name = format!("{} {field}", self.name);
             let create = with!(CreateQueueRequest {
                 name: format!("{name} new"),

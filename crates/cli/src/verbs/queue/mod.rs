@@ -3,7 +3,7 @@
 mod dead_letters;
 mod needed;
 mod peek;
-mod settings;
+pub(super) mod settings;
 mod single_active;
 
 use std::collections::BTreeSet;

@@ -34,15 +34,15 @@ pub(in crate::verbs) fn declared(options: &QueueOptions) -> Result<QueueSettings
 
 /// What an update changes.
 #[derive(Debug)]
-pub(super) struct Update {
+pub(in crate::verbs) struct Update {
     /// The new values.
-    pub(super) settings: QueueSettings,
+    pub(in crate::verbs) settings: QueueSettings,
     /// The names of the settings that have them, or go back to their defaults.
-    pub(super) fields: Vec<&'static str>,
+    pub(in crate::verbs) fields: Vec<&'static str>,
 }
 
 impl Update {
-    pub(super) fn new(changes: &QueueChanges) -> Result<Self> {
+    pub(in crate::verbs) fn new(changes: &QueueChanges) -> Result<Self> {
         let options = &changes.settings;
         let (retry_backoff, backoff_fields) = match said(options)? {
             Said::Nothing if changes.no_backoff => (Some(no_wait()), vec![BACKOFF]),

@@ -1,5 +1,7 @@
 //! `ticketrail topology ...`: queues, exchanges and bindings as a file declares them.
 
+#[cfg(test)]
+mod forgotten;
 mod header;
 mod mistake;
 mod partly;

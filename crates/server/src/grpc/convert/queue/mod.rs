@@ -2,6 +2,8 @@
 
 mod backoff;
 mod change;
+#[cfg(test)]
+mod forgotten;
 
 use std::time::Duration;
 
