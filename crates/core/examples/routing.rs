@@ -19,13 +19,8 @@ const BATCH: usize = 1_000;
 
 fn main() {
     println!("{:<10} {:>9} {:>12}", "type", "bindings", "ns a message");
-    let kinds = [
-        ("direct", ExchangeType::Direct),
-        ("topic", ExchangeType::Topic),
-        ("headers", ExchangeType::Headers),
-        ("fanout", ExchangeType::Fanout),
-    ];
-    for (name, kind) in kinds {
+    for &kind in ExchangeType::ALL {
+        let name = format!("{kind:?}").to_lowercase();
         for bindings in [10, 1_000, 100_000] {
             // A fanout has as many matches as bindings: with ten queues it stays what it is.
             if kind == ExchangeType::Fanout && bindings > QUEUES {

@@ -68,13 +68,14 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
         "binding.routing_key",
         "be up to 255 bytes",
     )?;
-    if kind == ExchangeType::Topic
-        && let Some(must) = wrong_pattern(&rule.key)
-    {
-        return check(false, "binding.routing_key", must);
-    }
-    if kind == ExchangeType::Headers {
-        return check_headers(&rule.headers);
+    match kind {
+        ExchangeType::Direct | ExchangeType::Fanout => {}
+        ExchangeType::Topic => {
+            if let Some(must) = wrong_pattern(&rule.key) {
+                return check(false, "binding.routing_key", must);
+            }
+        }
+        ExchangeType::Headers => return check_headers(&rule.headers),
     }
     check(
         rule.headers.is_empty(),

@@ -3,19 +3,36 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// How an exchange chooses among its bindings.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ExchangeType {
-    /// Those whose key is the message's.
-    #[default]
-    Direct,
-    /// All of them.
-    Fanout,
-    /// Those whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
-    /// has no word.
-    Topic,
-    /// Those whose header values the message has.
-    Headers,
+/// Defines an enum and its list `ALL`, which therefore cannot lack a variant.
+macro_rules! with_list {
+    ($(#[$meta:meta])* pub enum $name:ident { $($(#[$variant_meta:meta])* $variant:ident),* $(,)? }) => {
+        $(#[$meta])*
+        pub enum $name {
+            $($(#[$variant_meta])* $variant,)*
+        }
+
+        impl $name {
+            /// All variants. Generators and tests draw from this list.
+            pub const ALL: &[Self] = &[$(Self::$variant),*];
+        }
+    };
+}
+
+with_list! {
+    /// How an exchange chooses among its bindings.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum ExchangeType {
+        /// Those whose key is the message's.
+        #[default]
+        Direct,
+        /// All of them.
+        Fanout,
+        /// Those whose pattern fits the message's key: words between dots, where `*` is any one and `#` any number of them. An empty key
+        /// has no word.
+        Topic,
+        /// Those whose header values the message has.
+        Headers,
+    }
 }
 
 /// What an owner chooses for an exchange.

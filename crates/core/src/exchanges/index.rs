@@ -131,7 +131,7 @@ mod tests {
             match kind {
                 ExchangeType::Topic => rule.key = std::format!("shop.*.{customer}.#"),
                 ExchangeType::Headers => rule.headers = vec![header(customer)],
-                _ => rule.key = key(customer),
+                ExchangeType::Direct | ExchangeType::Fanout => rule.key = key(customer),
             }
             let to = RouteTarget::Queue(QueueId(1));
             exchange.add(BindingRow { to, rule });
@@ -148,11 +148,11 @@ mod tests {
 
     #[test]
     fn routing_stays_fast_with_a_hundred_thousand_bindings() {
-        for kind in [
-            ExchangeType::Direct,
-            ExchangeType::Topic,
-            ExchangeType::Headers,
-        ] {
+        // All bindings of a fanout match every message.
+        for &kind in ExchangeType::ALL
+            .iter()
+            .filter(|kind| **kind != ExchangeType::Fanout)
+        {
             let exchange = bound(kind);
             let begun = Instant::now();
             for customer in (0..10_000).map(|n| n * 7_919 % BINDINGS) {

@@ -134,12 +134,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
 }
 
 fn exchange_type() -> impl Strategy<Value = ExchangeType> {
-    prop_oneof![
-        Just(ExchangeType::Direct),
-        Just(ExchangeType::Fanout),
-        Just(ExchangeType::Topic),
-        Just(ExchangeType::Headers),
-    ]
+    proptest::sample::select(ExchangeType::ALL)
 }
 
 fn rule() -> impl Strategy<Value = BindingRule> {

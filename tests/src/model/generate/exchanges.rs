@@ -13,12 +13,6 @@ use super::Generator;
 
 const EXCHANGES: [&str; 5] = ["events", "logs", "audit", "orders", "späte"];
 const WORDS: [&str; 4] = ["a", "b", "error", "ü x"];
-const TYPES: [ExchangeType; 4] = [
-    ExchangeType::Direct,
-    ExchangeType::Fanout,
-    ExchangeType::Topic,
-    ExchangeType::Headers,
-];
 
 impl Generator {
     pub(super) fn exchange_name(&mut self) -> String {
@@ -67,7 +61,7 @@ impl Generator {
                 namespace: self.namespace(),
                 exchange: self.exchange_name(),
                 settings: ExchangeSettings {
-                    kind: *self.dice.pick(&TYPES),
+                    kind: *self.dice.pick(ExchangeType::ALL),
                     alternate_exchange,
                 },
             }),
@@ -90,7 +84,7 @@ impl Generator {
         }
         let kind = there.map_or(ExchangeType::Direct, |exchange| exchange.settings.kind);
         let kind = match self.wrong() {
-            true => *self.dice.pick(&TYPES),
+            true => *self.dice.pick(ExchangeType::ALL),
             false => kind,
         };
         let binding = Binding {

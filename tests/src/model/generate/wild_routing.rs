@@ -43,12 +43,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
 }
 
 fn kind(dice: &mut Dice) -> ExchangeType {
-    match dice.below(4) {
-        0 => ExchangeType::Direct,
-        1 => ExchangeType::Fanout,
-        2 => ExchangeType::Topic,
-        _ => ExchangeType::Headers,
-    }
+    *dice.pick(ExchangeType::ALL)
 }
 
 fn binding(dice: &mut Dice) -> Binding {

@@ -55,13 +55,6 @@ const BINDING_KEYS: [&str; 5] = [ROUTING_KEY, "work.*", "#", "", "work..done"];
 /// A header that no message has: the model does not read messages, so it would not know.
 const HEADER: &str = "region";
 
-const TYPES: [ExchangeType; 4] = [
-    ExchangeType::Direct,
-    ExchangeType::Fanout,
-    ExchangeType::Topic,
-    ExchangeType::Headers,
-];
-
 /// What an owner may be refused for who does not look at what is there.
 const OWNER_REFUSALS: [Reason; 7] = [
     Reason::InvalidField,
@@ -131,7 +124,7 @@ impl Client {
     async fn create_exchange(&mut self) {
         let exchange = self.dice.pick::<&str>(&CHANGING);
         let settings = ExchangeSettings {
-            kind: *self.dice.pick(&TYPES),
+            kind: *self.dice.pick(ExchangeType::ALL),
             alternate_exchange: self.some_alternate(),
         };
         let told = self

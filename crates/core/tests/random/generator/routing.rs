@@ -75,13 +75,9 @@ impl Generator {
     }
 
     fn exchange_type(&mut self) -> ExchangeType {
-        self.random.pick(&[
-            ExchangeType::Direct,
-            ExchangeType::Fanout,
-            ExchangeType::Topic,
-            ExchangeType::Topic,
-            ExchangeType::Headers,
-        ])
+        // Patterns have the most cases, so `Topic` is drawn twice as often.
+        self.random
+            .pick(&[ExchangeType::ALL, &[ExchangeType::Topic]].concat())
     }
 
     pub(super) fn binding(&mut self) -> Binding {
