@@ -67,16 +67,7 @@ impl<R: Runtime> LogStore<R> {
     /// On this thread: openraft asks for whole ranges only before it runs.
     fn read_all(&self, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
         let state = self.log.state();
-        let start = match range.start_bound() {
-            Bound::Included(index) => *index,
-            Bound::Excluded(index) => index.saturating_add(1),
-            Bound::Unbounded => 0,
-        };
-        let end = match range.end_bound() {
-            Bound::Included(index) => index.saturating_add(1),
-            Bound::Excluded(index) => *index,
-            Bound::Unbounded => u64::MAX,
-        };
+        let (start, end) = first_and_end(&range);
         let start = start.max(state.first_index);
         if start >= end {
             return Ok(Vec::new());
@@ -120,16 +111,7 @@ impl<R: Runtime> RaftLogReader<Types<R>> for LogStore<R> {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let first = match range.start_bound() {
-            Bound::Included(index) => *index,
-            Bound::Excluded(index) => index.saturating_add(1),
-            Bound::Unbounded => 0,
-        };
-        let end = match range.end_bound() {
-            Bound::Included(index) => index.saturating_add(1),
-            Bound::Excluded(index) => *index,
-            Bound::Unbounded => u64::MAX,
-        };
+        let (first, end) = first_and_end(&range);
         let reader = &*self;
         // A piece at a time: what is applied after a restart may be gigabytes. An error rather than
         // nothing: openraft would take an entry that is left out for applied.
@@ -237,4 +219,19 @@ impl<R: Runtime> RaftLogStorage<Types<R>> for LogStore<R> {
         self.log.purge(upto.index, term_of(&upto), unattended());
         Ok(())
     }
+}
+
+/// The first index of a range, and the index after its last one.
+fn first_and_end(range: &impl RangeBounds<u64>) -> (u64, u64) {
+    let first = match range.start_bound() {
+        Bound::Included(index) => *index,
+        Bound::Excluded(index) => index.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let end = match range.end_bound() {
+        Bound::Included(index) => index.saturating_add(1),
+        Bound::Excluded(index) => *index,
+        Bound::Unbounded => u64::MAX,
+    };
+    (first, end)
 }
