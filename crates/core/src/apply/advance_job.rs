@@ -104,7 +104,9 @@ impl State {
         }
         let queue = self.queues.get(&at.queue);
         let queue = queue.filter(|queue| queue.id == step.queue && at.offset < step.end);
-        let Some((queue, state)) = queue.and_then(|queue| Some((queue, queue.letter(&at)?))) else {
+        let Some((queue, state)) =
+            queue.and_then(|queue| Some((queue, queue.letter(&self.context.messages, &at)?)))
+        else {
             return Done::Left;
         };
         let to = match &step.task {
@@ -116,14 +118,14 @@ impl State {
         };
         let targets = match (to, state) {
             (None, LetterState::Parked(row)) => {
-                if !queue.takes_back(at.offset) {
+                if !queue.takes_back(&self.context.messages, at.offset) {
                     return Done::Waits((*queue.name).into());
                 }
                 self.retry_parked(at, row, step.job);
                 return Done::Moved;
             }
             (None, LetterState::Moved) => {
-                let history = queue.messages.deaths.get(&at.offset);
+                let history = self.context.messages[queue.source].deaths.get(&at.offset);
                 let last = history.and_then(|history| history.deaths.last());
                 let source = last.and_then(|death| {
                     let source = self.find_queue(&step.namespace, &death.queue);
@@ -168,7 +170,7 @@ impl State {
     /// The name of the first queue that takes no letter of another one.
     pub(super) fn first_full(&self, targets: &[QueueId], from: QueueId) -> Option<String> {
         let queues = targets.iter().filter_map(|id| self.queues.get(id));
-        let mut full = queues.filter(|queue| !queue.takes_letter(from));
+        let mut full = queues.filter(|queue| !queue.takes_letter(&self.context.messages, from));
         full.next().map(|queue| (*queue.name).into())
     }
 
@@ -222,11 +224,13 @@ impl State {
         for settled in group.settled.values_mut() {
             settled.remove(offset, end);
         }
-        let mut history = queue.messages.history(offset);
+        let mut history = context.messages[queue.source].history(offset);
         history.add((queue.id, &queue.name), row.reason, row.at, true);
         history.round.clear();
         history.redriven_by = Some(job);
-        queue.messages.deaths.insert(offset, history);
+        context.messages[queue.source]
+            .deaths
+            .insert(offset, history);
         queue.renew_expiry(offset, context);
         queue.make_ready(offset, 1, 0, context);
     }
@@ -235,8 +239,8 @@ impl State {
     fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> Done {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
-            let message = queue.messages.get(at.offset);
-            let history = queue.messages.deaths.get(&at.offset);
+            let message = self.context.messages[queue.source].get(at.offset);
+            let history = self.context.messages[queue.source].deaths.get(&at.offset);
             let group = &queue.group;
             *queue.namespace == *step.namespace
                 && message.is_some_and(|message| message.id == at.message)
@@ -258,23 +262,24 @@ impl State {
         let Some((queue, context)) = self.change(step.queue) else {
             return Done::Moved;
         };
+        let messages = &mut context.messages[queue.source];
         if at.queue != step.queue {
-            offset = Offset(queue.messages.next_offset.0.saturating_sub(1));
+            offset = Offset(messages.next_offset.0.saturating_sub(1));
         }
-        let mut history = queue.messages.history(offset);
+        let mut history = messages.history(offset);
         history.redriven_by = None;
         // What was parked there is so again.
         let was_parked = history.deaths.last();
         let was_parked = was_parked.is_some_and(|death| death.queue == step.queue_name);
         let parked = was_parked.then(|| history.undo_last()).flatten();
         if history.deaths.is_empty() {
-            queue.messages.deaths.remove(&offset);
+            messages.deaths.remove(&offset);
         } else {
-            queue.messages.deaths.insert(offset, history);
+            messages.deaths.insert(offset, history);
         }
         if let Some((reason, at)) = parked {
             queue.group.take_out(offset, 1, context);
-            queue.park(offset, ParkedRow { reason, at });
+            queue.park(&context.messages, offset, ParkedRow { reason, at });
             self.wait_for_target(step.queue);
         }
         Done::Moved

@@ -74,7 +74,9 @@ impl State {
     /// Removes a message that waits for its time. False if there is none.
     fn cancel(&mut self, id: QueueId, message: MessageId) -> bool {
         let queue = self.queues.get(&id);
-        let Some(offset) = queue.and_then(|queue| queue.find_scheduled(message)) else {
+        let Some(offset) =
+            queue.and_then(|queue| queue.find_scheduled(&self.context.messages, message))
+        else {
             return false;
         };
         if let Some((queue, context)) = self.change(id) {

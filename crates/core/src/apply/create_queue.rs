@@ -98,7 +98,8 @@ impl State {
             exclusive,
             unused_at: None,
         };
-        let mut queue = Box::new(Queue::new(id, row));
+        let source = self.context.messages.open(id, row.next_offset);
+        let mut queue = Box::new(Queue::new(id, row, source));
         queue.note_use(&mut self.context);
         self.queues.insert(id, queue);
         self.context.touch(id);

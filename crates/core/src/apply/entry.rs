@@ -161,7 +161,7 @@ impl State {
         let Some(queue) = self.queues.get_mut(&id) else {
             return;
         };
-        if !queue.is_conserved() {
+        if !queue.is_conserved(&self.context.messages) {
             let reason = format!("the counts of queue {id} do not add up");
             self.context.halt(&reason);
         }

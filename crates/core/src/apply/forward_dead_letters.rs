@@ -32,7 +32,9 @@ impl State {
         };
         let target = queue.settings.dead_letter.as_ref();
         let target = target.filter(|target| target.to_queue().is_none());
-        let (Some(target), Some(LetterState::Parked(row))) = (target, queue.letter(&at)) else {
+        let (Some(target), Some(LetterState::Parked(row))) =
+            (target, queue.letter(&self.context.messages, &at))
+        else {
             return false;
         };
         let route = self.letter_route(&queue.namespace, target, letter, hops);
@@ -43,7 +45,7 @@ impl State {
             return false;
         }
         if !row.reason.is_by_consumer() {
-            targets.retain(|target| !queue.goes_round(at.offset, *target));
+            targets.retain(|target| !queue.goes_round(&self.context.messages, at.offset, *target));
         }
         if self.first_full(&targets, queue.id).is_some() {
             return false;

@@ -20,7 +20,7 @@ impl State {
         let Some((queue, context)) = self.change(id) else {
             return Ok(done);
         };
-        let next = queue.messages.next_offset;
+        let next = context.messages[queue.source].next_offset;
         let below = command.rest.map_or(next, |rest| rest.below);
         let wanted = Wanted {
             delayed: command.include_delayed,

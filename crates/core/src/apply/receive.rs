@@ -9,6 +9,7 @@ use crate::data::id::{LeaseTime, Offset};
 use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::version::CAREFUL_DELIVERY;
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
 use crate::state::State;
@@ -32,7 +33,7 @@ impl State {
         };
         let max = u64::from(command.max_messages);
         if let Some(attempt) = queue.group.attempt(&command.attempt, now) {
-            let grants = queue.grants_of_attempt(attempt);
+            let grants = queue.grants_of_attempt(&self.context.messages, attempt);
             return Ok(Outcome::Received { grants });
         }
         if !queue.is_receivable(now) || queue.group.ready.len() == 0 {
@@ -41,7 +42,7 @@ impl State {
         }
         let lease_ms = command.lease_ms.unwrap_or(queue.settings.lease_ms);
         if lease_ms == 0 {
-            let grants = show(queue, max, now);
+            let grants = show(queue, &self.context.messages, max, now);
             return Ok(Outcome::Received { grants });
         }
         let mut grants = Vec::new();
@@ -85,12 +86,12 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
 }
 
 /// Up to `max` ready messages, leased to nobody.
-fn show(queue: &Queue, max: u64, now: LeaseTime) -> Vec<Grant> {
+fn show(queue: &Queue, store: &MessageStore, max: u64, now: LeaseTime) -> Vec<Grant> {
     let mut grants = Vec::new();
     let mut left = max;
     for priority in (0..=limits::PRIORITY_MAX).rev() {
         let mut from = Offset(0);
-        while let Some(grant) = queue.show(priority, from, left, now) {
+        while let Some(grant) = queue.show(store, priority, from, left, now) {
             let count = u64::from(grant.count);
             left = left.saturating_sub(count);
             from = grant.first_offset.plus(count);

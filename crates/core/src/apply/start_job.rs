@@ -45,8 +45,12 @@ impl State {
         let id = self.next_job;
         self.next_job = JobId(id.0.saturating_add(1));
         let there = self.queues.get(&queue);
-        let end = there.map_or(Offset(0), |queue| queue.messages.next_offset);
-        let begin = there.and_then(|queue| queue.first_letter()).unwrap_or(end);
+        let end = there.map_or(Offset(0), |queue| {
+            self.context.messages[queue.source].next_offset
+        });
+        let begin = there
+            .and_then(|queue| queue.first_letter(&self.context.messages))
+            .unwrap_or(end);
         let job = JobRow {
             namespace: command.namespace.clone(),
             queue,

@@ -29,7 +29,7 @@ impl State {
                 created: false,
             });
         }
-        if let Some(rejection) = queue.limit_too_low(&settings) {
+        if let Some(rejection) = queue.limit_too_low(&self.context.messages, &settings) {
             return Err(rejection);
         }
         let other_target = settings.dead_letter != queue.settings.dead_letter;

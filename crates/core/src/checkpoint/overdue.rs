@@ -1,6 +1,7 @@
 //! Messages of a backup whose time to live has ended since it was taken. They would expire with the first entry of the new cluster.
 
 use crate::data::id::{Offset, WallTime};
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -21,7 +22,7 @@ impl State {
         let mut overdue = Overdue::default();
         for queue in self.queues.values() {
             let mut from = Offset(0);
-            while let Some((first, count)) = queue.next_overdue(from, now) {
+            while let Some((first, count)) = queue.next_overdue(&self.context.messages, from, now) {
                 from = first.plus(count);
                 let count = count - queue.parked_in(first, from);
                 overdue.messages += count;
@@ -39,10 +40,11 @@ impl State {
         let now = now.max(self.wall_now());
         for (id, queue) in &mut self.queues {
             let mut from = Offset(0);
-            while let Some((first, count)) = queue.next_overdue(from, now) {
+            while let Some((first, count)) = queue.next_overdue(&self.context.messages, from, now) {
                 from = first.plus(count);
-                let times = &mut self.context.expiries;
-                queue.messages.expiries.remove(first, from, *id, times);
+                self.context
+                    .messages
+                    .remove_expiry(queue.source, first, from);
                 self.context.dirty.insert(*id);
             }
         }
@@ -51,9 +53,14 @@ impl State {
 
 impl Queue {
     /// The first neighbours at or after an offset whose time is over, in whatever state.
-    fn next_overdue(&self, mut from: Offset, now: WallTime) -> Option<(Offset, u64)> {
+    fn next_overdue(
+        &self,
+        store: &MessageStore,
+        mut from: Offset,
+        now: WallTime,
+    ) -> Option<(Offset, u64)> {
         loop {
-            let (first, count, expires_at) = self.messages.expiries.at_or_after(from)?;
+            let (first, count, expires_at) = store[self.source].expiries.at_or_after(from)?;
             if expires_at <= now {
                 return Some((first, count));
             }

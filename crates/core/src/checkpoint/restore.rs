@@ -58,7 +58,7 @@ impl State {
         let held: Vec<(SessionId, u128)> = bound
             .filter_map(|(id, session)| {
                 let queue = self.queues.get(&session.row.queue)?;
-                Some((*id, queue.bytes_held(session)))
+                Some((*id, queue.bytes_held(&self.context.messages, session)))
             })
             .collect();
         for (id, bytes) in held {
@@ -139,7 +139,8 @@ impl Restoring {
                 return true;
             }
             (RowKey::Queue(id), Row::Queue(row)) => {
-                let mut queue = Box::new(Queue::new(id, *row));
+                let source = self.state.context.messages.open(id, row.next_offset);
+                let mut queue = Box::new(Queue::new(id, *row, source));
                 queue.stored = true;
                 if queue.group.is_handing_out {
                     self.state.context.handing_out.insert(id);
@@ -257,7 +258,7 @@ impl Restoring {
             }
         }
         for queue in state.queues.values_mut() {
-            if !queue.derive(&mut state.context.live) {
+            if !queue.derive(&mut state.context.messages) {
                 return Err(error("the messages of a queue contradict each other"));
             }
         }
@@ -402,8 +403,8 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
     let Some(queue) = state.queues.get_mut(&id) else {
         return false;
     };
-    let (messages, group) = (&mut queue.messages, &mut queue.group);
-    let context = &mut state.context;
+    let (group, context) = (&mut queue.group, &mut state.context);
+    let messages = &mut context.messages[queue.source];
     match part {
         Part::Runs(at, stored) => messages.runs.load(at, &stored, messages.next_offset),
         Part::Ready(at, row, alone) => group.ready.load(at, &row, alone),
@@ -436,10 +437,7 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             let (scheduled, times) = (&mut group.scheduled, &mut context.scheduled);
             scheduled.load(at, &row, id, times)
         }
-        Part::Expiries(at, row) => {
-            let (expiries, times) = (&mut messages.expiries, &mut context.expiries);
-            expiries.load(at, &row, id, times)
-        }
+        Part::Expiries(at, row) => context.messages.load_expiries(queue.source, at, &row),
         Part::Parked(at, row) => group.parked.load(at, row),
         Part::Deaths(at, deaths) => messages.deaths.load(at, deaths),
         Part::Settled(bucket, at, row) => {

@@ -27,7 +27,7 @@ impl State {
             rows.push((RowKey::Session(*id), Row::Session(session.row)));
         }
         for queue in self.queues.values() {
-            queue.rows(&mut rows);
+            queue.rows(&self.context.messages, &mut rows);
         }
         for (id, node) in self.nodes.iter() {
             rows.push((RowKey::Node(*id), Row::Node(*node)));
@@ -111,7 +111,9 @@ impl State {
             && let Some(id) = self.context.dirty.first()
         {
             let queue = self.queues.get_mut(id);
-            if queue.is_none_or(|queue| queue.drain_changes(rows_left, &mut tell_new)) {
+            if queue.is_none_or(|queue| {
+                queue.drain_changes(&mut self.context.messages, rows_left, &mut tell_new)
+            }) {
                 self.context.dirty.pop_first();
             }
         }

@@ -16,7 +16,7 @@ use crate::data::event::{Event, GivenUp};
 use crate::data::history::DeathReason;
 use crate::data::id::{LeaseTime, QueueId, SessionId, WallTime};
 use crate::data::row::RowKey;
-use crate::messages::live_counts::LiveCounts;
+use crate::messages::store::MessageStore;
 
 /// See the top of the file.
 #[derive(Default)]
@@ -35,8 +35,6 @@ pub(crate) struct ApplyContext {
     pub(crate) cleanups: BTreeSet<(LeaseTime, Cleanup)>,
     /// When messages that were published with a delay are ready.
     pub(crate) scheduled: QueueTimes,
-    /// When ready messages expire.
-    pub(crate) expiries: QueueTimes,
     /// How many more may expire in this entry.
     pub(crate) expired_left: usize,
     /// How many more than these, in queues that have not had their share.
@@ -49,7 +47,8 @@ pub(crate) struct ApplyContext {
     pub(crate) shed_left: usize,
     /// By how many publishes may still raise that.
     pub(crate) shed_besides_left: usize,
-    pub(crate) live: LiveCounts,
+    /// The messages of all queues.
+    pub(crate) messages: MessageStore,
     /// Of the entry being applied.
     pub(crate) events: Vec<Event>,
     /// Queues that may have to hand out messages after the present command or timer.

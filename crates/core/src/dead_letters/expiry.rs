@@ -41,6 +41,7 @@ impl ApplyContext {
     /// The first queue whose time has come, among those in which more may expire in this entry.
     fn next_to_expire(&self) -> Option<(WallTime, QueueId)> {
         let mut due = self
+            .messages
             .expiries
             .iter()
             .copied()

@@ -12,6 +12,7 @@ use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
+use crate::messages::store::MessageStore;
 use crate::queue::retry::LastLease;
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
@@ -65,10 +66,10 @@ impl State {
         let Some(target) = there.and_then(|id| self.queues.get(&id)) else {
             return Fate::Park;
         };
-        if !reason.is_by_consumer() && queue.goes_round(offset, target.id) {
+        if !reason.is_by_consumer() && queue.goes_round(&self.context.messages, offset, target.id) {
             return Fate::Drop;
         }
-        match target.takes_letter(queue.id) {
+        match target.takes_letter(&self.context.messages, queue.id) {
             true => Fate::Move(target.id),
             false => Fate::Park,
         }
@@ -100,7 +101,7 @@ impl State {
                 Fate::Park => {
                     is_parked = true;
                     if let Some((queue, context)) = self.change(id) {
-                        queue.park(offset, ParkedRow { reason, at });
+                        queue.park(&context.messages, offset, ParkedRow { reason, at });
                         if let Some(last) = last {
                             queue.remember_lease(offset, 1, last, context);
                         }
@@ -142,11 +143,12 @@ impl State {
         let Some((queue, context)) = self.change(id) else {
             return;
         };
-        let Some(message) = queue.messages.get(offset) else {
+        let messages = &mut context.messages[queue.source];
+        let Some(message) = messages.get(offset) else {
             return context.halt("a dead letter has no run");
         };
-        let priority = queue.messages.priority(offset);
-        let mut history = queue.messages.deaths.remove(&offset).unwrap_or_default();
+        let priority = messages.priority(offset);
+        let mut history = messages.deaths.remove(&offset).unwrap_or_default();
         if let Some((reason, at)) = death {
             history.add((id, &queue.name), reason, at, in_order);
         }
@@ -157,7 +159,7 @@ impl State {
             Move::Redrive(_) | Move::Undo => &mut queue.counters.moved,
         };
         *out = out.saturating_add(1);
-        context.live.note_move(message.body);
+        context.messages.live.note_move(message.body);
         let run = Run {
             count: 1,
             first_message_id: message.id,
@@ -170,7 +172,7 @@ impl State {
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };
-            let messages = &mut queue.messages;
+            let messages = &mut context.messages[queue.source];
             messages
                 .deaths
                 .insert(messages.next_offset, history.clone());
@@ -297,7 +299,7 @@ impl State {
             && let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace)
             && let Some(waiting) = namespace.waiting.get_mut(&*queue.name)
             && let Some(first) = waiting.first().copied()
-            && queue.takes_letter(first)
+            && queue.takes_letter(&self.context.messages, first)
         {
             waiting.remove(&first);
             self.unparking.insert(first);
@@ -310,8 +312,8 @@ impl State {
 
 impl Queue {
     /// Whether a message was in a queue before, or in so many that some are forgotten, and no consumer gave it up since: it might go round for ever.
-    pub(crate) fn goes_round(&self, offset: Offset, target: QueueId) -> bool {
-        let history = self.messages.deaths.get(&offset);
+    pub(crate) fn goes_round(&self, store: &MessageStore, offset: Offset, target: QueueId) -> bool {
+        let history = store[self.source].deaths.get(&offset);
         let has_been_there = |history: &History| {
             history.round.contains(&target) || history.round.len() >= limits::DEATHS_MAX
         };

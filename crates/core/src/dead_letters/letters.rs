@@ -3,6 +3,7 @@
 use crate::command::MessageAt;
 use crate::data::id::Offset;
 use crate::data::row::ParkedRow;
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -17,16 +18,15 @@ pub(crate) enum LetterState {
 
 impl Queue {
     /// The first message that is or was a dead letter.
-    pub(crate) fn first_letter(&self) -> Option<Offset> {
-        let moved = self.messages.deaths.first().map(|(at, _)| *at);
+    pub(crate) fn first_letter(&self, store: &MessageStore) -> Option<Offset> {
+        let moved = store[self.source].deaths.first().map(|(at, _)| *at);
         let parked = self.group.parked.first_in(..).map(|(at, _)| at);
         moved.into_iter().chain(parked).min()
     }
 
     /// How the dead letter at this place waits. None if it is not there, is none, or somebody holds it.
-    pub(crate) fn letter(&self, at: &MessageAt) -> Option<LetterState> {
-        let is_it = self
-            .messages
+    pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
+        let is_it = store[self.source]
             .get(at.offset)
             .is_some_and(|message| message.id == at.message);
         if !is_it {
@@ -35,7 +35,7 @@ impl Queue {
         if let Some(row) = self.group.parked.get(at.offset) {
             return Some(LetterState::Parked(row));
         }
-        let history = self.messages.deaths.get(&at.offset);
+        let history = store[self.source].deaths.get(&at.offset);
         let is_free = self.group.lease_of(at.offset).is_none();
         (is_free && history.is_some_and(|history| history.is_dead_in(&self.name)))
             .then_some(LetterState::Moved)
@@ -47,7 +47,7 @@ impl State {
     pub(crate) fn is_letter(&self, namespace: &str, at: MessageAt) -> bool {
         let queue = self.queues.get(&at.queue);
         let queue = queue.filter(|queue| &*queue.namespace == namespace);
-        queue.is_some_and(|queue| queue.letter(&at).is_some())
+        queue.is_some_and(|queue| queue.letter(&self.context.messages, &at).is_some())
     }
 
     /// Removes a dead letter that is there. Whoever is done with the queue looks at what is parked in it.

@@ -16,7 +16,7 @@ impl State {
     /// Notes a queue that holds too much.
     pub(crate) fn note_overfull(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
-        if queue.is_some_and(|queue| queue.surplus().is_some()) {
+        if queue.is_some_and(|queue| queue.surplus(&self.context.messages).is_some()) {
             self.overfull.insert(id);
         }
     }
@@ -45,7 +45,11 @@ impl State {
         let overfull = core::mem::take(&mut self.overfull);
         let mut has_shed = false;
         for id in overfull {
-            while let Some(offset) = self.queues.get(&id).and_then(|queue| queue.surplus()) {
+            while let Some(offset) = self
+                .queues
+                .get(&id)
+                .and_then(|queue| queue.surplus(&self.context.messages))
+            {
                 if self.context.shed_left == 0 || self.context.broken.is_some() {
                     self.overfull.insert(id);
                     break;

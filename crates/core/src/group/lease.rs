@@ -143,7 +143,7 @@ impl ConsumerGroup {
         start: Offset,
         from: Offset,
         count: u32,
-        bytes: &dyn Fn() -> u128,
+        bytes: &dyn Fn(&ApplyContext) -> u128,
         context: &mut ApplyContext,
     ) -> Option<LeaseRow> {
         let Some(ended) = self.cut_lease(start, from, count, context) else {

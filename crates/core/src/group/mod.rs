@@ -200,6 +200,14 @@ impl ConsumerGroup {
         self.delayed.remove(first, end);
     }
 
+    /// Forgets what it knows of the deliveries of messages that are in no state any more.
+    pub(crate) fn forget(&mut self, first: Offset, end: Offset) {
+        self.returned.remove(first, end);
+        if self.left.len() > 0 {
+            self.left.remove(first, end);
+        }
+    }
+
     /// Whether nobody has or had a message that is here.
     pub(crate) fn is_untouched(&self, at: Offset) -> bool {
         let was_leased = self.returned.get(at).is_some() || self.left.get(at).is_some();

@@ -34,16 +34,14 @@ impl ConsumerGroup {
         &mut self,
         id: SessionId,
         ended: &LeaseRow,
-        bytes: &dyn Fn() -> u128,
+        bytes: &dyn Fn(&ApplyContext) -> u128,
         context: &mut ApplyContext,
     ) {
         let Some(session) = context.sessions.get_unmarked(&id) else {
             return;
         };
         session.held = session.held.saturating_sub(u64::from(ended.count));
-        if session.row.prefetch_bytes.is_some() {
-            session.held_bytes = session.held_bytes.saturating_sub(bytes());
-        }
+        let counts_bytes = session.row.prefetch_bytes.is_some();
         match session.row.alone {
             Alone::Waits if session.held == 0 => self.keep_none_free(context),
             // Nothing was added to the message that is granted alone, so it is the last one.
@@ -51,6 +49,12 @@ impl ConsumerGroup {
                 self.end_alone(id, context);
             }
             _ => {}
+        }
+        if counts_bytes {
+            let bytes = bytes(context);
+            if let Some(session) = context.sessions.get_unmarked(&id) {
+                session.held_bytes = session.held_bytes.saturating_sub(bytes);
+            }
         }
         self.join_line(id, context);
     }

@@ -1,22 +1,23 @@
-//! What is in a queue: of each message its id, where its bytes are, its time and size, and what only few
-//! messages have. Who gets them is none of its business.
+//! What a queue contains: of each message its id, where its bytes are, its time and size, and what only few messages have.
+//! Nothing here knows who gets them.
+//!
+//! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
 
-pub(crate) mod live_counts;
+mod live_counts;
 pub(crate) mod runs;
+pub(crate) mod store;
 
 use alloc::vec::Vec;
 
-use crate::collections::deadlines::Deadlines;
+use crate::collections::deadlines::{Deadlines, QueueTimes};
 use crate::collections::spans::Spans;
 use crate::collections::tracked::Tracked;
-use crate::context::ApplyContext;
 use crate::data::history::{Death, History};
 use crate::data::id::{BodyRef, MessageId, Offset, QueueId, WallTime, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Row, RowKey, Run, RunSeries};
-use crate::data::version::PRIORITIES;
 use crate::messages::live_counts::LiveCounts;
-use crate::messages::runs::{EntryPart, Runs};
+use crate::messages::runs::Runs;
 
 /// One message as its run tells it.
 #[derive(Clone, Copy)]
@@ -47,9 +48,11 @@ impl RunPart {
     }
 }
 
-/// See the top of the file.
+/// The messages of one queue, by their offsets.
 #[derive(Default)]
 pub(crate) struct Messages {
+    /// The queue under whose id they are stored.
+    owner: QueueId,
     /// Offset that the next message gets.
     pub(crate) next_offset: Offset,
     pub(crate) runs: Runs,
@@ -64,13 +67,6 @@ pub(crate) struct Messages {
 }
 
 impl Messages {
-    pub(crate) fn new(next_offset: Offset) -> Self {
-        Self {
-            next_offset,
-            ..Self::default()
-        }
-    }
-
     pub(crate) fn get(&self, at: Offset) -> Option<Message> {
         let (first, run) = self.runs.at(at)?;
         let k = at.0.saturating_sub(first.0);
@@ -159,8 +155,7 @@ impl Messages {
         (count > 0).then_some(RunPart { start, run, count })
     }
 
-    /// Adds messages at the end.
-    pub(crate) fn append(&mut self, run: Run, priority: u8, context: &mut ApplyContext) {
+    fn append(&mut self, run: Run, priority: u8, keeps_sizes: bool) -> Offset {
         let first = self.next_offset;
         let count = u64::from(run.count);
         if priority != PRIORITY_DEFAULT {
@@ -168,25 +163,22 @@ impl Messages {
         }
         self.next_offset = first.plus(count);
         self.bytes = self.bytes.saturating_add(u128::from(run.bytes));
-        context.live.add(&EntryPart::of(&run));
-        self.runs.append(first, run, context.has(PRIORITIES));
+        self.runs.append(first, run, keeps_sizes);
+        first
     }
 
-    pub(crate) fn forget(
+    fn forget(
         &mut self,
-        queue: QueueId,
         first: Offset,
         end: Offset,
-        context: &mut ApplyContext,
-    ) {
+        live: &mut LiveCounts,
+        times: &mut QueueTimes,
+    ) -> Result<(), &'static str> {
         let mut bytes: u128 = 0;
-        let forgotten = self.runs.forget(first, end, |part| {
+        self.runs.forget(first, end, |part| {
             bytes = bytes.saturating_add(u128::from(part.bytes));
-            context.live.sub(&part);
-        });
-        if let Err(reason) = forgotten {
-            return context.halt(reason);
-        }
+            live.sub(&part);
+        })?;
         self.bytes = self.bytes.saturating_sub(bytes);
         while let Some(dead) = self.deaths.first_in(first..end).map(|(dead, _)| *dead) {
             self.deaths.remove(&dead);
@@ -194,12 +186,11 @@ impl Messages {
         if self.priorities.len() > 0 {
             self.priorities.remove(first, end);
         }
-        self.expiries
-            .remove(first, end, queue, &mut context.expiries);
+        self.expiries.remove(first, end, self.owner, times);
+        Ok(())
     }
 
-    /// Counts stored messages `first..end` as there. False if some are not stored.
-    pub(crate) fn revive(&mut self, first: Offset, end: Offset, live: &mut LiveCounts) -> bool {
+    fn revive(&mut self, first: Offset, end: Offset, live: &mut LiveCounts) -> bool {
         let bytes = &mut self.bytes;
         self.runs.revive(first, end, |part| {
             *bytes = bytes.saturating_add(u128::from(part.bytes));
@@ -207,7 +198,8 @@ impl Messages {
         })
     }
 
-    pub(crate) fn rows(&self, queue: QueueId, rows: &mut Vec<(RowKey, Row)>) {
+    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
+        let queue = self.owner;
         for (at, chunk) in self.runs.chunks.iter() {
             let row = Row::Runs(runs::stored(*at, chunk));
             rows.push((RowKey::Runs(queue, *at), row));
@@ -224,7 +216,8 @@ impl Messages {
     }
 
     /// Adds the keys of rows that were there at the last drain.
-    pub(crate) fn stored_keys(&self, queue: QueueId, keys: &mut Vec<RowKey>) {
+    pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
+        let queue = self.owner;
         let chunks = self.runs.chunks.stored_keys().into_iter();
         keys.extend(chunks.map(|at| RowKey::Runs(queue, at)));
         let deaths = self.deaths.stored_keys().into_iter();
@@ -239,9 +232,9 @@ impl Messages {
     pub(crate) fn drain_changes(
         &mut self,
         rows_left: &mut usize,
-        queue: QueueId,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
+        let queue = self.owner;
         self.runs.chunks.drain_dirty(rows_left, |at, chunk| {
             let row = chunk.map(|chunk| Row::Runs(runs::stored(*at, chunk)));
             tell(RowKey::Runs(queue, *at), row);

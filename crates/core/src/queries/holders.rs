@@ -104,7 +104,9 @@ impl HolderCount {
         let Some(queue) = state.queues.get(&self.queue) else {
             return true;
         };
-        let end = *self.end.get_or_insert(queue.messages.next_offset);
+        let end = *self
+            .end
+            .get_or_insert(state.context.messages[queue.source].next_offset);
         self.note_attempts(&queue.group);
         let mut leases = queue
             .group

@@ -54,8 +54,7 @@ impl State {
     /// The queue of this incarnation.
     #[must_use]
     pub fn queue_by_id(&self, id: QueueId) -> Option<QueueView<'_>> {
-        let now = self.context.lease_now;
-        self.queues.get(&id).map(|queue| queue.view(now))
+        self.queues.get(&id).map(|queue| queue.view(&self.context))
     }
 
     /// Queues of a namespace in name order, those after `after` if given.
@@ -95,7 +94,7 @@ impl State {
         use core::ops::Bound::{Excluded, Unbounded};
         let from = after.map_or(Unbounded, Excluded);
         let queues = self.queues.range((from, Unbounded));
-        queues.map(|(_, queue)| queue.view(self.context.lease_now))
+        queues.map(|(_, queue)| queue.view(&self.context))
     }
 
     /// How many queues there are.
@@ -240,7 +239,7 @@ impl State {
             } else {
                 Offset(0)
             };
-            for (offset, history) in queue.messages.deaths.range(first..) {
+            for (offset, history) in self.context.messages[queue.source].deaths.range(first..) {
                 if left == 0 {
                     let next = JobPlace {
                         queue: *id,
@@ -249,7 +248,7 @@ impl State {
                     return (found, Some(next));
                 }
                 left -= 1;
-                let message = queue.messages.get(*offset);
+                let message = self.context.messages[queue.source].get(*offset);
                 if let Some(message) = message.filter(|_| history.redriven_by == Some(job)) {
                     found.push(MessageAt {
                         queue: *id,
@@ -318,7 +317,7 @@ impl State {
         };
         self.queues
             .get(&session.row.queue)
-            .map(|queue| queue.grants_held(session))
+            .map(|queue| queue.grants_held(&self.context.messages, session))
             .unwrap_or_default()
     }
 
@@ -326,14 +325,14 @@ impl State {
     /// yes for a neighbour within [`crate::data::limits::BODY_BUCKET_INDEXES`], never no wrongly.
     #[must_use]
     pub fn body_is_live(&self, first_index: u64, last_index: u64) -> bool {
-        self.context.live.any_live(first_index, last_index)
+        self.context.messages.live.any_live(first_index, last_index)
     }
 
     /// The log entries, as first and last index, in which live bodies are; ascending, and whole
     /// buckets of [`crate::data::limits::BODY_BUCKET_INDEXES`]. Outside of them none is live.
     #[must_use]
     pub fn live_bodies(&self) -> Vec<(u64, u64)> {
-        self.context.live.live_runs()
+        self.context.messages.live.live_runs()
     }
 
     /// Named producers of a namespace whose names begin so, in name order, those after `after` if given.

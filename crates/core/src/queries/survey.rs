@@ -34,7 +34,7 @@ pub struct SurveyCursor {
 impl State {
     /// Begins a survey; the one before, if it has not ended, is cut off.
     pub fn begin_survey(&mut self) -> SurveyCursor {
-        self.context.live.watch_moves();
+        self.context.messages.live.watch_moves();
         SurveyCursor::default()
     }
 
@@ -58,7 +58,7 @@ impl State {
             while let Some((first, count)) = queue.group.state_range(at.offset) {
                 let end = first.plus(count);
                 at.offset = first;
-                let runs = &queue.messages.runs;
+                let runs = &self.context.messages[queue.source].runs;
                 runs.each_run_in(first, end, |begins, run| {
                     let to = end.min(begins.plus(u64::from(run.count)));
                     at.offset = first.max(begins);
@@ -91,7 +91,7 @@ impl State {
         let (copies, count) = match run.shared {
             true => {
                 let first = MessageId(run.first_message_id.0.saturating_add(k));
-                self.context.live.copies(first, count)
+                self.context.messages.live.copies(first, count)
             }
             false => (1, count),
         };
@@ -110,7 +110,7 @@ impl State {
     /// may be live, too. None if the survey must be made anew: too many moved, or the state was
     /// replaced.
     pub fn end_survey(&mut self) -> Option<alloc::vec::Vec<BodyRef>> {
-        self.context.live.take_moves()
+        self.context.messages.live.take_moves()
     }
 
     /// How much is live in the log entries `first_index..=last_index`, to whole buckets of
@@ -124,6 +124,7 @@ impl State {
         buckets_max: usize,
     ) -> (LiveBodies, Option<u64>) {
         self.context
+            .messages
             .live
             .live_in(first_index, last_index, buckets_max)
     }

@@ -3,6 +3,7 @@
 use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueSettings};
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 /// Messages that take capacity.
@@ -58,11 +59,11 @@ impl QueueSettings {
 }
 
 impl Queue {
-    pub(crate) fn held(&self) -> Held {
+    pub(crate) fn held(&self, store: &MessageStore) -> Held {
         Held {
             all: Load {
                 messages: self.group.messages(),
-                bytes: self.messages.bytes,
+                bytes: store[self.source].bytes,
             },
             parked: Load {
                 messages: self.group.parked.len(),
@@ -73,8 +74,8 @@ impl Queue {
     }
 
     /// The same without a dead letter that is there.
-    pub(crate) fn held_without(&self, letter: Offset) -> Held {
-        let (mut held, load) = (self.held(), self.load_of(letter));
+    pub(crate) fn held_without(&self, store: &MessageStore, letter: Offset) -> Held {
+        let (mut held, load) = (self.held(store), self.load_of(store, letter));
         held.all = held.all.minus(load);
         if self.group.parked.get(letter).is_some() {
             held.parked = held.parked.minus(load);
@@ -110,31 +111,35 @@ impl Queue {
     /// Whether it takes a dead letter of a queue. One of its own only changes its place. Of others it takes one while there is any capacity, however large
     /// that letter is: if it waited for more, so did all behind it, and for ever if it is larger than the limit. Parked ones take no capacity here, or two
     /// queues would wait for each other for ever.
-    pub(crate) fn takes_letter(&self, from: QueueId) -> bool {
-        let held = self.held();
+    pub(crate) fn takes_letter(&self, store: &MessageStore, from: QueueId) -> bool {
+        let held = self.held(store);
         self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
 
     /// Whether a parked message can be ready again. Where it would make the queue hold too much, it would be the first one to be given up.
-    pub(crate) fn takes_back(&self, parked: Offset) -> bool {
-        let (settings, load) = (&self.settings, self.load_of(parked));
+    pub(crate) fn takes_back(&self, store: &MessageStore, parked: Offset) -> bool {
+        let (settings, load) = (&self.settings, self.load_of(store, parked));
         settings.overflow == Overflow::RejectPublish
-            || settings.allows(self.held().unparked().plus(load))
+            || settings.allows(self.held(store).unparked().plus(load))
     }
 
     /// What it gives up next because it holds too much.
-    pub(crate) fn surplus(&self) -> Option<Offset> {
+    pub(crate) fn surplus(&self, store: &MessageStore) -> Option<Offset> {
         let settings = &self.settings;
         let holds_too_much = settings.has_limit()
             && settings.overflow != Overflow::RejectPublish
             && self.group.ready.len() > 1
-            && !settings.allows(self.held().unparked());
+            && !settings.allows(self.held(store).unparked());
         holds_too_much.then(|| self.group.ready.lowest()).flatten()
     }
 
     /// The limits that it would not keep if it had these settings, with what it holds.
-    pub(crate) fn limit_too_low(&self, wanted: &QueueSettings) -> Option<Rejection> {
-        let (holds, before) = (self.held().all, &self.settings);
+    pub(crate) fn limit_too_low(
+        &self,
+        store: &MessageStore,
+        wanted: &QueueSettings,
+    ) -> Option<Rejection> {
+        let (holds, before) = (self.held(store).all, &self.settings);
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
         let limits = [
             (
@@ -158,10 +163,10 @@ impl Queue {
         })
     }
 
-    fn load_of(&self, offset: Offset) -> Load {
+    fn load_of(&self, store: &MessageStore, offset: Offset) -> Load {
         Load {
             messages: 1,
-            bytes: self.messages.bytes_of(offset, 1),
+            bytes: store[self.source].bytes_of(offset, 1),
         }
     }
 }

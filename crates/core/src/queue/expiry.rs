@@ -20,25 +20,23 @@ impl Queue {
     ) -> Option<(WallTime, Offset)> {
         let ready = &self.group.ready;
         let next_ready = |from| ready.at_or_after(from).map(|(found, _)| found);
-        let expiries = &mut self.messages.expiries;
-        expiries.first_due(context.wall_now, next_ready, self.id, &mut context.expiries)
+        context
+            .messages
+            .first_expired(self.source, context.wall_now, next_ready)
     }
 
     /// Whether it has messages that should have expired, but this entry has done enough of that: it grants nothing until they are gone.
     pub(crate) fn is_behind(&mut self, context: &mut ApplyContext) -> bool {
         context.expired_left == 0
-            && self.messages.expiries.len() > 0
+            && context.messages[self.source].expiries.len() > 0
             && self.first_expired(context).is_some()
     }
 
     /// A message that stays or comes here by somebody's decision lasts as long as those that come now.
     pub(crate) fn renew_expiry(&mut self, at: Offset, context: &mut ApplyContext) {
-        let (id, times) = (self.id, &mut context.expiries);
-        let expires_at = self.expires_at(None, context.wall_now);
-        let expiries = &mut self.messages.expiries;
-        expiries.remove(at, at.plus(1), id, times);
-        if let Some(expires_at) = expires_at {
-            expiries.insert(at, 1, expires_at, id, times);
+        context.messages.remove_expiry(self.source, at, at.plus(1));
+        if let Some(expires_at) = self.expires_at(None, context.wall_now) {
+            context.messages.set_expiry(self.source, at, 1, expires_at);
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::data::row::{AttemptRow, LeaseRow};
 use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
 use crate::messages::RunPart;
 use crate::messages::runs::RunReader;
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
 
@@ -109,9 +110,8 @@ impl Queue {
         let first = next.first;
         // Whoever hands out goes on as long as something is ready: that nothing can be had of it
         // must end the entry, not the loop's hope.
-        let Some(run_part) = self
-            .messages
-            .run_part(first, next.count.min(credit.messages))
+        let Some(run_part) =
+            context.messages[self.source].run_part(first, next.count.min(credit.messages))
         else {
             context.halt("a ready message has no run");
             return None;
@@ -133,7 +133,7 @@ impl Queue {
                 false => LeaseTime(0),
             },
         };
-        let grant = self.grant(first, &lease, &run_part);
+        let grant = self.grant(&context.messages, first, &lease, &run_part);
         self.group.lease_next(first, lease, alone, context);
         let count = u64::from(count);
         self.spend(count, context.lease_now);
@@ -149,13 +149,14 @@ impl Queue {
     /// with no lease.
     pub(crate) fn show(
         &self,
+        store: &MessageStore,
         priority: u8,
         from: Offset,
         max: u64,
         now: LeaseTime,
     ) -> Option<Grant> {
         let (first, ready) = self.group.ready.of_priority(priority, from)?;
-        let run_part = self.messages.run_part(first, ready.min(max))?;
+        let run_part = store[self.source].run_part(first, ready.min(max))?;
         let (count, delivered) = self.group.delivered_alike(first, run_part.count);
         let lease = LeaseRow {
             count,
@@ -165,11 +166,17 @@ impl Queue {
             delivery_count: delivered.saturating_add(1),
             granted_at: now,
         };
-        Some(self.grant(first, &lease, &run_part))
+        Some(self.grant(store, first, &lease, &run_part))
     }
 
     /// A lease of the first messages of a part of a run, told as a grant.
-    fn grant(&self, first: Offset, lease: &LeaseRow, run_part: &RunPart) -> Grant {
+    fn grant(
+        &self,
+        store: &MessageStore,
+        first: Offset,
+        lease: &LeaseRow,
+        run_part: &RunPart,
+    ) -> Grant {
         let k = first.0.saturating_sub(run_part.start.0);
         let run = &run_part.run;
         Grant {
@@ -185,13 +192,14 @@ impl Queue {
             delivery_count: lease.delivery_count,
             deadline: lease.deadline,
             published_at: run.published_at,
-            deaths: self.messages.deaths_of(first),
+            deaths: store[self.source].deaths_of(first),
         }
     }
 
     /// A lease range told as grants.
     pub(crate) fn tell(
         &self,
+        store: &MessageStore,
         runs: &mut RunReader<'_>,
         first: Offset,
         lease: &LeaseRow,
@@ -202,7 +210,7 @@ impl Queue {
             let at = first.plus(u64::from(told));
             let Some(run_part) = runs
                 .at(at)
-                .and_then(|run| self.messages.part_of(run, at, u64::from(left)))
+                .and_then(|run| store[self.source].part_of(run, at, u64::from(left)))
             else {
                 return;
             };
@@ -211,15 +219,15 @@ impl Queue {
                 first_fence: Fence(lease.first_fence.0.saturating_add(u64::from(told))),
                 ..*lease
             };
-            grants.push(self.grant(at, &part, &run_part));
+            grants.push(self.grant(store, at, &part, &run_part));
             told = told.saturating_add(run_part.count);
         }
     }
 
     /// What a session holds, in queue order.
-    pub(crate) fn grants_held(&self, session: &Session) -> Vec<Grant> {
+    pub(crate) fn grants_held(&self, store: &MessageStore, session: &Session) -> Vec<Grant> {
         let mut grants = Vec::new();
-        let mut runs = RunReader::new(&self.messages.runs);
+        let mut runs = RunReader::new(&store[self.source].runs);
         for first in &session.leases {
             if let Some(lease) = self.group.leases.get(first) {
                 let renewal = session.row.renewal;
@@ -232,7 +240,13 @@ impl Queue {
                         deadline: session.deadline_of(first_fence, lease.deadline),
                         ..*lease
                     };
-                    self.tell(&mut runs, first.plus(u64::from(skip)), &part, &mut grants);
+                    self.tell(
+                        store,
+                        &mut runs,
+                        first.plus(u64::from(skip)),
+                        &part,
+                        &mut grants,
+                    );
                 }
             }
         }
@@ -240,10 +254,14 @@ impl Queue {
     }
 
     /// Those of an attempt's leases that are still held under the same fence.
-    pub(crate) fn grants_of_attempt(&self, attempt: &AttemptRow) -> Vec<Grant> {
+    pub(crate) fn grants_of_attempt(
+        &self,
+        store: &MessageStore,
+        attempt: &AttemptRow,
+    ) -> Vec<Grant> {
         let mut grants = Vec::new();
-        let mut runs = RunReader::new(&self.messages.runs);
-        let tell = |first, part: &LeaseRow| self.tell(&mut runs, first, part, &mut grants);
+        let mut runs = RunReader::new(&store[self.source].runs);
+        let tell = |first, part: &LeaseRow| self.tell(store, &mut runs, first, part, &mut grants);
         self.group.each_held(attempt, tell);
         grants
     }

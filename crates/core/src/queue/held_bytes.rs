@@ -6,6 +6,7 @@
 use crate::context::ApplyContext;
 use crate::context::session::Session;
 use crate::data::id::SessionId;
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
@@ -19,15 +20,16 @@ impl Queue {
         else {
             return true;
         };
-        session.held_bytes + self.messages.bytes_of(next.first, 1) <= u128::from(most)
+        session.held_bytes + context.messages[self.source].bytes_of(next.first, 1)
+            <= u128::from(most)
     }
 
     /// Bytes of all that a consumer holds.
-    pub(crate) fn bytes_held(&self, session: &Session) -> u128 {
+    pub(crate) fn bytes_held(&self, store: &MessageStore, session: &Session) -> u128 {
         let leases = session.leases.iter();
         let leases = leases.filter_map(|first| Some((*first, self.group.leases.get(first)?)));
         leases
-            .map(|(first, lease)| self.messages.bytes_of(first, lease.count))
+            .map(|(first, lease)| store[self.source].bytes_of(first, lease.count))
             .sum()
     }
 
@@ -47,7 +49,7 @@ impl Queue {
         session.row.prefetch_bytes = prefetch_bytes;
         session.held_bytes = match prefetch_bytes {
             Some(_) if were_counted => session.held_bytes,
-            Some(_) => self.bytes_held(session),
+            Some(_) => self.bytes_held(&context.messages, session),
             None => 0,
         };
         let group = &mut self.group;

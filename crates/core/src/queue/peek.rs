@@ -47,7 +47,10 @@ impl Queue {
         let mut found = Vec::new();
         let mut at = from;
         for _ in 0..looks_max {
-            let moved = self.messages.deaths.first_in(at..).map(|(at, _)| *at);
+            let moved = context.messages[self.source]
+                .deaths
+                .first_in(at..)
+                .map(|(at, _)| *at);
             let parked = self.group.parked.first_in(at..).map(|(at, _)| at);
             let Some(next) = moved.into_iter().chain(parked).min() else {
                 return (found, None);
@@ -56,7 +59,7 @@ impl Queue {
             if found.len() >= limit {
                 break;
             }
-            let history = self.messages.deaths.get(&next);
+            let history = context.messages[self.source].deaths.get(&next);
             let is_dead = history.is_some_and(|history| history.is_dead_in(&self.name));
             if is_dead || parked == Some(next) {
                 let message = self.group.next_message(None, next, context);
@@ -72,8 +75,8 @@ impl Queue {
         (offset, state, due, delivery_count): Found,
         context: &ApplyContext,
     ) -> Option<Peeked> {
-        let message = self.messages.get(offset)?;
-        let mut history = self.messages.history(offset);
+        let message = context.messages[self.source].get(offset)?;
+        let mut history = context.messages[self.source].history(offset);
         if let Some(parked) = self.group.parked.get(offset) {
             // As it will say once the message goes on.
             let in_order = context.has(DEAD_LETTERS);
@@ -89,7 +92,7 @@ impl Queue {
             deaths: history.deaths,
             redriven_by: history.redriven_by,
             published_at: message.published_at,
-            expires_at: self.messages.expiries.get(offset),
+            expires_at: context.messages[self.source].expiries.get(offset),
             due,
         })
     }

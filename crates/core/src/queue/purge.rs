@@ -20,7 +20,8 @@ impl Queue {
             delayed: true,
             parked: true,
         };
-        let (messages, all) = self.purge(self.messages.next_offset, wanted, context);
+        let (messages, all) =
+            self.purge(context.messages[self.source].next_offset, wanted, context);
         self.counters.purged = self.counters.purged.saturating_add(messages);
         (messages, all)
     }

@@ -36,7 +36,7 @@ impl Queue {
             let end = draw.saturating_add(1).saturating_mul(JITTER_OFFSETS);
             return Some((draw, Offset(end)));
         }
-        let message = self.messages.get(at)?;
+        let message = context.messages[self.source].get(at)?;
         Some((message.id.0, at.plus(1)))
     }
 

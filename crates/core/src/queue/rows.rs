@@ -6,18 +6,18 @@ use alloc::vec::Vec;
 use crate::data::id::Offset;
 use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
 use crate::data::row::{QueueRow, Row, RowKey};
-use crate::messages::live_counts::LiveCounts;
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
 impl Queue {
-    fn row(&self) -> Row {
+    fn row(&self, store: &MessageStore) -> Row {
         Row::Queue(Box::new(QueueRow {
             namespace: self.namespace.clone().into(),
             name: self.name.clone().into(),
             revision: self.revision,
             settings: self.settings.clone(),
             counters: self.counters,
-            next_offset: self.messages.next_offset,
+            next_offset: store[self.source].next_offset,
             next_fence: self.group.next_fence,
             next_turn: self.group.next_turn,
             next_attempt: self.group.next_attempt,
@@ -36,31 +36,32 @@ impl Queue {
         }))
     }
 
-    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
-        rows.push((RowKey::Queue(self.id), self.row()));
-        self.messages.rows(self.id, rows);
+    pub(crate) fn rows(&self, store: &MessageStore, rows: &mut Vec<(RowKey, Row)>) {
+        rows.push((RowKey::Queue(self.id), self.row(store)));
+        store[self.source].rows(rows);
         self.group.rows(rows);
     }
 
     /// Tells every row that changed since the last time, as it is now, and last its own. False if these were more than `rows_left`.
     pub(crate) fn drain_changes(
         &mut self,
+        store: &mut MessageStore,
         rows_left: &mut usize,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) -> bool {
-        self.messages.drain_changes(rows_left, self.id, tell);
+        store[self.source].drain_changes(rows_left, tell);
         self.group.drain_changes(rows_left, tell);
         if *rows_left == 0 {
             return false;
         }
         *rows_left -= 1;
         self.stored = true;
-        tell(RowKey::Queue(self.id), Some(self.row()));
+        tell(RowKey::Queue(self.id), Some(self.row(store)));
         true
     }
 
     /// Builds what is derived from the rows of its messages. False if they contradict each other.
-    pub(crate) fn derive(&mut self, live: &mut LiveCounts) -> bool {
+    pub(crate) fn derive(&mut self, store: &mut MessageStore) -> bool {
         let mut here: Vec<(Offset, u64)> = Vec::new();
         self.group
             .each_live(|first, count| here.push((first, count)));
@@ -73,11 +74,11 @@ impl Queue {
                 end = end.plus(count);
             }
             let overlaps = here.peek().is_some_and(|(next, _)| *next < end);
-            if overlaps || !self.messages.revive(first, end, live) {
+            if overlaps || !store.revive(self.source, first, end) {
                 return false;
             }
         }
-        let (messages, group) = (&self.messages, &mut self.group);
+        let (messages, group) = (&store[self.source], &mut self.group);
         group.parked.weigh(|offset| messages.bytes_of(offset, 1));
         let leases = group.leases.values();
         group.in_flight = leases.map(|lease| u64::from(lease.count)).sum();
@@ -90,14 +91,14 @@ impl Queue {
             .as_deref()
             .is_none_or(|active| group.sessions.contains(active));
         has_active
-            && self.messages.runs.all_live()
-            && self.priorities_agree()
-            && self.is_conserved()
+            && store[self.source].runs.all_live()
+            && self.priorities_agree(store)
+            && self.is_conserved(store)
     }
 
     /// Whether each ready message is among those of its priority, and none that is gone has one.
-    fn priorities_agree(&self) -> bool {
-        let (messages, group) = (&self.messages, &self.group);
+    fn priorities_agree(&self, store: &MessageStore) -> bool {
+        let (messages, group) = (&store[self.source], &self.group);
         let mut agree = true;
         for (level, first, count) in group.ready.iter() {
             messages.each_priority(first, count, |priority, _, _| agree &= priority == level);

@@ -28,7 +28,7 @@ impl State {
         }
         let timer = self.context.timers.first().map(|(due, _)| *due);
         let end = self.context.ends.first().map(|(due, _)| *due);
-        let by_wall_time = [&self.context.scheduled, &self.context.expiries];
+        let by_wall_time = [&self.context.scheduled, &self.context.messages.expiries];
         let by_wall_time = by_wall_time.into_iter().filter_map(|times| times.first());
         let by_wall_time = by_wall_time.map(|(due, _)| {
             let left = due.0.saturating_sub(self.context.wall_now.0);

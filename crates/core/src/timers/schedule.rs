@@ -1,6 +1,7 @@
 //! Messages that were published with a delay: they keep their place in the queue, and are ready when their time comes.
 
 use crate::data::id::{MessageId, Offset};
+use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -38,8 +39,8 @@ impl State {
 
 impl Queue {
     /// The message of this id, if it waits for its time. Those that do came by publishes, so their ids grow with their offsets.
-    pub(crate) fn find_scheduled(&self, id: MessageId) -> Option<Offset> {
-        let (mut from, mut end) = (Offset(0), self.messages.next_offset);
+    pub(crate) fn find_scheduled(&self, store: &MessageStore, id: MessageId) -> Option<Offset> {
+        let (mut from, mut end) = (Offset(0), store[self.source].next_offset);
         while from < end {
             let middle = from.plus((end.0 - from.0) / 2);
             let scheduled = self.group.scheduled.at_or_after(middle);
@@ -47,7 +48,7 @@ impl Queue {
                 end = middle;
                 continue;
             };
-            let there = self.messages.get(found)?.id;
+            let there = store[self.source].get(found)?.id;
             if there == id {
                 return Some(found);
             }

@@ -58,7 +58,10 @@ impl Coming {
             }
             let coming = self.loads.get(&queue.id).copied().unwrap_or_default();
             let taken = self.taken.filter(|taken| taken.queue == queue.id);
-            let held = taken.map_or_else(|| queue.held(), |taken| queue.held_without(taken.offset));
+            let held = taken.map_or_else(
+                || queue.held(&state.context.messages),
+                |taken| queue.held_without(&state.context.messages, taken.offset),
+            );
             let load = |messages: u32| Load {
                 messages: u64::from(messages),
                 bytes: u128::from(share(bytes, messages, count)),

@@ -1,0 +1,158 @@
+//! The messages of all queues, apart from those who read them.
+//!
+//! A queue owns no messages. It has a [`Source`], by which it finds them here. So several readers can have the same source, as the
+//! groups of a stream do, and each reads it by the same code as a work queue.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::ops::{Index, IndexMut};
+
+use super::Messages;
+use super::live_counts::LiveCounts;
+use super::runs::EntryPart;
+use crate::collections::deadlines::QueueTimes;
+use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::row::{Run, StoredSpan};
+
+/// Where [`Messages`] lie in the store, from [`MessageStore::open`] until [`MessageStore::close`]. It differs between nodes, so it is in no
+/// row, and no decision depends on it.
+#[derive(Clone, Copy)]
+pub(crate) struct Source(usize);
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct MessageStore {
+    /// Never shrinks, so every source that was given out is in bounds.
+    #[expect(
+        clippy::vec_box,
+        reason = "growing must not copy the messages of a million queues"
+    )]
+    slots: Vec<Box<Messages>>,
+    /// Slots that were closed, and are empty.
+    free: Vec<Source>,
+    /// The bodies that messages refer to.
+    pub(crate) live: LiveCounts,
+    /// When the next message of each owner may expire.
+    pub(crate) expiries: QueueTimes,
+}
+
+impl MessageStore {
+    /// Begins the messages of a queue; there are none yet.
+    pub(crate) fn open(&mut self, owner: QueueId, next_offset: Offset) -> Source {
+        let source = self.free.pop().unwrap_or_else(|| {
+            self.slots.push(Box::default());
+            Source(self.slots.len() - 1)
+        });
+        self[source].owner = owner;
+        self[source].next_offset = next_offset;
+        source
+    }
+
+    /// Ends them. The caller has released their bodies, and nobody uses the source again.
+    pub(crate) fn close(&mut self, source: Source) {
+        let messages = core::mem::take(&mut self[source]);
+        messages.expiries.cancel(messages.owner, &mut self.expiries);
+        self.free.push(source);
+    }
+
+    /// Adds messages at the end, and answers the offset of the first. With `keeps_sizes` no message before them changes its size.
+    pub(crate) fn append(
+        &mut self,
+        source: Source,
+        run: Run,
+        priority: u8,
+        keeps_sizes: bool,
+    ) -> Offset {
+        self.live.add(&EntryPart::of(&run));
+        self[source].append(run, priority, keeps_sizes)
+    }
+
+    /// Removes the messages `first..end`.
+    ///
+    /// # Errors
+    /// A broken invariant: they are not there.
+    pub(crate) fn forget(
+        &mut self,
+        source: Source,
+        first: Offset,
+        end: Offset,
+    ) -> Result<(), &'static str> {
+        self.slots[source.0].forget(first, end, &mut self.live, &mut self.expiries)
+    }
+
+    /// The bodies of the messages `first..end` are no longer needed by this source, which is about to be closed.
+    pub(crate) fn release_bodies(&mut self, source: Source, first: Offset, end: Offset) {
+        let runs = &self.slots[source.0].runs;
+        runs.each_in(first, end, |part| self.live.sub(&part));
+    }
+
+    /// Counts the stored messages `first..end` as there, after a restore. False if some are not stored.
+    pub(crate) fn revive(&mut self, source: Source, first: Offset, end: Offset) -> bool {
+        self.slots[source.0].revive(first, end, &mut self.live)
+    }
+
+    /// Gives neighbours that do not expire a time at which they do.
+    pub(crate) fn set_expiry(&mut self, source: Source, first: Offset, count: u64, at: WallTime) {
+        let Messages {
+            owner, expiries, ..
+        } = &mut *self.slots[source.0];
+        expiries.insert(first, count, at, *owner, &mut self.expiries);
+    }
+
+    /// The messages `first..end` do not expire any more.
+    pub(crate) fn remove_expiry(&mut self, source: Source, first: Offset, end: Offset) {
+        let Messages {
+            owner, expiries, ..
+        } = &mut *self.slots[source.0];
+        expiries.remove(first, end, *owner, &mut self.expiries);
+    }
+
+    /// Puts in a stored row of such times. False if it cannot be.
+    pub(crate) fn load_expiries(&mut self, source: Source, at: Offset, row: &[StoredSpan]) -> bool {
+        let Messages {
+            owner, expiries, ..
+        } = &mut *self.slots[source.0];
+        expiries.load(at, row, *owner, &mut self.expiries)
+    }
+
+    /// The messages `first..end` may expire again. Their time may have ended while they could not.
+    pub(crate) fn recheck_expiry(
+        &mut self,
+        source: Source,
+        first: Offset,
+        end: Offset,
+        now: WallTime,
+    ) {
+        let Messages {
+            owner, expiries, ..
+        } = &mut *self.slots[source.0];
+        expiries.look_again(first, end, now, *owner, &mut self.expiries);
+    }
+
+    /// The message that expired first, among those that may. `next` finds the first of these at or after an offset.
+    pub(crate) fn first_expired(
+        &mut self,
+        source: Source,
+        now: WallTime,
+        next: impl Fn(Offset) -> Option<Offset>,
+    ) -> Option<(WallTime, Offset)> {
+        let Messages {
+            owner, expiries, ..
+        } = &mut *self.slots[source.0];
+        expiries.first_due(now, next, *owner, &mut self.expiries)
+    }
+}
+
+impl Index<Source> for MessageStore {
+    type Output = Messages;
+
+    fn index(&self, source: Source) -> &Messages {
+        &self.slots[source.0]
+    }
+}
+
+impl IndexMut<Source> for MessageStore {
+    fn index_mut(&mut self, source: Source) -> &mut Messages {
+        &mut self.slots[source.0]
+    }
+}
