@@ -1,19 +1,36 @@
-//! What the broker is: its types and its pure state machine.
+//! The types of the broker and its pure state machine.
 //!
 //! Every node feeds the same committed log entries to [`State::apply`] and must come to the same
 //! state, the same answers and the same digest. So this crate has no IO, no clock, no randomness,
-//! no threads and no hash maps with a random seed; it is `no_std`, and the compiler holds that
-//! wall. Message bodies never come in: the state refers to them by their place in the log
-//! ([`BodyRef`]).
+//! no threads and no hash maps with a random seed; it is `no_std`, so the compiler enforces that.
+//! Message bodies never come in: the state refers to them by their place in the log ([`BodyRef`]).
 //!
 //! `apply` is total. A command that cannot be done is a [`Rejection`], a value, and changes
 //! nothing; a panic here would take every replica down, again at every replay.
 //!
-//! Start reading at [`command`], then [`outcome`] and [`event`]; then [`State::apply`] in `state`,
-//! one file per command in `apply`, what falls due in `due`. A `queue` has two parts: what is in it,
-//! its `messages`, and who gets them, its `consumer_group`. What comes by wall time begins in `schedule`
-//! and `expiry`, what a queue may hold in `capacity`, and dead letters in `dead_letter`. What is stored of
-//! it all is in [`row`]. A change of what it decides begins in [`version`].
+//! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type.
+//! The test `walls` reads the table. The folder `stories` has the tests that tell stories.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `data` | plain data that all may use: ids, limits, versions, settings, outcomes, events, rows |
+//! | `collections` | maps and ranges that track their changes |
+//! | `command` | the commands; their comments are the specification |
+//! | `messages` | what a queue contains |
+//! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, events |
+//! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
+//! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
+//! | `exchanges` | bindings, and the route of a message |
+//! | `state` | [`State`]: all queues, namespaces, producers and labels |
+//! | `dead_letters` | how a queue gives a message up, and where it goes |
+//! | `delivery` | handing out after each command, retries, the end of a session |
+//! | `deletion` | removing a queue, a binding or a producer |
+//! | `timers` | what happens at a time: the end of a lease, of a delay, of an idle queue |
+//! | `queries` | reading the state without changing it |
+//! | `apply` | the frame of an entry, and one file for each command |
+//! | `checkpoint` | the state as rows, and back |
+//!
+//! Start reading at [`command`] and [`outcome`], then at `apply/entry.rs`. A change of what the state machine decides begins in [`version`].
 #![no_std]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

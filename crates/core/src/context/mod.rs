@@ -1,5 +1,6 @@
-//! What whoever changes a queue needs besides it: clocks, sessions, timers, live bodies, and the events
-//! of the entry.
+//! What all queues share while an entry is applied: clocks, sessions, timers, the messages, and the events of the entry.
+//!
+//! Code that changes one queue gets the queue and the [`ApplyContext`], and cannot reach another queue.
 
 pub(crate) mod session;
 pub(crate) mod timer;

@@ -106,7 +106,7 @@ impl MessageHeaders for () {
 /// The way of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RouteExplanation {
-    /// Each edge that it takes, in the order in which it does, up to [`ROUTE_HOPS_TOLD_MAX`] of them.
+    /// Each edge that it takes, in the order in which it does, up to [`crate::limits::ROUTE_HOPS_TOLD_MAX`] of them.
     pub steps: Vec<RouteStep>,
     /// How many there are in all.
     pub step_count: u64,

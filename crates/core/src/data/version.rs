@@ -1,7 +1,7 @@
 //! The versions of the state machine, and what each one changed.
 //!
 //! All replicas must decide alike while a cluster is upgraded node by node, so whatever changes an answer, an event or a row
-//! asks `State::has` for its version, and until the log raises the state to it everything stays as the release before decided.
+//! asks `State::has` (or `ApplyContext::has`) for its version, and until the log raises the state to it everything stays as the release before decided.
 
 /// The newest version of the state machine that this program knows. No feature is defined by it: it grows with each release.
 pub const STATE_VERSION: u32 = RELEASE_0_3_0;

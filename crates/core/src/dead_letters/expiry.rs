@@ -1,6 +1,6 @@
-//! The end of messages that nobody took in time.
+//! Gives up messages whose time to live is over.
 //!
-//! Only ready ones expire: what somebody holds is his, and what waits, for whatever, is looked at when it is ready again.
+//! Only ready messages expire. A message that is leased, delayed or parked is looked at when it is ready again.
 
 use crate::context::ApplyContext;
 use crate::data::history::DeathReason;

@@ -1,4 +1,4 @@
-//! After a failed delivery: another try, at once or later, or the message is given up (`dead_letter`).
+//! After a failed delivery the message is tried again (`queue/retry.rs`), or given up (`dead_letters`).
 
 use crate::data::history::DeathReason;
 use crate::data::id::{Offset, QueueId};

@@ -1,4 +1,4 @@
-//! A consumer's session: what it may take, how its connection is lost and how it ends.
+//! How a session loses its connection, and how it ends.
 
 use crate::context::timer::Timer;
 use crate::data::event::{Event, SessionEnd};

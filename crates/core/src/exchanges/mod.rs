@@ -1,5 +1,5 @@
-//! Exchanges: which queues a message goes to. `route` answers that for whatever is on its way; how an exchange chooses among its
-//! bindings is in `index`, one file for each type that needs more than a map.
+//! Exchanges decide which queues a message goes to. `route` follows a message from exchange to exchange. `index` finds the bindings
+//! that take it; each type that needs more than a map has a file of its own. The types themselves are in `data/exchange.rs`.
 
 mod edges;
 mod headers;

@@ -1,9 +1,9 @@
-//! Who gets the messages of a queue: consumers that share them. Each message is in exactly one of `ready`,
-//! `leases`, `delayed`, `scheduled` and `parked`, by its offset; what it is, nobody knows here.
+//! Who gets the messages of a queue: the consumers that share them. Each message is in exactly one of `ready`,
+//! `leases`, `delayed`, `scheduled` and `parked`. A group knows a message only by its offset.
 //!
-//! The methods move messages; why they move is decided by the commands (`apply`) and by what falls due
-//! (`due`). Which message is next, is in `ready`; whose turn it is, in `line`, `turns` and `single_active`; how leases begin and end,
-//! in `lease`; what is remembered for those who ask again, in `settled` and `attempts`.
+//! The methods here move messages; commands (`apply`) and `timers` decide why. `ready` knows which message is next.
+//! `line`, `turns` and `single_active` know whose turn it is. `lease` begins and ends leases. `settled` and `attempts`
+//! remember answers for clients that ask again.
 
 pub(crate) mod attempts;
 pub(crate) mod lease;

@@ -1,4 +1,4 @@
-//! What can be read of the state without changing it.
+//! Reading the state without changing it. The answers are in `data/view.rs`.
 
 pub(crate) mod explain_route;
 pub(crate) mod holders;

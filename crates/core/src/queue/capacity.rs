@@ -1,4 +1,4 @@
-//! How much a queue may hold, and what it gives up when that is too little.
+//! How much a queue may contain. `dead_letters/overflow.rs` gives up what is too much.
 
 use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;

@@ -1,4 +1,4 @@
-//! How much somebody may be granted in a turn.
+//! How many messages and bytes a consumer or a `Receive` may still be granted in its turn.
 
 use crate::context::session::Session;
 use crate::data::id::Offset;

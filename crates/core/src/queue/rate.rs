@@ -1,4 +1,4 @@
-//! How many deliveries the speed of a queue allows.
+//! The rate limit of a queue: a token bucket, which is called its allowance.
 
 use crate::context::ApplyContext;
 use crate::context::timer::Timer;

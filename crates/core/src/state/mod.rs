@@ -1,7 +1,6 @@
-//! The state of a cluster, and how an entry of the log changes it.
+//! The state of a cluster: its queues, exchanges, namespaces, producers and jobs, and how to find one.
 //!
-//! Here is the frame of an entry: clocks, commands, what is due, the checks at its end. Namespaces,
-//! queues and sessions live in their own files.
+//! Later folders add what changes it. `apply/entry.rs` has [`State::apply`].
 
 pub(crate) mod label_rows;
 pub(crate) mod namespace;

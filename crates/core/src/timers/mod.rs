@@ -1,4 +1,7 @@
-//! What falls due by replicated time, and what is forgotten by it.
+//! What happens at a time: leases and delays end, idle queues are deleted, and old answers are forgotten.
+//!
+//! This file fires the timers of lease time. `schedule` makes delayed messages ready by wall time. Messages expire before every
+//! hand-out instead: see `dead_letters/expiry.rs`.
 
 pub(crate) mod idle_queues;
 pub(crate) mod schedule;
