@@ -22,7 +22,7 @@ pub struct SetVersion {
 }
 
 /// A node's process started: sessions of that node's other boots lose their connection (grace
-/// starts, as in [`DetachConsumer`]). Answer: `Done`.
+/// starts, as in [`super::DetachConsumer`]). Answer: `Done`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeBooted {
     /// The node.

@@ -7,7 +7,7 @@ use core::net::SocketAddr;
 use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId};
 
 /// Leases up to `max_messages` ready messages at once, in order, to nobody's session; from version 2 on, no more
-/// than [`crate::data::limits::RECEIVE_BYTES_MAX`], where the messages of a [`PublishRun`] share its bytes evenly. An `attempt`
+/// than [`crate::data::limits::RECEIVE_BYTES_MAX`], where the messages of a [`super::PublishRun`] share its bytes evenly. An `attempt`
 /// that was answered with messages within [`crate::data::limits::ATTEMPT_MEMORY_MS`] is answered with
 /// those of them whose leases are still held under the same fence (with their present deadlines)
 /// and leases nothing new; an answer without messages is not remembered. `lease_ms` 0 shows
