@@ -333,6 +333,18 @@ impl RunChunk {
             next: first,
         }
     }
+
+    /// The same for a reader that needs nothing before `from`. A consumer that waits gets the newest run, so that one is found without unpacking.
+    pub(super) fn series_from(&self, first: Offset, from: Offset) -> Unpacking<'_> {
+        let mut series = self.series(first);
+        if let Some(tail) = &self.tail {
+            let begins = first.plus(self.messages.saturating_sub(u64::from(tail.run.count)));
+            if from >= begins {
+                (series.bytes, series.next) = (&[], begins);
+            }
+        }
+        series
+    }
 }
 
 /// Whether the messages of two runs have the same share of their bytes.
@@ -369,24 +381,20 @@ impl Iterator for Unpacking<'_> {
 impl Unpacking<'_> {
     /// The run that begins with these flags, and its repetitions.
     fn packed(&mut self, flags: u8) -> Option<RunSeries> {
-        let mut runs = 0;
-        let mut first = self.cursor.expected();
-        if flags == 0 {
-            runs = varint(&mut self.bytes)? as u32;
+        let first = if flags == 0 {
+            self.cursor.expected()
         } else {
             self.cursor.read(flags, &mut self.bytes)?;
-            first = self.cursor.run;
-            if let Some((0, rest)) = self.bytes.split_first() {
-                self.bytes = rest;
-                runs = varint(&mut self.bytes)? as u32;
-            }
-        }
-        self.cursor.run = self.cursor.ahead(runs);
-        let runs = if flags == 0 {
-            runs
-        } else {
-            runs.checked_add(1)?
+            // Most runs are not repeated.
+            let Some((0, rest)) = self.bytes.split_first() else {
+                return Some(RunSeries::one(self.cursor.run));
+            };
+            self.bytes = rest;
+            self.cursor.run
         };
+        let repeats = varint(&mut self.bytes)? as u32;
+        self.cursor.run = self.cursor.ahead(repeats);
+        let runs = repeats.checked_add(u32::from(flags != 0))?;
         if runs == 1 {
             return Some(RunSeries::one(first));
         }

@@ -210,7 +210,7 @@ fn each_part(
     to: Offset,
     each: &mut impl FnMut(EntryPart),
 ) {
-    for (first, series) in chunk.series(start) {
+    for (first, series) in chunk.series_from(start, from) {
         let end = first.plus(series.messages());
         if end <= from {
             continue;
@@ -264,7 +264,7 @@ fn each_run(
     to: Offset,
     each: &mut impl FnMut(Offset, Run) -> bool,
 ) -> bool {
-    for (first, series) in chunk.series(start) {
+    for (first, series) in chunk.series_from(start, from) {
         if first.plus(series.messages()) <= from {
             continue;
         }

@@ -32,7 +32,7 @@ impl<'a> RunReader<'a> {
     pub(crate) fn at(&mut self, at: Offset) -> Option<(Offset, Run)> {
         if !self.within.contains(&at) {
             let (first, chunk) = self.runs.chunks.last_in(..=at)?;
-            self.rest = Some(chunk.series(*first));
+            self.rest = Some(chunk.series_from(*first, at));
             self.last = None;
             self.within.end = first.plus(chunk.messages);
         }
