@@ -1,5 +1,7 @@
-//! The walls between the rooms: who may depend on whom, and in which room a library lives.
+//! The walls between the crates: who may depend on whom, and in which crate a library lives. `folders` has the walls inside of them.
 #![allow(clippy::unwrap_used)]
+
+mod folders;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -8,7 +10,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-/// Which rooms of ours a room may depend on. `core <- proto <- raft <- broker <- server <- cli`;
+/// Which of our crates a crate may depend on. `core <- proto <- raft <- broker <- server <- cli`;
 /// `storage <- raft`; `proto <- client <- console <- cli`; `core` and `storage` do not know each other.
 const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("core", &[]),
@@ -22,10 +24,10 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("cli", &["proto", "client", "console", "server"]),
 ];
 
-/// Packages that prove the rest and are never shipped: they may depend on every room.
-const PROOFS: &[&str] = &["tests", "jepsen-like"];
+/// Packages that test the rest and are never shipped: they may depend on every crate.
+const TEST_PACKAGES: &[&str] = &["tests", "jepsen-like"];
 
-/// Libraries that live in few rooms; the name is a prefix.
+/// Libraries that live in few crates; the name is a prefix.
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("openraft", &["raft"]),
     ("sled", &["storage"]),
@@ -53,7 +55,7 @@ fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
             let listed = package["dependencies"].as_array().unwrap().iter();
             let normal = listed.filter(|dependency| dependency["kind"].is_null());
             (
-                room(&text(&package["name"])),
+                short_name(&text(&package["name"])),
                 normal.map(|dependency| text(&dependency["name"])).collect(),
             )
         });
@@ -75,7 +77,7 @@ fn cargo(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn room(package: &str) -> String {
+fn short_name(package: &str) -> String {
     package
         .strip_prefix("ticketrail-")
         .unwrap_or(package)
@@ -83,21 +85,21 @@ fn room(package: &str) -> String {
 }
 
 #[test]
-fn arrows_between_rooms_point_one_way() {
+fn dependencies_between_crates_point_one_way() {
     let found = dependencies();
     let known: BTreeMap<_, _> = MAY_DEPEND_ON.iter().copied().collect();
     for (name, dependencies) in &found {
-        if PROOFS.contains(&name.as_str()) {
+        if TEST_PACKAGES.contains(&name.as_str()) {
             continue;
         }
         let allowed = known.get(name.as_str());
         let allowed = allowed
-            .unwrap_or_else(|| panic!("room `{name}` has no place in the house: add it here"));
+            .unwrap_or_else(|| panic!("crate `{name}` is not in MAY_DEPEND_ON: add it there"));
         for dependency in dependencies
             .iter()
             .filter(|dependency| dependency.starts_with("ticketrail-"))
         {
-            let dependency = room(dependency);
+            let dependency = short_name(dependency);
             assert!(
                 allowed.contains(&dependency.as_str()),
                 "`{name}` must not depend on `{dependency}`"
@@ -105,34 +107,34 @@ fn arrows_between_rooms_point_one_way() {
         }
     }
     for (name, _) in MAY_DEPEND_ON {
-        assert!(found.contains_key(*name), "room `{name}` is gone");
+        assert!(found.contains_key(*name), "crate `{name}` is gone");
     }
 }
 
 #[test]
-fn nothing_that_is_shipped_depends_on_the_proofs() {
+fn nothing_that_is_shipped_depends_on_the_tests() {
     for (name, dependencies) in dependencies() {
-        for proof in PROOFS {
-            let depends = dependencies.contains(&format!("ticketrail-{proof}"));
+        for package in TEST_PACKAGES {
+            let depends = dependencies.contains(&format!("ticketrail-{package}"));
             assert!(
-                !depends || PROOFS.contains(&name.as_str()),
-                "`{name}` depends on `{proof}`"
+                !depends || TEST_PACKAGES.contains(&name.as_str()),
+                "`{name}` depends on `{package}`"
             );
         }
     }
 }
 
 #[test]
-fn libraries_stay_in_their_rooms() {
+fn libraries_stay_in_their_crates() {
     for (name, dependencies) in dependencies() {
-        for (library, rooms) in LIVES_ONLY_IN {
+        for (library, crates) in LIVES_ONLY_IN {
             let uses = dependencies
                 .iter()
                 .any(|dependency| dependency.starts_with(library));
-            let may = rooms.contains(&name.as_str()) || PROOFS.contains(&name.as_str());
+            let may = crates.contains(&name.as_str()) || TEST_PACKAGES.contains(&name.as_str());
             assert!(
                 !uses || may,
-                "`{library}` belongs into {rooms:?}, not into `{name}`"
+                "`{library}` belongs into {crates:?}, not into `{name}`"
             );
         }
     }
