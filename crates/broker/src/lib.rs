@@ -1,27 +1,34 @@
-//! What a client asks of us, on any protocol: admission, batching, waiting and waking, sessions,
-//! and the clock.
+//! What a client asks of us, on any protocol: checks, admission, batching, waiting and waking, sessions, and the clocks.
 //!
 //! Called by `server`, one call or stream per client request. Never speaks a protocol, never
 //! touches a disk, never decides what a command does (that is `core`).
 //!
-//! The way of a command: a call encodes it with an *origin* (this node, this boot, a number) and
-//! waits under that number ([`hub`]); the [`route`] task hands it to the local [`proposer`] or to
-//! the leader; it comes back to every node as part of a committed entry; the hub completes who
-//! waits here and hands deliveries to the sessions that are connected here. So an answer is always
-//! one's own applied state, and a command whose term ended without it is known to be lost and is
-//! tried again ([`submit`]).
+//! A folder uses only folders that stand before it in this table, and never calls a method that a later folder adds to a type.
 //!
-//! What is let in, and what is refused while a node is short of something, says [`Admission`]. Whether a node is well
-//! says [`Broker::health`].
+//! | folder | subject |
+//! | --- | --- |
+//! | `input` | checks and limits of what a client sends |
+//! | `runtime` | the wall clock, randomness and tasks, which the simulator replaces |
+//! | `needed_version` | the version of the state machine that each command needs |
+//! | `overload` | who is let in, and who is refused while a node is short of something ([`Admission`]) |
+//! | `bodies` | the bytes of messages, from memory or from the disk |
+//! | `hub` | applied entries meet the calls, sessions and long polls that wait for them |
+//! | `log` | the way of a command to the replicated log and back |
+//! | `consuming` | deliveries and settlements |
+//! | `cluster` | members, health, upgrades |
+//! | `broker` | [`Broker`], which contains the parts above |
+//! | `publishing` | batches, streams, producers |
+//! | `contents` | the messages in a queue, for operators: peek, leases, delayed messages |
+//! | `topology` | namespaces, queues, exchanges, bindings, labels |
+//! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
+//! | `start` | makes the parts and spawns the tasks |
 //!
 //! A protocol reads requests and writes answers; what lies between is here. It says what a call does
-//! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]), holds names and other fields to what
-//! they must be ([`check`]), makes messages ready to be stored ([`NewMessage::new`], [`MessageLimits`] for
+//! ([`CallKind`]) and takes the share of its messages ([`CallBudgets`]), checks names and other fields
+//! ([`check`]), makes messages ready to be stored ([`NewMessage::new`], [`MessageLimits`] for
 //! batches), and settles deliveries by number ([`delivery_ids`]) or by receipt ([`Receipts`]).
 //!
-//! One part works by itself: whoever leads sends dead letters on and makes the steps of jobs ([`dead_letters`]).
-//!
-//! Start reading at `hub`, then `submit`, then the calls: `publish`, `receive`, `consume`.
+//! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consuming/consume.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod bodies;
@@ -37,12 +44,15 @@ mod needed_version;
 mod overload;
 mod publishing;
 mod runtime;
+mod start;
 mod topology;
 
-pub use broker::{Broker, BrokerConfig, Enclose, Entropy, StartError, WallClockSource};
+pub use broker::Broker;
+pub use broker::figures::BrokerFigures;
+pub use broker::state::Written;
 pub use cluster::health::{Health, Unwell, has_quorum};
-pub use cluster::lost_nodes::PeerProcess;
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, Standing};
+pub use cluster::view::{ClusterView, NodeView};
 pub use consuming::consume::{
     ConsumeRequest, Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle,
 };
@@ -53,14 +63,16 @@ pub use consuming::receive::ReceiveRequest;
 pub use consuming::settle::{SETTLE_MESSAGES_MAX, Settled};
 pub use contents::filter::MessageFilter;
 pub use contents::leases::LeaseHolders;
-pub use contents::peek::{ClusterView, NodeView, PeekFilter, PeekedMessage, PeekedPart};
+pub use contents::peek::{PeekedMessage, PeekedPart};
+pub use contents::reader::PeekFilter;
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, Replacing};
-pub use hub::counts::BrokerFigures;
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::{BatchPart, MessageLimits};
 pub use input::message::{NewMessage, check_headers, read_message};
+pub use input::namespace::namespace_or_default;
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
 pub use input::{check, limits};
+pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};
 pub use needed_version::needed_version;
@@ -70,10 +82,12 @@ pub use overload::{
 };
 pub use publishing::publish::{KnownBy, Producer, Published};
 pub use publishing::publish_stream::{Confirm, PublishStream, UNCONFIRMED_MAX};
+pub use runtime::{Enclose, Entropy, WallClockSource};
+pub use start::{BrokerConfig, StartError};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
 pub use topology::{
     ApplyOptions, ChangeKind, DeclaredTopology, DeletedQueue, QueueInfo, SettingChange, Subject,
-    TopologyChange, Written, namespace_or_default,
+    TopologyChange,
 };

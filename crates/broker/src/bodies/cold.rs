@@ -15,7 +15,7 @@ use futures::future::Shared;
 use ticketrail_raft::{Replica, Stretch};
 
 use super::Entry;
-use crate::broker::Enclose;
+use crate::runtime::Enclose;
 
 /// Bytes of the first piece that is more than one entry, and of the largest.
 const PIECE_BYTES_MIN: usize = 32 << 10;

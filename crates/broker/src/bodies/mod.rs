@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::cold::Cold;
 pub(crate) use self::pace::{Cost, Pace};
-use crate::broker::Enclose;
+use crate::runtime::Enclose;
 
 /// New entries that are kept decoded.
 const RECENT_ENTRIES_MAX: usize = 4 * 1_024;

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use ticketrail_core::{Command, QueueId};
 use tokio::time::Instant;
-
-use crate::consuming::deliver::Delivery;
 
 /// A message costs as much as so many bytes of its body do.
 const MESSAGE_BYTES: u64 = 512;
@@ -42,9 +41,9 @@ struct Rates {
 pub(crate) struct Cost(u64);
 
 impl Cost {
-    pub(crate) fn of(batch: &[Delivery]) -> Self {
-        let bytes = |delivery: &Delivery| MESSAGE_BYTES + delivery.message.len() as u64;
-        Self(batch.iter().map(bytes).sum())
+    pub(crate) fn of<'a>(messages: impl Iterator<Item = &'a Bytes>) -> Self {
+        let bytes = |message: &Bytes| MESSAGE_BYTES + message.len() as u64;
+        Self(messages.map(bytes).sum())
     }
 }
 

@@ -8,10 +8,10 @@ use ticketrail_core::{Command, Owner};
 use ticketrail_proto::stored;
 use tokio::time::Instant;
 
-use crate::broker::Inner;
-use crate::log::lane::Lane;
-use crate::log::proposer::Proposal;
+use super::Cluster;
+use super::members::admit_self;
 use crate::log::route::{Forward, Urgency};
+use crate::runtime::Entropy;
 
 /// How long one attempt of these commands may take before it is tried again.
 const START_ATTEMPT: Duration = Duration::from_secs(5);
@@ -19,16 +19,16 @@ const START_ATTEMPT: Duration = Duration::from_secs(5);
 const FOUNDED_LOOK: Duration = Duration::from_millis(10);
 
 /// The first entry of a new cluster, from whoever leads; then the word that this boot is here.
-pub(crate) async fn announce(inner: Arc<Inner>) {
-    let mut leadership = inner.leadership.clone();
-    while !inner.is_founded() {
+pub(crate) async fn announce(cluster: Arc<Cluster>, entropy: Entropy) {
+    let mut leadership = cluster.log.leadership.clone();
+    while !cluster.log.is_founded() {
         let lead = *leadership.borrow_and_update();
         let founded = async {
             if lead.is_leader {
-                inner.found(lead.term).await;
+                cluster.found(lead.term, &entropy).await;
             }
             // Only in the first moments of a new cluster or an empty node.
-            while !inner.is_founded() {
+            while !cluster.log.is_founded() {
                 tokio::time::sleep(FOUNDED_LOOK).await;
             }
         };
@@ -39,14 +39,13 @@ pub(crate) async fn announce(inner: Arc<Inner>) {
             _ = tokio::time::timeout(START_ATTEMPT, founded) => {}
         }
     }
-    while let Err(error) =
-        crate::cluster::members::admit_self(&inner, Instant::now() + START_ATTEMPT).await
-    {
+    while let Err(error) = admit_self(&cluster, Instant::now() + START_ATTEMPT).await {
         tracing::debug!(%error, "this node's id is not taken yet");
     }
-    let Owner { node, boot, .. } = inner.hub.owner();
+    let Owner { node, boot, .. } = cluster.log.hub.owner();
     let booted = Command::NodeBooted(NodeBooted { node, boot });
-    while let Err(error) = inner
+    while let Err(error) = cluster
+        .log
         .submit(&booted, &[], Instant::now() + START_ATTEMPT)
         .await
     {
@@ -55,16 +54,16 @@ pub(crate) async fn announce(inner: Arc<Inner>) {
     tracing::info!(%node, "serving");
 }
 
-impl Inner {
+impl Cluster {
     /// Proposes the first entry of a cluster, in a term that this node leads. The newest version of the state machine comes with it:
     /// some of the first members may not be there for long, and what is made by an older one keeps what that decided.
-    async fn found(&self, term: u64) {
+    async fn found(&self, term: u64, entropy: &Entropy) {
         let bootstrap = Command::Bootstrap(Bootstrap {
-            cluster_id: self.config.cluster_id,
-            hash_seed: (self.config.entropy)() as u64,
+            cluster_id: self.cluster_id,
+            hash_seed: entropy() as u64,
         });
         let version = Command::SetVersion(SetVersion {
-            version: self.config.state_version,
+            version: self.state_version,
         });
         let encoded = |command: &Command| stored::encode_command(command, None, &[]);
         let forward = Forward {
@@ -72,11 +71,6 @@ impl Inner {
             commands: vec![encoded(&bootstrap), encoded(&version)],
             urgency: Urgency::Now,
         };
-        let proposal = Proposal {
-            forward,
-            _share: None,
-        };
-        // An error: this node stops.
-        let _ = self.forwarder.of(Lane::Reserved).send(proposal).await;
+        self.log.propose_here(forward).await;
     }
 }

@@ -1,7 +1,47 @@
-//! The upkeep of the cluster.
+//! The upkeep of the cluster: its members, their health, and the version of their programs.
+//!
+//! `members` changes who belongs to the cluster, and `health` says whether a node is well. Three tasks work without a client: `announce` founds
+//! the cluster and says that this process is here, `lost_nodes` notices processes that are gone, and `upgrade` raises the version of the state machine.
+//!
+//! Start at `announce`, or at the subject that you look for.
 
 pub(crate) mod announce;
 pub(crate) mod health;
 pub(crate) mod lost_nodes;
 pub(crate) mod members;
 pub(crate) mod upgrade;
+pub(crate) mod view;
+
+use std::sync::Arc;
+
+use ticketrail_core::DiskId;
+
+use self::health::Observed;
+use crate::log::Log;
+
+/// This node as a member of its cluster.
+pub(crate) struct Cluster {
+    log: Arc<Log>,
+    cluster_id: u128,
+    /// The disk that this node's id is bound to.
+    disk: DiskId,
+    /// The newest version of the state machine that this program says it knows.
+    state_version: u32,
+    /// See [`health`].
+    observed: std::sync::Mutex<Observed>,
+    /// Held while the members are changed.
+    changing_members: tokio::sync::Mutex<()>,
+}
+
+impl Cluster {
+    pub(crate) fn new(log: Arc<Log>, cluster_id: u128, disk: DiskId, state_version: u32) -> Self {
+        Self {
+            log,
+            cluster_id,
+            disk,
+            state_version,
+            observed: std::sync::Mutex::default(),
+            changing_members: tokio::sync::Mutex::default(),
+        }
+    }
+}

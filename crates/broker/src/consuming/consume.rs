@@ -17,7 +17,7 @@ use ticketrail_core::command::{
     AttachConsumer, DetachConsumer, SetPrefetch, SettleKind, SettleRange,
 };
 use ticketrail_core::event::SessionEnd;
-use ticketrail_core::limits::{EXCLUSIVE_PREFIX, PREFETCH_MAX};
+use ticketrail_core::limits::PREFETCH_MAX;
 use ticketrail_core::version::LASTING_NAMES;
 use ticketrail_core::{
     Command, Fence, Grant, Offset, Outcome, Owner, Position, QueueId, SessionId, State,
@@ -26,16 +26,15 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
+use super::Deliverer;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
 use super::farewell::Detaching;
 use super::settle::Settled;
 use crate::bodies::Entry;
-use crate::broker::{Broker, Inner};
 use crate::hub::{Now, Resynced, SessionEvent};
+use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
-use crate::log::submit::{not_proposed, stopped};
-use crate::publishing::publish::unexpected;
-use crate::topology::namespace_or_default;
+use crate::log::submit::{not_proposed, stopped, unexpected};
 
 /// How long the word that a connection ended is tried to be brought into the log; after that
 /// `sessions` goes on with it.
@@ -127,7 +126,7 @@ pub struct Consumer {
 /// Steers a consumer.
 #[derive(Clone)]
 pub struct ConsumerHandle {
-    inner: Arc<Inner>,
+    deliverer: Arc<Deliverer>,
     session: SessionId,
     owner: Owner,
     queue: QueueId,
@@ -136,25 +135,16 @@ pub struct ConsumerHandle {
     turn: Arc<Semaphore>,
 }
 
-impl Broker {
-    /// A name for a queue that is made for one consumer, and that nobody else has.
-    #[must_use]
-    pub fn exclusive_name(&self) -> String {
-        format!("{EXCLUSIVE_PREFIX}{:032x}", (self.inner.config.entropy)())
-    }
-
+impl Deliverer {
     /// Attaches a consumer.
-    ///
-    /// # Errors
-    /// No such queue; a bound; the session is on another queue; no leader in time.
-    pub async fn consume(
-        &self,
+    pub(crate) async fn consume(
+        self: &Arc<Self>,
         request: ConsumeRequest,
         deadline: Instant,
     ) -> Result<Consumer, Problem> {
-        let inner = Arc::clone(&self.inner);
-        let session = request.session.unwrap_or_else(|| inner.fresh_session());
-        let owner = inner.connect();
+        let deliverer = Arc::clone(self);
+        let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
+        let owner = deliverer.connect();
         let attach = AttachConsumer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
             queue: request.queue,
@@ -172,16 +162,17 @@ impl Broker {
         // Listening before attaching: the first grants come with the very entry that attaches.
         // The credit may be raised later up to the most; what waits costs memory only when it waits.
         let capacity = PREFETCH_MAX as usize + EVENTS_SPARE;
-        let events = inner.hub.serve(session, owner.connection, capacity);
+        let events = deliverer.log.hub.serve(session, owner.connection, capacity);
         let mut guard = Unserve {
-            inner: &inner,
+            deliverer: &deliverer,
             session,
             owner,
             is_new: request.session.is_none(),
             armed: true,
             detach: true,
         };
-        let attached = inner
+        let attached = deliverer
+            .log
             .submit(&Command::AttachConsumer(attach), &[], deadline)
             .await;
         if let Err(problem) = &attached {
@@ -198,7 +189,7 @@ impl Broker {
         };
         guard.armed = false;
         let seen = Seen {
-            lease_now: inner.hub.lease_now(),
+            lease_now: deliverer.log.hub.lease_now(),
             at: Instant::now(),
         };
         // As they were granted: a settlement renews what its consumer got later.
@@ -208,7 +199,7 @@ impl Broker {
         drop(guard);
         Ok(Consumer {
             handle: ConsumerHandle {
-                inner,
+                deliverer,
                 session,
                 owner,
                 queue,
@@ -233,7 +224,7 @@ impl Broker {
 /// Takes the session's channel back when attaching fails or is dropped in the middle; and, since
 /// it may have been attached all the same, says that the connection is gone.
 struct Unserve<'a> {
-    inner: &'a Arc<Inner>,
+    deliverer: &'a Arc<Deliverer>,
     session: SessionId,
     owner: Owner,
     /// Nobody else can know this session, so nothing of it is being worked on. What a session that
@@ -249,13 +240,16 @@ impl Drop for Unserve<'_> {
         if !self.armed {
             return;
         }
-        self.inner.hub.unserve(self.session, self.owner.connection);
+        self.deliverer
+            .log
+            .hub
+            .unserve(self.session, self.owner.connection);
         if self.detach {
             let how = match self.is_new {
                 true => Detach::Release,
                 false => Detach::Broken,
             };
-            detach_in_background(self.inner, self.session, self.owner, how);
+            detach_in_background(self.deliverer, self.session, self.owner, how);
         }
     }
 }
@@ -376,8 +370,8 @@ impl Consumer {
     /// What can be delivered without a wait. `read`: an entry that was waited for, which the cache may have lost again.
     fn batch(&mut self, read: Option<(u64, Entry)>) -> Result<Vec<Delivery>, Problem> {
         let (mut batch, mut bytes, mut bytes_max) = (Vec::new(), 0, BATCH_BYTES_MAX);
-        let inner = Arc::clone(&self.handle.inner);
-        let lease_now = inner.hub.lease_now();
+        let deliverer = Arc::clone(&self.handle.deliverer);
+        let lease_now = deliverer.log.hub.lease_now();
         let (mut has_looked, mut cold) = (false, None);
         while let Some((grant, seen, resent)) = self.grants.front_mut() {
             *seen = seen.caught_up(lease_now);
@@ -393,20 +387,20 @@ impl Consumer {
                 let index = grant.body.position.index;
                 let entry = match &read {
                     Some((at, entry)) if *at == index => Some(entry.clone()),
-                    _ => inner.bodies.at_hand(index),
+                    _ => deliverer.bodies.at_hand(index),
                 };
                 let Some(entry) = entry else {
                     if batch.is_empty() {
-                        self.wait = Some(backlog::read(&inner, grant.clone(), *seen));
+                        self.wait = Some(backlog::read(&deliverer, grant.clone(), *seen));
                         return Ok(batch);
                     }
                     break;
                 };
                 if entry.is_cold && !*resent && cold.is_none() {
                     cold = Some((grant.clone(), *seen));
-                    bytes_max = backlog::batch_bytes(&inner);
+                    bytes_max = backlog::batch_bytes(&deliverer);
                 }
-                let (bodies, bytes) = (&inner.bodies, (&mut bytes, bytes_max));
+                let (bodies, bytes) = (&deliverer.bodies, (&mut bytes, bytes_max));
                 deliver::take(bodies, &entry, grant, *seen, *resent, &mut batch, bytes)?
             };
             if !used_up {
@@ -418,7 +412,7 @@ impl Consumer {
             }
         }
         if let Some((grant, seen)) = cold {
-            self.wait = seen.pause(&inner, &grant, &batch).map(backlog::pause);
+            self.wait = seen.pause(&deliverer, &grant, &batch).map(backlog::pause);
         }
         Ok(batch)
     }
@@ -460,7 +454,7 @@ impl Consumer {
             };
             (held, state.lease_now())
         };
-        let (held, lease_now) = self.handle.inner.replica.with_state(look);
+        let (held, lease_now) = self.handle.deliverer.log.replica.with_state(look);
         let at = Instant::now();
         let waiting = Waiting::of(&self.grants);
         self.wait_with(held, Seen { lease_now, at }, |fence| waiting.get(fence));
@@ -581,18 +575,18 @@ fn ranges(batch: &[Delivery], kind: SettleKind) -> Vec<SettleRange> {
 impl Drop for Consumer {
     fn drop(&mut self) {
         let ConsumerHandle {
-            inner,
+            deliverer,
             session,
             owner,
             ..
         } = &self.handle;
-        inner.hub.unserve(*session, owner.connection);
+        deliverer.log.hub.unserve(*session, owner.connection);
         if !self.ended {
             let how = match self.left_in_order {
                 true => Detach::InOrder,
                 false => Detach::Broken,
             };
-            detach_in_background(inner, *session, *owner, how);
+            detach_in_background(deliverer, *session, *owner, how);
         }
     }
 }
@@ -608,22 +602,24 @@ enum Detach {
     Broken,
 }
 
-fn detach_in_background(inner: &Arc<Inner>, session: SessionId, owner: Owner, how: Detach) {
+fn detach_in_background(deliverer: &Arc<Deliverer>, session: SessionId, owner: Owner, how: Detach) {
     let Ok(runtime) = tokio::runtime::Handle::try_current() else {
         return;
     };
-    let detaching = Detaching::begin(inner);
-    let enclose = Arc::clone(&inner.config.enclose);
+    let detaching = Detaching::begin(deliverer);
+    let enclose = Arc::clone(&deliverer.enclose);
     let task = async move {
         let detach = Command::DetachConsumer(DetachConsumer {
             session,
             owner,
             release: how == Detach::Release,
             // A program that does not know it would decide otherwise than the others.
-            in_order: how == Detach::InOrder && detaching.inner().state_version() >= LASTING_NAMES,
+            in_order: how == Detach::InOrder
+                && detaching.deliverer().log.state_version() >= LASTING_NAMES,
         });
         let result = detaching
-            .inner()
+            .deliverer()
+            .log
             .submit_whole(&detach, Instant::now() + DETACH_MAX)
             .await;
         if let Err(problem) = result
@@ -653,13 +649,13 @@ impl ConsumerHandle {
     pub fn holds_any(&self) -> bool {
         let session = self.session;
         let held = |state: &State| state.session(session).is_some_and(|view| view.held > 0);
-        self.inner.replica.with_state(held)
+        self.deliverer.log.replica.with_state(held)
     }
 
     /// Settles ranges of leases.
     ///
     /// # Errors
-    /// As [`Broker::settle`].
+    /// As `Broker::settle`.
     pub async fn settle(
         &self,
         ranges: Vec<SettleRange>,
@@ -667,7 +663,9 @@ impl ConsumerHandle {
         deadline: Instant,
     ) -> Result<Settled, Problem> {
         let session = Some(self.session);
-        self.inner.settle(session, ranges, urgency, deadline).await
+        self.deliverer
+            .settle(session, ranges, urgency, deadline)
+            .await
     }
 
     /// Changes the prefetch, and the most bytes of it; 0 stops deliveries.
@@ -709,6 +707,6 @@ impl ConsumerHandle {
     async fn steer(&self, command: Command, deadline: Instant) -> Result<(), Problem> {
         let turn = tokio::time::timeout_at(deadline, self.turn.acquire()).await;
         let _turn = turn.map_err(|_| not_proposed())?.map_err(|_| stopped())?;
-        self.inner.submit_whole(&command, deadline).await
+        self.deliverer.log.submit_whole(&command, deadline).await
     }
 }

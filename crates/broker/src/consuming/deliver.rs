@@ -11,8 +11,8 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::Bodies as EntryBodies;
 use tokio::time::{Instant, sleep_until};
 
+use super::Deliverer;
 use crate::bodies::{Bodies, Cost, Entry, NotRead};
-use crate::broker::Inner;
 use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use crate::overload::Share;
 
@@ -143,18 +143,20 @@ impl Seen {
     /// at most.
     pub(crate) fn pause(
         &self,
-        inner: &Inner,
+        deliverer: &Deliverer,
         grant: &Grant,
         batch: &[Delivery],
     ) -> Option<Instant> {
         let (rate, now) = (
-            inner.config.admission.backlog_bytes_per_second,
+            deliverer.admission.config().backlog_bytes_per_second,
             Instant::now(),
         );
-        let due = inner
+        let cost = Cost::of(batch.iter().map(|delivery| &delivery.message));
+        let due = deliverer
+            .log
             .hub
             .pace()
-            .pause(grant.queue, Cost::of(batch), rate, now)?;
+            .pause(grant.queue, cost, rate, now)?;
         let whole = Duration::from_millis(grant.deadline.0.saturating_sub(self.lease_now.0));
         Some(due.min(self.at + whole / 4)).filter(|until| *until > now)
     }
@@ -290,18 +292,18 @@ impl Answer {
     /// The messages, and what is left over. Those of a backlog keep its pace, but no longer than `until`.
     pub(crate) async fn finish(
         self,
-        inner: &Inner,
+        deliverer: &Deliverer,
         seen: Seen,
         until: Instant,
     ) -> (Vec<Delivery>, Vec<Grant>) {
         let Some(grant) = &self.cold else {
             return (self.deliveries, self.rest);
         };
-        if let Some(due) = seen.pause(inner, grant, &self.deliveries) {
+        if let Some(due) = seen.pause(deliverer, grant, &self.deliveries) {
             sleep_until(due.min(until)).await;
         }
         // The disk and the pause took some of the leases.
-        let seen = seen.caught_up(inner.hub.lease_now());
+        let seen = seen.caught_up(deliverer.log.hub.lease_now());
         let still_leased = |(mut delivery, deadline): (Delivery, LeaseTime)| {
             delivery.lease_left = seen.left(deadline);
             (delivery.fence == Fence(0) || !delivery.lease_left.is_zero()).then_some(delivery)

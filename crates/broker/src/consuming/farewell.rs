@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::broker::{Broker, Inner};
+use super::Deliverer;
 
 /// What a stop waits for.
 #[derive(Debug)]
@@ -27,6 +27,19 @@ impl Default for Farewell {
 }
 
 impl Farewell {
+    /// The node stops soon: long polls are answered at once, empty where nothing is ready.
+    pub(crate) fn begin(&self) {
+        self.begun.send_replace(true);
+    }
+
+    /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
+    /// `deadline`.
+    pub(crate) async fn end(&self, deadline: Instant) -> bool {
+        let mut detaching = self.detaching.subscribe();
+        let all = detaching.wait_for(|count| *count == 0);
+        timeout_at(deadline, all).await.is_ok()
+    }
+
     /// Whether the stop has begun.
     pub(crate) fn has_begun(&self) -> bool {
         *self.begun.borrow()
@@ -41,15 +54,18 @@ impl Farewell {
 }
 
 /// One of these is on its way for as long as this lives.
-pub(crate) struct Detaching(Arc<Inner>);
+pub(crate) struct Detaching(Arc<Deliverer>);
 
 impl Detaching {
-    pub(crate) fn begin(inner: &Arc<Inner>) -> Self {
-        inner.farewell.detaching.send_modify(|count| *count += 1);
-        Self(Arc::clone(inner))
+    pub(crate) fn begin(deliverer: &Arc<Deliverer>) -> Self {
+        deliverer
+            .farewell
+            .detaching
+            .send_modify(|count| *count += 1);
+        Self(Arc::clone(deliverer))
     }
 
-    pub(crate) fn inner(&self) -> &Inner {
+    pub(crate) fn deliverer(&self) -> &Deliverer {
         &self.0
     }
 }
@@ -57,20 +73,5 @@ impl Detaching {
 impl Drop for Detaching {
     fn drop(&mut self) {
         self.0.farewell.detaching.send_modify(|count| *count -= 1);
-    }
-}
-
-impl Broker {
-    /// The node stops soon: long polls are answered at once, empty where nothing is ready.
-    pub fn begin_farewell(&self) {
-        self.inner.farewell.begun.send_replace(true);
-    }
-
-    /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
-    /// `deadline`.
-    pub async fn end_farewell(&self, deadline: Instant) -> bool {
-        let mut detaching = self.inner.farewell.detaching.subscribe();
-        let all = detaching.wait_for(|count| *count == 0);
-        timeout_at(deadline, all).await.is_ok()
     }
 }

@@ -5,7 +5,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::{RECEIPT_BYTES, Receipt, queue_tag};
 
 use super::deliver::Delivery;
-use crate::topology::namespace_or_default;
+use crate::input::namespace::namespace_or_default;
 
 /// Makes and reads the receipts of one queue's deliveries.
 #[derive(Clone, Copy, Debug)]

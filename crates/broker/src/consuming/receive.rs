@@ -12,13 +12,13 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
+use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
 use super::unseen::{GIVE_BACK_MAX, Unseen};
-use crate::broker::{Broker, Inner};
 use crate::hub::Hub;
-use crate::log::submit::stopped;
-use crate::publishing::publish::unexpected;
-use crate::topology::namespace_or_default;
+use crate::input::namespace::namespace_or_default;
+use crate::log::submit::{stopped, unexpected};
+use crate::runtime::half_way;
 
 /// Asks for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,30 +83,23 @@ impl Drop for Bell<'_> {
     }
 }
 
-impl Broker {
-    /// Leases up to `max_messages` that fit into one answer ([`crate::input::limits::ANSWER_BYTES_MAX`]), waiting up to `wait` for the first,
-    /// but not once this node stops. `None` position: nothing was there and nothing was written. Push consumers of the queue are
-    /// served first.
-    ///
-    /// # Errors
-    /// No such queue; a bound; no leader in time; outcome unknown (repeat with the same attempt); overloaded by other
-    /// answers, or by a disk that does not read in time.
-    pub async fn receive(
-        &self,
+impl Deliverer {
+    /// Leases messages, and waits for them as the request says. `Broker::receive` has the rules.
+    pub(crate) async fn receive(
+        self: &Arc<Self>,
         request: ReceiveRequest,
         deadline: Instant,
     ) -> Result<(Option<Position>, Deliveries), Problem> {
-        let inner = &self.inner;
         let until = deadline.min(Instant::now() + request.wait);
         // A repeated attempt may have been answered already, also by another node: the log knows.
         let mut ask = !request.attempt.is_empty();
         let mut fresh = false;
         if ask && !request.batch_wait.is_zero() {
-            inner.read_barrier(deadline).await?;
-            (ask, fresh) = (inner.was_answered(&request), true);
+            self.log.read_barrier(deadline).await?;
+            (ask, fresh) = (self.was_answered(&request), true);
         }
         loop {
-            let look = inner.look(&request);
+            let look = self.look(&request);
             let promises = look.as_ref().is_some_and(|look| look.has(1));
             // Not even for no time where no batch is asked for: a timer takes a millisecond at least.
             if !ask
@@ -116,13 +109,13 @@ impl Broker {
             {
                 let by = half_way(deadline).min(Instant::now() + request.batch_wait);
                 let all = u64::from(request.max_messages);
-                inner.wait_for_ready(id, &request, all, by).await;
+                self.wait_for_ready(id, &request, all, by).await;
             }
             if ask || promises {
-                let (position, deliveries) = inner.receive_once(&request, deadline).await?;
+                let (position, deliveries) = self.receive_once(&request, deadline).await?;
                 // What an attempt was answered with may be settled or expired since: that is its
                 // answer for as long as it is remembered, whatever else is ready.
-                if !deliveries.is_empty() || Instant::now() >= until || inner.was_answered(&request)
+                if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(&request)
                 {
                     return Ok((Some(position), deliveries));
                 }
@@ -131,12 +124,12 @@ impl Broker {
             }
             if !fresh {
                 // Nothing in sight here, but this replica may be behind what the caller knows.
-                inner.read_barrier(deadline).await?;
+                self.log.read_barrier(deadline).await?;
                 fresh = true;
                 continue;
             }
             let Some(look) = look else {
-                return Err(inner.not_found(&request.namespace, &request.queue));
+                return Err(self.log.not_found(&request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
                 // Before any wait: who waits for no time uses the queue, too.
@@ -145,21 +138,19 @@ impl Broker {
             }
             let use_by = look.use_within.map(|within| Instant::now() + within);
             let wait_until = use_by.map_or(until, |use_by| use_by.min(until));
-            if inner.wait_for_ready(look.id, &request, 1, wait_until).await {
+            if self.wait_for_ready(look.id, &request, 1, wait_until).await {
                 continue;
             }
-            if Instant::now() >= until || inner.farewell.has_begun() {
+            if Instant::now() >= until || self.farewell.has_begun() {
                 return Ok((None, Deliveries::default()));
             }
             ask = true;
         }
     }
-}
 
-impl Inner {
     fn receive_command(&self, request: &ReceiveRequest) -> Command {
         let attempt = if request.attempt.is_empty() {
-            (self.config.entropy)().to_be_bytes().to_vec()
+            (self.entropy)().to_be_bytes().to_vec()
         } else {
             request.attempt.clone()
         };
@@ -177,7 +168,7 @@ impl Inner {
 
     fn was_answered(&self, request: &ReceiveRequest) -> bool {
         let namespace = namespace_or_default(&request.namespace);
-        self.replica.with_state(|state| {
+        self.log.replica.with_state(|state| {
             let queue = state.queue(namespace, &request.queue);
             queue.is_some_and(|view| state.remembers_attempt(view.id, &request.attempt))
         })
@@ -185,8 +176,8 @@ impl Inner {
 
     fn look(&self, request: &ReceiveRequest) -> Option<Look> {
         let namespace = namespace_or_default(&request.namespace);
-        let passed = self.hub.since_applied();
-        self.replica.with_state(|state| {
+        let passed = self.log.hub.since_applied();
+        self.log.replica.with_state(|state| {
             let view = state.queue(namespace, &request.queue)?;
             let idle = view.settings.idle_expiry_ms;
             let idle = idle.map(|idle| (idle, view.unused_at.unwrap_or_default().0));
@@ -215,7 +206,7 @@ impl Inner {
     ) -> Result<(Position, Deliveries), Problem> {
         // Leases begin after this. A process that stood still since applies their grants before it hears how late it is.
         let before = Seen {
-            lease_now: self.hub.lease_now(),
+            lease_now: self.log.hub.lease_now(),
             at: Instant::now(),
         };
         let Granted {
@@ -252,6 +243,7 @@ impl Inner {
         let mut from_disk = None;
         if let Some(oldest) = grants.iter().min_by_key(|grant| grant.body.position.index)
             && self
+                .log
                 .replica
                 .cached_body(oldest.body.position.index)
                 .is_none()
@@ -260,7 +252,7 @@ impl Inner {
             from_disk = Some(self.admission.answer_from_disk(until).await?);
         }
         let mut share = self.admission.answer(half_way(deadline)).await?;
-        let seen = before.caught_up(self.hub.lease_now());
+        let seen = before.caught_up(self.log.hub.lease_now());
         let answer = Answer::read(&self.bodies, grants, seen, until).await?;
         for share in from_disk.iter_mut().chain([&mut share]) {
             share.shrink_to(answer.bytes());
@@ -283,19 +275,19 @@ impl Inner {
         }
         // Nobody can ask for this answer again: it is waited for also when the call has ended, and goes back then.
         let (answer, answered) = oneshot::channel();
-        let inner = Arc::clone(self);
+        let deliverer = Arc::clone(self);
         let task = async move {
-            let granted = inner.ask(&command, false, deadline).await;
+            let granted = deliverer.ask(&command, false, deadline).await;
             let is_unknown = |problem: &Problem| problem.reason() == Reason::OutcomeUnknown;
             let is_in_doubt = granted.as_ref().is_err_and(is_unknown);
             drop(answer.send(granted));
             if is_in_doubt {
                 // What it was granted, if anything, is told to the same attempt.
                 let until = Instant::now() + GIVE_BACK_MAX;
-                drop(inner.ask(&command, false, until).await);
+                drop(deliverer.ask(&command, false, until).await);
             }
         };
-        tokio::spawn((self.config.enclose)(task.boxed()));
+        tokio::spawn((self.enclose)(task.boxed()));
         answered.await.map_err(|_| stopped())?
     }
 
@@ -305,7 +297,7 @@ impl Inner {
         may_repeat: bool,
         deadline: Instant,
     ) -> Result<Granted, Problem> {
-        let (position, outcome) = self.submit(command, &[], deadline).await?;
+        let (position, outcome) = self.log.submit(command, &[], deadline).await?;
         let Outcome::Received { grants } = outcome else {
             return Err(unexpected(&outcome));
         };
@@ -326,7 +318,7 @@ impl Inner {
         messages: u64,
         until: Instant,
     ) -> bool {
-        let bell = Bell::of(&self.hub, id);
+        let bell = Bell::of(&self.log.hub, id);
         let found = async {
             loop {
                 let rung = bell.bell.notified();
@@ -344,23 +336,4 @@ impl Inner {
             () = self.farewell.begun() => false,
         }
     }
-
-    /// What is missing: the queue, or its namespace already.
-    pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
-        let namespace = namespace_or_default(namespace);
-        let known = self
-            .replica
-            .with_state(|state| state.namespaces().any(|name| name == namespace));
-        if known {
-            Problem::queue_not_found(namespace, queue)
-        } else {
-            Problem::namespace_not_found(namespace)
-        }
-    }
-}
-
-/// Half of the time that is left: the other one is for what is still to be done.
-pub(crate) fn half_way(deadline: Instant) -> Instant {
-    let now = Instant::now();
-    now + deadline.saturating_duration_since(now) / 2
 }

@@ -12,7 +12,7 @@ use ticketrail_core::{Command, Owner, SessionId, State};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
 
-use crate::broker::Inner;
+use crate::log::Log;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -20,14 +20,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 type Served = (SessionId, u64);
 
 /// Looks again and again for differences.
-pub(crate) async fn keep_true(inner: Arc<Inner>) {
+pub(crate) async fn keep_true(log: Arc<Log>) {
     let mut look = tokio::time::interval(LOOK_EVERY);
     let mut before = BTreeSet::new();
     loop {
         look.tick().await;
-        let (lost, left) = inner.replica.with_state(|state| {
-            let served = inner.hub.served();
-            let owner = inner.hub.owner();
+        let (lost, left) = log.replica.with_state(|state| {
+            let served = log.hub.served();
+            let owner = log.hub.owner();
             (
                 taken_for_lost(state, owner, &served),
                 without_stream(state, owner, &served),
@@ -35,11 +35,11 @@ pub(crate) async fn keep_true(inner: Arc<Inner>) {
         });
         for (session, connection) in lost {
             tracing::info!(%session, "a session was taken for lost; its stream ends so that the client comes back");
-            inner.hub.unserve(session, connection);
+            log.hub.unserve(session, connection);
         }
         // At the second look: the stream's own word of its end is usually on its way.
         for served in left.intersection(&before) {
-            if !detach(&inner, *served).await {
+            if !detach(&log, *served).await {
                 break;
             }
         }
@@ -76,10 +76,10 @@ fn without_stream(state: &State, owner: Owner, served: &[Served]) -> BTreeSet<Se
 }
 
 /// Whether it got through, one way or the other.
-async fn detach(inner: &Inner, (session, connection): Served) -> bool {
+async fn detach(log: &Log, (session, connection): Served) -> bool {
     let owner = Owner {
         connection,
-        ..inner.hub.owner()
+        ..log.hub.owner()
     };
     let command = Command::DetachConsumer(DetachConsumer {
         in_order: false,
@@ -88,7 +88,7 @@ async fn detach(inner: &Inner, (session, connection): Served) -> bool {
         release: false,
     });
     let deadline = Instant::now() + LOOK_EVERY;
-    match inner.submit(&command, &[], deadline).await {
+    match log.submit(&command, &[], deadline).await {
         Ok(_) => {
             tracing::info!(%session, "a session had lost its stream; it has its grace");
             true

@@ -9,13 +9,14 @@ use ticketrail_core::{Command, Outcome, Position, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::{Broker, Inner};
+use super::Deliverer;
+use crate::input::limits::SETTLEMENT_MESSAGES_MAX;
 use crate::log::route::Urgency;
-use crate::log::submit::RETRY_AFTER;
-use crate::publishing::publish::unexpected;
+use crate::log::submit::{RETRY_AFTER, unexpected};
 
 /// Messages that the ranges of one settle may name, repetitions included. Many of them take several commands.
 pub const SETTLE_MESSAGES_MAX: u64 = 4 * PREFETCH_MAX as u64;
+const _: () = assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
 
 /// What became of a settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,24 +27,8 @@ pub struct Settled {
     pub exceptions: Vec<SettleException>,
 }
 
-impl Broker {
-    /// Settles ranges of leases, each on its own.
-    ///
-    /// # Errors
-    /// No range, too many, or too many messages in them; no leader in time; outcome unknown (repeat it: what was settled by
-    /// the same receipt says so).
-    pub async fn settle(
-        &self,
-        ranges: Vec<SettleRange>,
-        urgency: Urgency,
-        deadline: Instant,
-    ) -> Result<Settled, Problem> {
-        self.inner.settle(None, ranges, urgency, deadline).await
-    }
-}
-
-impl Inner {
-    /// The same; `session` is told of what comes on its stream, so that the queue hears of it.
+impl Deliverer {
+    /// Settles ranges of leases, each on its own. `session` is told of what comes on its stream, so that the queue hears of it.
     pub(crate) async fn settle(
         &self,
         session: Option<SessionId>,
@@ -58,7 +43,7 @@ impl Inner {
             return Err(Problem::invalid_field("ranges", must));
         }
         // A program that does not know it would pass over it, and decide otherwise than the others.
-        let session = session.filter(|_| self.hub.state_version() >= CAREFUL_DELIVERY);
+        let session = session.filter(|_| self.log.hub.state_version() >= CAREFUL_DELIVERY);
         let settle = |ranges| self.settle_at_once(Settle { session, ranges }, urgency, deadline);
         // Too many ranges are for the state machine to refuse.
         if messages <= u64::from(SETTLED_PER_COMMAND_MAX) || ranges.len() > SETTLE_RANGES_MAX {
@@ -97,7 +82,11 @@ impl Inner {
         deadline: Instant,
     ) -> Result<Settled, Problem> {
         let command = Command::Settle(settle);
-        match self.submit_with(&command, &[], urgency, deadline).await? {
+        match self
+            .log
+            .submit_with(&command, &[], urgency, deadline)
+            .await?
+        {
             (position, Outcome::Settled { exceptions }) => Ok(Settled {
                 position,
                 exceptions,

@@ -11,8 +11,8 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
+use super::Deliverer;
 use super::farewell::Detaching;
-use crate::broker::Inner;
 use crate::log::route::Urgency;
 
 /// How long it is tried to give leases back. After that they end by their time.
@@ -21,16 +21,16 @@ pub(crate) const GIVE_BACK_MAX: Duration = Duration::from_secs(10);
 /// Leases that go back with an error, and also when the call is dropped, unless its client may ask for the same answer again: on
 /// another node, too, where it would get what goes back here.
 pub(crate) struct Unseen {
-    inner: Arc<Inner>,
+    deliverer: Arc<Deliverer>,
     leases: Vec<SettleRange>,
     may_repeat: bool,
 }
 
 impl Unseen {
     /// The leases of some grants; `may_repeat`: the client has named its attempt.
-    pub(crate) fn of(inner: &Arc<Inner>, grants: &[Grant], may_repeat: bool) -> Self {
+    pub(crate) fn of(deliverer: &Arc<Deliverer>, grants: &[Grant], may_repeat: bool) -> Self {
         Self {
-            inner: Arc::clone(inner),
+            deliverer: Arc::clone(deliverer),
             leases: leased(grants),
             may_repeat,
         }
@@ -43,7 +43,7 @@ impl Unseen {
 
     /// Gives them back, and waits until they are ready again, but no longer than `until`.
     pub(crate) async fn give_back(mut self, until: Instant) {
-        if let Some(given_back) = release(&self.inner, mem::take(&mut self.leases)) {
+        if let Some(given_back) = release(&self.deliverer, mem::take(&mut self.leases)) {
             // In time or not, it goes on by itself.
             let _ = timeout_at(until, given_back).await;
         }
@@ -53,23 +53,23 @@ impl Unseen {
 impl Drop for Unseen {
     fn drop(&mut self) {
         if !self.may_repeat {
-            drop(release(&self.inner, mem::take(&mut self.leases)));
+            drop(release(&self.deliverer, mem::take(&mut self.leases)));
         }
     }
 }
 
 /// Releases leases by a task of its own, as the call that they were granted to may be over.
-fn release(inner: &Arc<Inner>, leases: Vec<SettleRange>) -> Option<JoinHandle<()>> {
+fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinHandle<()>> {
     if leases.is_empty() {
         return None;
     }
     let runtime = Handle::try_current().ok()?;
-    let releasing = Detaching::begin(inner);
-    let enclose = Arc::clone(&inner.config.enclose);
+    let releasing = Detaching::begin(deliverer);
+    let enclose = Arc::clone(&deliverer.enclose);
     let task = async move {
         let deadline = Instant::now() + GIVE_BACK_MAX;
         let released = releasing
-            .inner()
+            .deliverer()
             .settle(None, leases, Urgency::Now, deadline);
         if let Err(problem) = released.await {
             tracing::debug!(%problem, "messages that no client has seen are left to their leases");

@@ -7,7 +7,8 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
-use crate::topology::{Written, namespace_or_default};
+use crate::broker::state::Written;
+use crate::input::namespace::namespace_or_default;
 
 impl Broker {
     /// Removes messages that were published with a delay and still wait for their time, from one queue or from all that got them; those

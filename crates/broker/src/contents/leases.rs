@@ -9,7 +9,8 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
-use crate::topology::{Written, namespace_or_default};
+use crate::broker::state::Written;
+use crate::input::namespace::namespace_or_default;
 
 /// The lock of the state is not fair: who takes it again at once may keep apply waiting through all parts.
 const BETWEEN_PARTS: Duration = Duration::from_millis(1);

@@ -8,12 +8,12 @@ use ticketrail_core::command::{Letter, MessageAt};
 use ticketrail_core::{DeadLetter, ExchangeType, MessageState, Offset, Peeked, QueueId, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::decode_message;
+use ticketrail_raft::Replica;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use super::peek::PeekFilter;
-use crate::bodies::{Browser, NotRead, Unreadable};
-use crate::broker::Inner;
+use super::filter::MessageFilter;
+use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 
 /// Messages that are looked at while the state is held: apply waits meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
@@ -30,7 +30,7 @@ const EXCHANGES_LOOKED_MAX: usize = 1_000;
 
 /// See the top of the file.
 pub(crate) struct Reader<'a> {
-    inner: &'a Inner,
+    replica: &'a Replica,
     browser: Browser<'a>,
     queue: QueueId,
     filter: PeekFilter<'a>,
@@ -43,6 +43,17 @@ pub(crate) struct Reader<'a> {
     /// Others have their turn once so many bytes are read.
     turn_at: usize,
     is_late: bool,
+}
+
+/// Which messages of a queue are looked at.
+#[derive(Clone, Copy, Debug)]
+pub struct PeekFilter<'a> {
+    /// Only those in one of these states; empty: in any.
+    pub states: &'a [MessageState],
+    /// Only those that fit this.
+    pub messages: &'a MessageFilter,
+    /// Only dead letters.
+    pub dead_letters_only: bool,
 }
 
 /// A message that a reader came to.
@@ -64,7 +75,8 @@ pub(crate) struct Asked {
 impl<'a> Reader<'a> {
     /// From an offset of a queue on, looking so often at most, and waiting for the disk until `reads_until`.
     pub(crate) fn new(
-        inner: &'a Inner,
+        replica: &'a Replica,
+        browsed: &'a Bodies,
         queue: QueueId,
         filter: PeekFilter<'a>,
         from: Offset,
@@ -72,8 +84,8 @@ impl<'a> Reader<'a> {
         reads_until: Instant,
     ) -> Self {
         Self {
-            inner,
-            browser: inner.browsed.browser(reads_until),
+            replica,
+            browser: browsed.browser(reads_until),
             queue,
             filter,
             looked: VecDeque::new(),
@@ -215,7 +227,7 @@ impl<'a> Reader<'a> {
         self.looks_left -= 1;
         let (queue, filter, end) = (self.queue, self.filter, self.end);
         let look = |state: &State| filter.look(state, queue, from, self.look_messages);
-        let (looked, next) = self.inner.replica.with_state(look);
+        let (looked, next) = self.replica.with_state(look);
         let looked = looked.into_iter();
         self.looked = looked.take_while(|message| message.offset < end).collect();
         self.next = next.filter(|next| *next < end);

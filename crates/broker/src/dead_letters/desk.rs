@@ -13,23 +13,24 @@ use tokio::time::{Instant, sleep_until};
 use super::forwarding::Forwarding;
 use super::job::Job;
 use super::pace::Pace;
-use crate::broker::Inner;
+use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
 use crate::hub::dead_letter_news::Told;
+use crate::log::Log;
 
 /// Queues that have their turn together: each waits for the disks of the nodes.
 const QUEUES_TOGETHER: usize = 32;
 
 /// Runs until the replica ends.
-pub(crate) async fn work(inner: Arc<Inner>) {
-    let mut leadership = inner.leadership.clone();
+pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
+    let mut leadership = log.leadership.clone();
     let mut desk = Desk::default();
     loop {
         let lead = *leadership.borrow_and_update();
         // What earlier leaders did is applied then.
-        let knows_all = inner.hub.applied_term() == lead.term;
+        let knows_all = log.hub.applied_term() == lead.term;
         let due = match lead.is_leader && knows_all {
-            true => desk.turn(&inner).await,
+            true => desk.turn(&log, &browsed).await,
             false => {
                 desk = Desk::default();
                 None
@@ -40,15 +41,15 @@ pub(crate) async fn work(inner: Arc<Inner>) {
         }
         tokio::select! {
             changed = leadership.changed() => if changed.is_err() { return },
-            () = inner.hub.letters().came(), if lead.is_leader => {}
+            () = log.hub.letters().came(), if lead.is_leader => {}
             () = at(due) => {}
         }
     }
 }
 
 /// Says how many letters a job has deleted, when it is done, cancelled or paused. The node that took the call has said who asked for it.
-fn tell_deleted(inner: &Inner, id: JobId) {
-    let job = inner.replica.with_state(|state| state.job(id).cloned());
+fn tell_deleted(log: &Log, id: JobId) {
+    let job = log.replica.with_state(|state| state.job(id).cloned());
     if let Some(job) = job.filter(|job| job.task == JobTask::Delete) {
         tracing::info!(
             namespace = job.namespace,
@@ -82,14 +83,14 @@ struct Desk {
 
 impl Desk {
     /// Gives a turn to everything that is due, and says when the next thing is.
-    async fn turn(&mut self, inner: &Inner) -> Option<Instant> {
-        let told = inner.hub.letters().take();
-        self.look_for_jobs(inner);
-        self.look_for_queues(inner, &told);
+    async fn turn(&mut self, log: &Log, browsed: &Bodies) -> Option<Instant> {
+        let told = log.hub.letters().take();
+        self.look_for_jobs(log);
+        self.look_for_queues(log, &told);
         let mut turns = Vec::new();
         for (queue, forwarding) in &mut self.queues {
             if forwarding.is_due(Instant::now()) {
-                turns.push(forwarding.turn(inner, *queue));
+                turns.push(forwarding.turn(log, browsed, *queue));
             }
             if turns.len() >= QUEUES_TOGETHER {
                 join_all(mem::take(&mut turns)).await;
@@ -98,7 +99,7 @@ impl Desk {
         join_all(turns).await;
         for job in self.jobs.values_mut().flatten() {
             if job.due() <= Instant::now() {
-                job.turn(inner).await;
+                job.turn(log, browsed).await;
             }
         }
         let queues = self.queues.values().filter_map(Forwarding::due);
@@ -107,8 +108,8 @@ impl Desk {
     }
 
     /// Takes up what is new, and drops what is done.
-    fn look_for_jobs(&mut self, inner: &Inner) {
-        let open = inner.replica.with_state(|state| {
+    fn look_for_jobs(&mut self, log: &Log) {
+        let open = log.replica.with_state(|state| {
             let open = state.jobs().filter(|(_, job)| !job.has_ended());
             let open = open.map(|(id, job)| (id, job.state));
             open.collect::<BTreeMap<JobId, JobState>>()
@@ -120,20 +121,20 @@ impl Desk {
             }
         }
         for id in self.jobs.keys().filter(|id| !runs(id)) {
-            tell_deleted(inner, *id);
+            tell_deleted(log, *id);
         }
         self.jobs.retain(|id, _| runs(id));
         self.paused.retain(|id, _| open.contains_key(id));
         let now = Instant::now();
         for id in open.keys().copied().filter(runs) {
-            let new = || take_up(inner, id, self.paused.remove(&id), now);
+            let new = || take_up(log, id, self.paused.remove(&id), now);
             self.jobs.entry(id).or_insert_with(new);
         }
     }
 
     /// The same with queues. There may be very many, and apply waits while they are looked for: that is done only where one has something
     /// to do.
-    fn look_for_queues(&mut self, inner: &Inner, told: &Told) {
+    fn look_for_queues(&mut self, log: &Log, told: &Told) {
         let now = Instant::now();
         let knows_all = mem::replace(&mut self.knows_queues, true);
         let is_news = told.parked.is_any() || told.ways;
@@ -141,7 +142,7 @@ impl Desk {
             return;
         }
         let look = |state: &State| state.forwarding().collect::<BTreeSet<QueueId>>();
-        let forwarding = inner.replica.with_state(look);
+        let forwarding = log.replica.with_state(look);
         self.queues.retain(|queue, _| forwarding.contains(queue));
         for (queue, known) in &mut self.queues {
             if told.parked.is_in(*queue) {
@@ -159,12 +160,12 @@ impl Desk {
 }
 
 /// A job as it is worked on here. None if it is gone, or its filter is of a release that knows more of them.
-fn take_up(inner: &Inner, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job> {
+fn take_up(log: &Log, id: JobId, pace: Option<Pace>, now: Instant) -> Option<Job> {
     let look = |state: &State| {
         let job = state.job(id)?;
         Some((job.filter.clone(), job.rate, job.moved))
     };
-    let (filter, rate, moved) = inner.replica.with_state(look)?;
+    let (filter, rate, moved) = log.replica.with_state(look)?;
     let filter = MessageFilter::decode(&filter);
     if filter.is_none() {
         tracing::error!(

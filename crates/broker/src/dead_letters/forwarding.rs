@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
 use super::tried::Tried;
-use crate::broker::Inner;
+use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
-use crate::contents::peek::PeekFilter;
-use crate::contents::reader::{Asked, CALL_LOOKS, Found, Reader, TURN_WAIT_MAX};
+use crate::contents::reader::{Asked, CALL_LOOKS, Found, PeekFilter, Reader, TURN_WAIT_MAX};
+use crate::log::Log;
 
 /// What stays is tried again after so long, then after twice that, and so on.
 const AGAIN_MIN: Duration = Duration::from_secs(1);
@@ -85,18 +85,18 @@ impl Forwarding {
     }
 
     /// Sends some letters on.
-    pub(super) async fn turn(&mut self, inner: &Inner, queue: QueueId) {
+    pub(super) async fn turn(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) {
         let began = Instant::now();
         if self.again_at.is_some_and(|at| at <= began) {
             self.begin_round(began);
         }
-        let is_done = self.step(inner, queue).await;
+        let is_done = self.step(log, browsed, queue).await;
         let now = Instant::now();
         self.took += now - began;
         if is_done {
             self.end_round(now);
             if self.in_vain >= TOLD_AFTER && !mem::replace(&mut self.is_told, true) {
-                tell(inner, queue);
+                tell(log, queue);
             }
         }
     }
@@ -124,22 +124,22 @@ impl Forwarding {
     }
 
     /// Whether there is nothing left that was not tried.
-    async fn step(&mut self, inner: &Inner, queue: QueueId) -> bool {
-        let asked = inner
+    async fn step(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) -> bool {
+        let asked = log
             .replica
             .with_state(|state| asked_by_target(state, queue));
         let Some(asked) = asked else {
             self.tried.add_all();
             return true;
         };
-        let (letters, is_late) = self.read(inner, queue, asked).await;
+        let (letters, is_late) = self.read(log, browsed, queue, asked).await;
         if letters.is_empty() {
             return !is_late;
         }
         let offsets: Vec<Offset> = letters.iter().map(|letter| letter.at.offset).collect();
         let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
         let deadline = Instant::now() + STEP_TIME_MAX;
-        match inner.submit(&command, &[], deadline).await {
+        match log.submit(&command, &[], deadline).await {
             Ok((_, Outcome::Moved { moved, .. })) => self.note(moved, &offsets, asked),
             Ok(_) => self.tried.add_all(),
             Err(problem) => {
@@ -168,7 +168,13 @@ impl Forwarding {
     }
 
     /// Letters that were not tried yet, and whether the disk is late with more.
-    async fn read(&mut self, inner: &Inner, queue: QueueId, asked: Asked) -> (Vec<Letter>, bool) {
+    async fn read(
+        &mut self,
+        log: &Log,
+        browsed: &Bodies,
+        queue: QueueId,
+        asked: Asked,
+    ) -> (Vec<Letter>, bool) {
         let all = MessageFilter::default();
         let filter = PeekFilter {
             states: &[MessageState::Parked],
@@ -177,7 +183,15 @@ impl Forwarding {
         };
         let from = self.tried.skip(Offset(0));
         let until = Instant::now() + TURN_WAIT_MAX;
-        let mut reader = Reader::new(inner, queue, filter, from, CALL_LOOKS, until);
+        let mut reader = Reader::new(
+            &log.replica,
+            browsed,
+            queue,
+            filter,
+            from,
+            CALL_LOOKS,
+            until,
+        );
         let (mut letters, mut bytes) = (Vec::new(), 0);
         while letters.len() < MOVED_PER_COMMAND_MAX && bytes < STEP_BYTES_MAX {
             let Some(Found::Fits(found)) = reader.next().await else {
@@ -217,7 +231,7 @@ fn asked_by_target(state: &State, queue: QueueId) -> Option<Asked> {
 }
 
 /// Tells an operator that letters stay.
-fn tell(inner: &Inner, queue: QueueId) {
+fn tell(log: &Log, queue: QueueId) {
     let look = |state: &State| {
         let view = state.queue_by_id(queue)?;
         let exchange = |target: &DeadLetter| target.exchange.clone();
@@ -225,8 +239,7 @@ fn tell(inner: &Inner, queue: QueueId) {
         let names = (view.namespace.to_owned(), view.name.to_owned());
         Some((names, exchange, view.parked))
     };
-    if let Some(((namespace, queue), dead_letter_exchange, parked)) = inner.replica.with_state(look)
-    {
+    if let Some(((namespace, queue), dead_letter_exchange, parked)) = log.replica.with_state(look) {
         tracing::warn!(
             namespace,
             queue,

@@ -15,10 +15,12 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 
 use super::pace::Pace;
-use crate::broker::Inner;
+use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
-use crate::contents::peek::PeekFilter;
-use crate::contents::reader::{Asked, Found, LOOK_MESSAGES, Reader, TURN_WAIT_MAX, letter};
+use crate::contents::reader::{
+    Asked, Found, LOOK_MESSAGES, PeekFilter, Reader, TURN_WAIT_MAX, letter,
+};
+use crate::log::Log;
 
 /// Steps that are on their way to the log together, so that a job does not wait for the disks of the nodes after each.
 const STEPS_TOGETHER: usize = 4;
@@ -114,20 +116,20 @@ impl Job {
     }
 
     /// Makes some steps.
-    pub(super) async fn turn(&mut self, inner: &Inner) {
-        let plan = inner.replica.with_state(|state| Plan::of(state, self.id));
+    pub(super) async fn turn(&mut self, log: &Log, browsed: &Bodies) {
+        let plan = log.replica.with_state(|state| Plan::of(state, self.id));
         let Some(plan) = plan else {
             return;
         };
-        let steps = self.steps(inner, &plan).await;
+        let steps = self.steps(log, browsed, &plan).await;
         let steps: Vec<Command> = steps.into_iter().map(Command::AdvanceJob).collect();
         let deadline = Instant::now() + STEP_TIME_MAX;
         let mut answers = Vec::with_capacity(steps.len());
         for step in &steps {
-            answers.push(inner.submit(step, &[], deadline));
+            answers.push(log.submit(step, &[], deadline));
         }
         let answers = join_all(answers).await;
-        let waits = inner.replica.with_state(|state| {
+        let waits = log.replica.with_state(|state| {
             let job = state.job(self.id);
             job.is_some_and(|job| job.waits_for.is_some())
         });
@@ -143,7 +145,7 @@ impl Job {
         self.note(went, Instant::now());
         if plan.undone.is_some() {
             // What is parked again may be for an exchange.
-            inner.hub.letters().parked(plan.queue);
+            log.hub.letters().parked(plan.queue);
         }
     }
 
@@ -167,7 +169,7 @@ impl Job {
     }
 
     /// The next steps, each of which begins where the one before it ends.
-    async fn steps(&mut self, inner: &Inner, plan: &Plan) -> Vec<AdvanceJob> {
+    async fn steps(&mut self, log: &Log, browsed: &Bodies, plan: &Plan) -> Vec<AdvanceJob> {
         let mut room = self.most.min(self.pace.letters());
         let (mut steps, mut next) = (Vec::new(), Some(plan.next));
         while let Some(from) = next
@@ -176,8 +178,8 @@ impl Job {
         {
             let most = room.min(MOVED_PER_COMMAND_MAX);
             let (letters, to) = match plan.undone {
-                Some(job) => sent_by(inner, job, from, most).await,
-                None => self.read(inner, plan, from, most).await,
+                Some(job) => sent_by(log, job, from, most).await,
+                None => self.read(log, browsed, plan, from, most).await,
             };
             if letters.is_empty() && to == Some(from) {
                 break; // The disk is late.
@@ -197,7 +199,8 @@ impl Job {
     /// Letters that fit, from a place on, and where to go on.
     async fn read(
         &mut self,
-        inner: &Inner,
+        log: &Log,
+        browsed: &Bodies,
         plan: &Plan,
         from: JobPlace,
         most: usize,
@@ -209,7 +212,15 @@ impl Job {
         };
         let queue = from.queue;
         let until = Instant::now() + TURN_WAIT_MAX;
-        let reader = Reader::new(inner, queue, filter, from.offset, STEP_LOOKS, until);
+        let reader = Reader::new(
+            &log.replica,
+            browsed,
+            queue,
+            filter,
+            from.offset,
+            STEP_LOOKS,
+            until,
+        );
         let mut reader = reader.until(plan.end);
         let (mut letters, mut bytes, mut unreadable) = (Vec::new(), 0, None);
         while letters.len() < most && bytes < STEP_BYTES_MAX {
@@ -259,7 +270,7 @@ fn moved(answer: &Result<(Position, Outcome), Problem>) -> u64 {
 
 /// Messages that a job sent, wherever they are, from a place on, and where to go on.
 async fn sent_by(
-    inner: &Inner,
+    log: &Log,
     job: JobId,
     from: JobPlace,
     most: usize,
@@ -271,7 +282,7 @@ async fn sent_by(
         };
         let steps = LOOK_MESSAGES.min(most - letters.len());
         let look = |state: &State| state.redriven_by(job, place, steps);
-        let (found, rest) = inner.replica.with_state(look);
+        let (found, rest) = log.replica.with_state(look);
         letters.extend(found.into_iter().map(letter));
         next = rest;
         yield_now().await;

@@ -6,9 +6,10 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
+use crate::broker::state::{Written, done};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
-use crate::topology::{Written, done, namespace_or_default};
+use crate::input::namespace::namespace_or_default;
 
 impl Broker {
     /// Begins work on the dead letters of a queue that fit.
@@ -91,7 +92,7 @@ impl Broker {
         });
         let not_found = Rejection::JobNotFound { job };
         let found = found.await?;
-        found.ok_or_else(|| self.inner.problem(&not_found))
+        found.ok_or_else(|| self.log().problem(&not_found))
     }
 
     /// Up to `limit` jobs of a namespace that are older than one of them, the newest first. The filter of each may have 64 KiB: there are no

@@ -1,6 +1,6 @@
 //! Dead letters: what an operator asks of them, and the work on them that the leader does.
 //!
-//! [`Reader`] reads them and [`MessageFilter`] chooses, for whoever looks and for all work. Work on many is a job of the state machine
+//! `Reader` in `contents` reads them and `MessageFilter` there chooses, for whoever looks and for all work. Work on many is a job of the state machine
 //! (`ticketrail_core::job`). Its steps are made here, and so is the way of letters to exchanges, which only who can read them may send
 //! on: start at [`work`].
 

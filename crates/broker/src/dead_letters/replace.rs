@@ -8,13 +8,13 @@ use ticketrail_proto::stored::encode_corrected;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
+use crate::broker::state::Written;
 use crate::contents::filter::MessageFilter;
-use crate::contents::peek::{PeekFilter, PeekedMessage};
-use crate::contents::reader::{CALL_LOOKS, Found, Reader};
+use crate::contents::peek::PeekedMessage;
+use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::input::message::{NewMessage, read_message};
-use crate::log::submit::not_proposed;
-use crate::publishing::publish::{Publishing, command, unexpected};
-use crate::topology::Written;
+use crate::log::submit::{not_proposed, unexpected};
+use crate::publishing::publish::{Publishing, command};
 
 /// So many letters of one id are listed in a refusal.
 const LISTED_MAX: usize = 10;
@@ -55,13 +55,13 @@ impl Broker {
         message: NewMessage,
         deadline: Instant,
     ) -> Result<Written<(MessageId, u32)>, Problem> {
-        self.inner.admission.check_publish()?;
+        self.admission().check_publish()?;
         if !replacing.keep_times {
             self.check_deliver_at(&message)?;
         }
         let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
-        let not_found = || self.inner.problem(&Rejection::DeadLetterNotFound);
+        let not_found = || self.log().problem(&Rejection::DeadLetterNotFound);
         let mut found = self.find_letters(id, replacing, deadline).await?;
         if found.len() > 1 {
             return Err(ambiguous(&found));
@@ -81,11 +81,11 @@ impl Broker {
                 known_by: None,
                 atomic: true,
                 takes: Some(takes),
-                state_version: self.inner.state_version(),
+                state_version: self.log().state_version(),
             },
             vec![message],
         );
-        let (position, outcome) = self.inner.submit(&command, &bodies, deadline).await?;
+        let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
         let Outcome::Published { accepted, refused } = &outcome else {
             return Err(unexpected(&outcome));
         };
@@ -117,7 +117,15 @@ impl Broker {
             if Instant::now() >= deadline {
                 return Err(not_proposed());
             }
-            let mut reader = Reader::new(&self.inner, queue, filter, from, CALL_LOOKS, deadline);
+            let mut reader = Reader::new(
+                self.replica(),
+                self.browsed(),
+                queue,
+                filter,
+                from,
+                CALL_LOOKS,
+                deadline,
+            );
             if let Some(Found::Fits(letter)) = reader.next().await {
                 found.push(letter);
             }

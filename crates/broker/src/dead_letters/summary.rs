@@ -7,10 +7,9 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
-use crate::consuming::receive::half_way;
 use crate::contents::filter::MessageFilter;
-use crate::contents::peek::PeekFilter;
-use crate::contents::reader::{CALL_LOOKS, Found, Reader};
+use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
+use crate::runtime::half_way;
 
 /// Groups that one part has room for: any answer does for so many.
 const GROUPS_MAX: usize = 8_000;
@@ -71,7 +70,8 @@ impl Broker {
             dead_letters_only: true,
         };
         let mut reader = Reader::new(
-            &self.inner,
+            self.replica(),
+            self.browsed(),
             queue,
             letters,
             from,

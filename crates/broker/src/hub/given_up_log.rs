@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ticketrail_core::{DeadLetter, DeathReason, GivenUp, QueueId, State};
+use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::sync::Notify;
 
-use crate::broker::Inner;
+use super::Hub;
 
 /// What is given up so soon after the first message is told with it.
 const GATHER: Duration = Duration::from_secs(1);
@@ -138,15 +139,15 @@ impl Named {
 }
 
 /// Tells it again and again.
-pub(crate) async fn tell(inner: Arc<Inner>) {
-    let notes = inner.hub.given_up();
+pub(crate) async fn tell(hub: Arc<Hub>, replica: Replica, leadership: Watcher<Leadership>) {
+    let notes = hub.given_up();
     loop {
         notes.came.notified().await;
         tokio::time::sleep(GATHER).await;
         let noted = notes.take();
-        let leads = inner.leadership.borrow().is_leader;
+        let leads = leadership.borrow().is_leader;
         for ((queue, cause, fate), note) in noted.into_iter().filter(|_| leads) {
-            let named = inner.replica.with_state(|state| Named::of(state, queue));
+            let named = replica.with_state(|state| Named::of(state, queue));
             if let Some(named) = named.filter(|named| !named.is_on_its_way(fate)) {
                 tell_one(&named, cause, fate, &note);
             }

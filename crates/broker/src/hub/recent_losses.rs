@@ -8,8 +8,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{DeathReason, Event, GivenUp, QueueId, State, WallTime};
 
-use crate::broker::Broker;
-
 const MINUTE_MS: u64 = 60_000;
 /// So many whole minutes count beside the present one.
 const MINUTES: u64 = 15;
@@ -87,6 +85,11 @@ impl RecentLosses {
         self.lock().unroutable = Some(state.unroutable());
     }
 
+    /// The losses of the quarter of an hour before `now`.
+    pub(crate) fn at(&self, now: WallTime) -> Losses {
+        self.lock().at(now)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Noted> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -126,15 +129,6 @@ impl Noted {
 
 fn first_minute(now: WallTime) -> u64 {
     (now.0 / MINUTE_MS).saturating_sub(MINUTES)
-}
-
-impl Broker {
-    /// What was lost in the last 15 minutes, by the entries that this process has applied.
-    #[must_use]
-    pub fn recent_losses(&self) -> Losses {
-        let now = WallTime(self.wall_now_ms());
-        self.inner.hub.losses().lock().at(now)
-    }
 }
 
 #[cfg(test)]

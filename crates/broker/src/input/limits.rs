@@ -3,8 +3,6 @@
 
 use ticketrail_core::limits as core;
 
-use crate::consuming::settle::SETTLE_MESSAGES_MAX;
-
 /// Body of a message, where the configuration does not say.
 pub const BODY_BYTES_DEFAULT: usize = 1 << 20;
 /// Messages of a batch, where the configuration does not say.
@@ -57,5 +55,4 @@ pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
 const _: () = {
     assert!(BODY_BYTES_DEFAULT <= BATCH_BYTES_DEFAULT);
     assert!(HEADER_KEY_BYTES_MAX + HEADER_VALUE_BYTES_MAX <= HEADERS_BYTES_MAX);
-    assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
 };

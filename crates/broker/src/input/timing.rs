@@ -7,8 +7,6 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use super::check::{millis, wall_time};
-use super::message::NewMessage;
-use crate::broker::Broker;
 
 /// What the properties of a message say, with paths from the message on.
 pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Problem> {
@@ -40,20 +38,8 @@ pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Prob
     })
 }
 
-impl Broker {
-    /// Refuses a message for a time that is too far away. What time it is only the cluster knows.
-    ///
-    /// # Errors
-    /// `message.properties.deliver_at` is over a year ahead.
-    pub(crate) fn check_deliver_at(&self, message: &NewMessage) -> Result<(), Problem> {
-        match message.timing.deliver_at {
-            None => Ok(()),
-            Some(at) => check_ahead(at, WallTime(self.wall_now_ms())),
-        }
-    }
-}
-
-fn check_ahead(at: WallTime, now: WallTime) -> Result<(), Problem> {
+/// Refuses a time that is too far ahead of `now`.
+pub(crate) fn check_ahead(at: WallTime, now: WallTime) -> Result<(), Problem> {
     if at <= now.plus_ms(DELAY_MS_MAX) {
         return Ok(());
     }

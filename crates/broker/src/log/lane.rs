@@ -157,6 +157,21 @@ impl<T> Intake<T> {
     }
 }
 
+/// One for each lane.
+pub(crate) struct PerLane<T> {
+    pub(super) reserved: T,
+    pub(super) publish: T,
+}
+
+impl<T> PerLane<T> {
+    pub(crate) fn of(&self, lane: Lane) -> &T {
+        match lane {
+            Lane::Reserved => &self.reserved,
+            Lane::Publish => &self.publish,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

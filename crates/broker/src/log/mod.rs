@@ -1,8 +1,204 @@
-//! The way of a command to the log.
+//! The way of a command to the replicated log, and of its outcome back to the call.
+//!
+//! A call encodes its command with an *origin* (this node, this boot, a number) and waits in the hub under that number (`submit`). The `route`
+//! task hands the command to whoever leads, and the leader's `proposer` puts it into an entry. Every node applies the committed entry, and
+//! the hub completes the call. So an answer always comes from this node's own applied state. A command whose term ended without it is known
+//! to be lost, and is tried again.
+//!
+//! Start at [`Log::submit`].
 
 pub(crate) mod clock;
 pub(crate) mod lane;
+pub(crate) mod peers;
 pub(crate) mod proposer;
 pub(crate) mod route;
 pub(crate) mod submit;
 pub(crate) mod suggestions;
+mod version;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_core::NodeId;
+use ticketrail_proto::error::Problem;
+use ticketrail_raft::{Leadership, Replica, Watcher};
+use tokio::time::Instant;
+
+use self::lane::{Intake, Lane, LaneSenders, PerLane, lanes};
+use self::peers::Peers;
+use self::proposer::{Proposal, Proposer};
+use self::route::{Forward, Link, LinkError, Outgoing, Route};
+use self::submit::not_proposed;
+use self::suggestions::Suggestions;
+use crate::hub::Hub;
+use crate::overload::{AdmissionConfig, Budget};
+
+/// Commands that may wait for a route task.
+const ROUTE_COMMANDS_MAX: usize = 4_096;
+/// Batches that may wait for the proposer task, per lane.
+const PROPOSALS_MAX: usize = 64;
+/// Batches that other nodes forwarded and that may wait for the proposer task, per lane.
+const FORWARDED_MAX: usize = 256;
+/// Bytes of commands that other nodes forwarded and that may wait for the proposer task, per lane.
+const FORWARDED_BYTES_MAX: u32 = 32 << 20;
+
+/// The replicated log as this node uses it: commands are submitted to it, and the state that it has led to is read.
+pub(crate) struct Log {
+    pub(crate) hub: Arc<Hub>,
+    pub(crate) replica: Replica,
+    pub(crate) leadership: Watcher<Leadership>,
+    pub(crate) peers: Arc<Peers>,
+    routes: LaneSenders<Outgoing>,
+    /// Bytes of commands that wait on this node for their outcome.
+    waiting: PerLane<Budget>,
+    /// To this node's proposer, past the routes.
+    forwarder: LaneSenders<Proposal>,
+    /// Bytes of commands that other nodes forwarded and that wait for the proposer.
+    forwarded: PerLane<Budget>,
+    suggestions: Suggestions,
+    /// The next version of the state machine waits for a member that is away.
+    waited_in_vain: AtomicBool,
+}
+
+impl Log {
+    /// Gives the routes and the proposer to `spawn`, each with its name.
+    pub(crate) fn start(
+        hub: Arc<Hub>,
+        replica: Replica,
+        peers: Arc<Peers>,
+        link: &Arc<dyn Link>,
+        bounds: &AdmissionConfig,
+        mut spawn: impl FnMut(&'static str, BoxFuture<'static, ()>),
+    ) -> Self {
+        let leadership = replica.leadership();
+        let (routes, outgoing) = lanes(ROUTE_COMMANDS_MAX);
+        let (to_proposer, own) = lanes(PROPOSALS_MAX);
+        let (forwarder, forwarded) = lanes(FORWARDED_MAX);
+        // A route of its own for each lane: publishes that wait hold nothing else up.
+        let (reserved, publishes) = outgoing.apart();
+        for (lane, commands) in [(Lane::Reserved, reserved), (Lane::Publish, publishes)] {
+            let route = Route {
+                hub: Arc::clone(&hub),
+                leadership: leadership.clone(),
+                proposer: to_proposer.of(lane).clone(),
+                link: Arc::clone(link),
+            };
+            spawn("route", route.run(commands).boxed());
+        }
+        let proposer = Proposer {
+            hub: Arc::clone(&hub),
+            replica: replica.clone(),
+            leadership: leadership.clone(),
+            peers: Arc::clone(&peers),
+        };
+        spawn(
+            "proposer",
+            proposer.run(Intake::new(own, forwarded)).boxed(),
+        );
+        Self {
+            hub,
+            replica,
+            leadership,
+            peers,
+            routes,
+            waiting: PerLane {
+                reserved: Budget::new(bounds.reserved_bytes_max),
+                publish: Budget::new(bounds.publish_bytes_max),
+            },
+            forwarder,
+            forwarded: PerLane {
+                reserved: Budget::new(FORWARDED_BYTES_MAX),
+                publish: Budget::new(FORWARDED_BYTES_MAX),
+            },
+            suggestions: Suggestions::default(),
+            waited_in_vain: AtomicBool::new(false),
+        }
+    }
+
+    /// This node.
+    pub(crate) fn node(&self) -> NodeId {
+        self.hub.owner().node
+    }
+
+    /// Since when whoever leads does.
+    pub(crate) fn led_for(&self) -> Duration {
+        let since = self.leadership.borrow().since;
+        self.replica.now().saturating_sub(since)
+    }
+
+    /// Bytes of commands that wait on this node for their outcome.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        let used = self.waiting.reserved.used() + self.waiting.publish.used();
+        usize::try_from(used).unwrap_or(usize::MAX)
+    }
+
+    /// Whether the first entry of the cluster is applied here.
+    pub(crate) fn is_founded(&self) -> bool {
+        let replica = &self.replica;
+        replica.with_state(|state| state.cluster_id().is_some())
+    }
+
+    /// A linearizable read: what was confirmed before it was called is applied here.
+    pub(crate) async fn read_barrier(&self, deadline: Instant) -> Result<(), Problem> {
+        loop {
+            match tokio::time::timeout_at(deadline, self.replica.read_index()).await {
+                Ok(Ok(())) if self.is_founded() => return Ok(()),
+                // The first moments of a new cluster, in which not even the default namespace is there.
+                Ok(Ok(())) => self.before_again(deadline).await?,
+                Ok(Err(error)) => {
+                    tracing::debug!(%error, "read index not had yet");
+                    self.before_again(deadline).await?;
+                }
+                Err(_) => return Err(not_proposed()),
+            }
+        }
+    }
+
+    /// Takes commands that another node forwarded, to be proposed in `term` or never.
+    pub(crate) fn accept_forward(&self, forward: Forward) -> Result<(), LinkError> {
+        let lead = *self.leadership.borrow();
+        if !lead.is_leader || lead.term != forward.term {
+            return Err(LinkError::NotTaken);
+        }
+        // Once committed a command must decode on every node, or it stops them all.
+        let lane = lane_of(&forward.commands).map_err(|error| {
+            tracing::error!(%error, "a forwarded command does not decode and was not proposed");
+            LinkError::NotTaken
+        })?;
+        let bytes = forward.commands.iter().map(bytes::Bytes::len).sum();
+        let share = self.forwarded.of(lane).try_take(bytes);
+        let proposal = Proposal {
+            forward,
+            _share: Some(share.ok_or(LinkError::NotTaken)?),
+        };
+        self.forwarder
+            .of(lane)
+            .try_send(proposal)
+            .map_err(|_| LinkError::NotTaken)
+    }
+
+    /// Hands commands to this node's own proposer, and does not wait for their outcome.
+    pub(crate) async fn propose_here(&self, forward: Forward) {
+        let proposal = Proposal {
+            forward,
+            _share: None,
+        };
+        // An error: this node stops.
+        let _ = self.forwarder.of(Lane::Reserved).send(proposal).await;
+    }
+}
+
+/// The lane of a forwarded batch; a route forwards only commands of one.
+fn lane_of(commands: &[bytes::Bytes]) -> Result<Lane, ticketrail_proto::stored::DecodeError> {
+    let mut lane = Lane::Reserved;
+    for command in commands {
+        let stored = ticketrail_proto::stored::decode_command(command.clone())?;
+        if Lane::of(&stored.command) == Lane::Publish {
+            lane = Lane::Publish;
+        }
+    }
+    Ok(lane)
+}

@@ -26,8 +26,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::clock::{LeaseClock, WallClock};
 use super::lane::Intake;
+use super::peers::Peers;
 use super::route::{Forward, Urgency};
-use crate::cluster::lost_nodes::Peers;
 use crate::hub::Hub;
 use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;

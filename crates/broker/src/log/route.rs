@@ -32,7 +32,7 @@ pub trait Link: Send + Sync + 'static {
         forward: Forward,
     ) -> BoxFuture<'static, Result<(), LinkError>>;
 
-    /// Tries the way to `leader`, for two seconds at most, and changes nothing. `Ok`: its [`crate::Broker::overdue_entries`] of this node.
+    /// Tries the way to `leader`, for two seconds at most, and changes nothing. `Ok`: its `Broker::overdue_entries` of this node.
     /// Else why it was not reached.
     fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>>;
 }
@@ -51,7 +51,7 @@ pub struct Forward {
 /// How soon a command goes to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// It may wait a moment ([`crate::ACKS_HELD_MAX`]) for an entry that is made anyway: it holds no delivery up.
+    /// It may wait a moment (`ACKS_HELD_MAX`) for an entry that is made anyway: it holds no delivery up.
     WithOthers,
     /// At once.
     Now,

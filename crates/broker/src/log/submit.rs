@@ -9,9 +9,9 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Origin};
 use tokio::time::Instant;
 
+use super::Log;
 use super::lane::Lane;
 use super::route::{Outgoing, Urgency};
-use crate::broker::Inner;
 use crate::hub::{Answer, AppliedCommand};
 
 /// Pause before a command that is known to be lost is proposed again, unless a leader shows up
@@ -28,7 +28,7 @@ pub(crate) enum Attempt {
     Lost,
 }
 
-impl Inner {
+impl Log {
     /// Gets a command into the log and its outcome, through any number of leaders, until
     /// `deadline`. A command is proposed again only when it is known that it did not get in, so
     /// it takes effect at most once. `messages`: the bytes of a publish.
@@ -136,7 +136,7 @@ impl Inner {
             Ok(answer)
         };
         let guard = GiveUp {
-            inner: self,
+            log: self,
             correlation,
         };
         match tokio::time::timeout_at(deadline, waiting).await {
@@ -166,19 +166,19 @@ fn finds_itself(command: &Command) -> bool {
 
 /// Takes the waiter out also when the call is dropped in the middle.
 struct GiveUp<'a> {
-    inner: &'a Inner,
+    log: &'a Log,
     correlation: u64,
 }
 
 impl GiveUp<'_> {
     fn give_up(&self) -> bool {
-        self.inner.hub.give_up(self.correlation)
+        self.log.hub.give_up(self.correlation)
     }
 }
 
 impl Drop for GiveUp<'_> {
     fn drop(&mut self) {
-        self.inner.hub.give_up(self.correlation);
+        self.log.hub.give_up(self.correlation);
     }
 }
 
@@ -201,4 +201,13 @@ pub(crate) fn stopped() -> Problem {
         "this node is stopping; whether the request was committed is not known; repeat it on another node with the same request id, producer sequence or attempt id",
     )
     .retry_after(RETRY_AFTER)
+}
+
+/// An outcome of another command's kind: a broken invariant of ours.
+pub(crate) fn unexpected(outcome: &Outcome) -> Problem {
+    tracing::error!(?outcome, "an outcome does not fit its command");
+    Problem::new(
+        Reason::Internal,
+        "the outcome does not fit the request; please report this",
+    )
 }

@@ -7,8 +7,8 @@ use ticketrail_core::Rejection;
 use ticketrail_proto::error::{Problem, nearest_name};
 use tokio::time::Instant;
 
-use crate::broker::{Broker, Inner};
-use crate::topology::namespace_or_default;
+use super::Log;
+use crate::input::namespace::namespace_or_default;
 
 /// Names that are compared for one look, twice: the first ones of the namespace, and those from the same letter on.
 const NAMES_MAX: usize = 1_000;
@@ -81,7 +81,7 @@ impl Suggestions {
     }
 }
 
-impl Inner {
+impl Log {
     /// Why an item of a publish was refused, in a client's words.
     pub(crate) fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
         match rejection {
@@ -108,6 +108,19 @@ impl Inner {
                 Problem::exchange_not_found(namespace, exchange, nearest.as_deref())
             }
             other => Problem::from(other),
+        }
+    }
+
+    /// What is missing: the queue, or its namespace already.
+    pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
+        let namespace = namespace_or_default(namespace);
+        let known = self
+            .replica
+            .with_state(|state| state.namespaces().any(|name| name == namespace));
+        if known {
+            Problem::queue_not_found(namespace, queue)
+        } else {
+            Problem::namespace_not_found(namespace)
         }
     }
 
@@ -139,14 +152,6 @@ impl Inner {
         // One of this name was made since.
         let others = names.iter().filter(|name| *name != wanted);
         nearest_name(wanted, others.map(String::as_str)).map(str::to_owned)
-    }
-}
-
-impl Broker {
-    /// Why an item of a publish to this namespace was refused, in a client's words.
-    #[must_use]
-    pub fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
-        self.inner.refusal(namespace, rejection)
     }
 }
 

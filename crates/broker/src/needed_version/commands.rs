@@ -21,7 +21,7 @@ const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// A table: one command a line.
 #[rustfmt::skip]
-pub(super) fn of_command(command: &Command) -> Needs {
+pub(crate) fn of_command(command: &Command) -> Needs {
     match command {
         Command::Bootstrap(Bootstrap { cluster_id: _, hash_seed: _ })
         | Command::SetVersion(SetVersion { version: _ })
@@ -32,7 +32,7 @@ pub(super) fn of_command(command: &Command) -> Needs {
         | Command::PurgeQueue(PurgeQueue { namespace: _, queue: _, include_delayed: _, include_parked: _, rest: _ })
         // Version 1 does not remember the `client`.
         | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _ })
-        // `crate::consuming::consume` sets `in_order` from version 2 on.
+        // `consuming/consume.rs` sets `in_order` from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })
@@ -56,7 +56,7 @@ pub(super) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
-        // `crate::consuming::settle` names the `session` from version 2 on.
+        // `consuming/settle.rs` names the `session` from version 2 on.
         Command::Settle(Settle { session: _, ranges }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue: _, holder }) => ENDING_LEASES.and(each(holder, kinds::holder)),
 
@@ -108,7 +108,7 @@ fn of_run(run: &PublishRun) -> Needs {
     of_message(exchange, *priority, timing)
 }
 
-pub(super) fn of_message(exchange: &str, priority: u8, timing: &Timing) -> Needs {
+pub(crate) fn of_message(exchange: &str, priority: u8, timing: &Timing) -> Needs {
     let Timing {
         ttl_ms,
         delay_ms,

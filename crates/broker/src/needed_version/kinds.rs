@@ -55,7 +55,7 @@ pub(super) fn dead_letter_target(target: &DeadLetter) -> Needs {
     since(DEAD_LETTERS, "`settings.dead_letter.exchange`").when(target.to_queue().is_none())
 }
 
-pub(super) fn settlement(kind: SettleKind) -> Needs {
+pub(crate) fn settlement(kind: SettleKind) -> Needs {
     match kind {
         SettleKind::Ack
         | SettleKind::Nack { delay_ms: _ }

@@ -5,18 +5,18 @@ use ticketrail_proto::error::Problem;
 
 /// The versions of the state machine that a command needs. Its newest part decides, in whatever order the parts are named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Needs {
+pub(crate) struct Needs {
     /// The command is refused before this version.
-    pub(super) required: u32,
+    pub(crate) required: u32,
     /// The part that requires it, in a client's words.
     pub(super) what: &'static str,
     /// The command waits a moment for this version, which is at least the required one.
-    pub(super) preferred: u32,
+    pub(crate) preferred: u32,
 }
 
 impl Needs {
     /// Every release understands it.
-    pub(super) const NOTHING: Self = since(RELEASE_0_1_0, "");
+    pub(crate) const NOTHING: Self = since(RELEASE_0_1_0, "");
 
     /// It may go before `version`, and then means what the release before made of it.
     pub(super) const fn prefers(version: u32) -> Self {
@@ -44,7 +44,7 @@ impl Needs {
     }
 
     /// Refuses by name what a cluster of this version does not understand.
-    pub(super) fn check(self, version: u32) -> Result<(), Problem> {
+    pub(crate) fn check(self, version: u32) -> Result<(), Problem> {
         match self.required <= version {
             true => Ok(()),
             false => Err(Problem::being_upgraded(self.what)),

@@ -180,14 +180,6 @@ fn what_it_does_not_know_is_named() {
 }
 
 #[test]
-fn most_of_the_time_is_left_for_the_command() {
-    let now = Instant::now();
-    let waits = |left_ms| wait_until(now, now + Duration::from_millis(left_ms)) - now;
-    assert_eq!(waits(400), Duration::from_millis(100));
-    assert_eq!(waits(30_000), WAIT_MAX);
-}
-
-#[test]
 fn what_is_left_open_waits_a_moment_and_is_never_refused() {
     assert_eq!(word(create(QueueSettings::default())), None);
     let to_default = QueueChanges {

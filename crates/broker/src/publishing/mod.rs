@@ -1,4 +1,8 @@
-//! Publishing.
+//! Publishing: a batch in one call (`publish`), or message by message on a stream (`publish_stream`). `producers` opens the idempotent producers
+//! that both may use.
+//!
+//! Start at `publish`, which also makes the command for the stream.
 
+pub(crate) mod producers;
 pub(crate) mod publish;
 pub(crate) mod publish_stream;

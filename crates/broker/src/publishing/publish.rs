@@ -7,15 +7,17 @@ use bytes::Bytes;
 use ticketrail_core::command::{MessageAt, ProducerSequence, Publish, PublishRequest, PublishRun};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
 use ticketrail_core::version::LASTING_NAMES;
-use ticketrail_core::{Command, Outcome, Position, ProducerId};
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_core::{Command, Outcome, Position, ProducerId, WallTime};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
 use tokio::time::{Instant, timeout_at};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::broker::{Broker, Inner};
+use crate::broker::Broker;
 use crate::input::message::NewMessage;
-use crate::topology::namespace_or_default;
+use crate::input::namespace::namespace_or_default;
+use crate::input::timing::check_ahead;
+use crate::log::submit::unexpected;
 
 /// An open idempotent producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +67,7 @@ impl Broker {
         messages: Vec<NewMessage>,
         deadline: Instant,
     ) -> Result<Published, Problem> {
-        self.inner.admission.check_publish()?;
+        self.admission().check_publish()?;
         for (place, message) in messages.iter().enumerate() {
             let checked = self.check_deliver_at(message);
             checked.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
@@ -74,19 +76,19 @@ impl Broker {
             known_by,
             atomic: true,
             takes: None,
-            state_version: self.inner.state_version(),
+            state_version: self.log().state_version(),
         };
         let (command, bodies) = command(namespace, atomic, messages);
         let mut turn_by = None;
         loop {
-            let (position, outcome) = self.inner.submit(&command, &bodies, deadline).await?;
+            let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
             let published = published(position, outcome)?;
             let is_again = match known_by {
                 Some(KnownBy::Sequence(producer, first)) if published.is_ahead_of(first) => {
                     // From the refusal on: batches overtake each other where an election came before it.
                     let until = Instant::now() + TURN_WAIT_MAX;
                     let until = *turn_by.get_or_insert(deadline.min(until));
-                    let turn = self.inner.await_turn(producer, first);
+                    let turn = self.await_turn(producer, first);
                     timeout_at(until, turn).await.is_ok()
                 }
                 _ => false,
@@ -94,6 +96,39 @@ impl Broker {
             if !is_again {
                 return Ok(published);
             }
+        }
+    }
+
+    /// Why an item of a publish to this namespace was refused, in a client's words.
+    #[must_use]
+    pub fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
+        self.log().refusal(namespace, rejection)
+    }
+
+    /// Refuses a message for a time that is too far away. What time it is only the cluster knows.
+    ///
+    /// # Errors
+    /// `message.properties.deliver_at` is over a year ahead.
+    pub(crate) fn check_deliver_at(&self, message: &NewMessage) -> Result<(), Problem> {
+        match message.timing.deliver_at {
+            None => Ok(()),
+            Some(at) => check_ahead(at, WallTime(self.wall_now_ms())),
+        }
+    }
+
+    /// Resolves when a producer's messages before `first_sequence` are stored, as far as this node knows. It looks now and then, and not at
+    /// each entry: a thousand batches may wait behind one that is refused.
+    async fn await_turn(&self, producer: Producer, first_sequence: u64) {
+        let mut pause = TURN_LOOKS.0;
+        loop {
+            let last = self
+                .replica()
+                .with_state(|state| state.last_sequence(producer.id));
+            if last.is_none_or(|last| last.saturating_add(1) >= first_sequence) {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+            pause = TURN_LOOKS.1.min(2 * pause);
         }
     }
 }
@@ -104,24 +139,6 @@ impl Published {
         let mut own = self.refused.iter().map(|item| &item.rejection);
         let mut own = own.by_ref().filter(|why| **why != Rejection::BatchRefused);
         matches!(own.next(), Some(Rejection::OutOfSequence { expected }) if *expected < first_sequence)
-    }
-}
-
-impl Inner {
-    /// Resolves when a producer's messages before `first_sequence` are stored, as far as this node knows. It looks now and then, and not at
-    /// each entry: a thousand batches may wait behind one that is refused.
-    async fn await_turn(&self, producer: Producer, first_sequence: u64) {
-        let mut pause = TURN_LOOKS.0;
-        loop {
-            let last = self
-                .replica
-                .with_state(|state| state.last_sequence(producer.id));
-            if last.is_none_or(|last| last.saturating_add(1) >= first_sequence) {
-                return;
-            }
-            tokio::time::sleep(pause).await;
-            pause = TURN_LOOKS.1.min(2 * pause);
-        }
     }
 }
 
@@ -282,15 +299,6 @@ pub(crate) fn published(position: Position, outcome: Outcome) -> Result<Publishe
         }),
         other => Err(unexpected(&other)),
     }
-}
-
-/// An outcome of another command's kind: a broken invariant of ours.
-pub(crate) fn unexpected(outcome: &Outcome) -> Problem {
-    tracing::error!(?outcome, "an outcome does not fit its command");
-    Problem::new(
-        Reason::Internal,
-        "the outcome does not fit the request; please report this",
-    )
 }
 
 #[cfg(test)]

@@ -16,8 +16,9 @@ use tokio::task::unconstrained;
 use tokio::time::Instant;
 
 use super::publish::{self, KnownBy, Producer, Published, Publishing};
-use crate::broker::{Broker, Inner};
+use crate::broker::Broker;
 use crate::input::message::NewMessage;
+use crate::log::Log;
 use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
 use crate::runtime::in_flight::InFlight;
@@ -34,7 +35,7 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 /// A publishing stream. It has no task: what was sent moves while [`Self::next`] is waited for. Dropping
 /// it ends it; what was sent may still be stored.
 pub struct PublishStream {
-    inner: Arc<Inner>,
+    log: Arc<Log>,
     namespace: String,
     producer: Option<Producer>,
     /// Number of the window's first frame.
@@ -88,7 +89,7 @@ impl Broker {
     #[must_use]
     pub fn publish_stream(&self, namespace: &str, producer: Option<Producer>) -> PublishStream {
         PublishStream {
-            inner: Arc::clone(&self.inner),
+            log: Arc::clone(self.log()),
             namespace: namespace.to_owned(),
             producer,
             first_id: 0,
@@ -98,6 +99,15 @@ impl Broker {
             recovering: false,
             pause: None,
         }
+    }
+
+    /// A message of a stream, if all nodes understand what it uses. A stream does not wait for that: what follows on it would overtake.
+    ///
+    /// # Errors
+    /// `NOT_YET`: the cluster is being upgraded. It is to be delivered at a time that is too far away.
+    pub fn understood(&self, message: NewMessage) -> Result<NewMessage, Problem> {
+        self.check_deliver_at(&message)?;
+        self.log().check_message(&message).map(|()| message)
     }
 }
 
@@ -111,11 +121,11 @@ impl PublishStream {
             known_by: producer.map(|producer| KnownBy::Sequence(producer, first_sequence)),
             atomic: false,
             takes: None,
-            state_version: self.inner.state_version(),
+            state_version: self.log.state_version(),
         };
         let (command, bodies) = publish::command(&self.namespace, publishing, messages);
         let frame = Arc::new(Frame { command, bodies });
-        let state = match self.inner.check_command(&frame.command) {
+        let state = match self.log.check_command(&frame.command) {
             Err(problem) => FrameState::Done(Err(problem)),
             // It goes with those before it.
             Ok(()) if self.recovering => FrameState::Lost,
@@ -154,11 +164,11 @@ impl PublishStream {
     /// Why one of its messages was refused, in a client's words.
     #[must_use]
     pub fn refusal(&self, rejection: &Rejection) -> Problem {
-        self.inner.refusal(&self.namespace, rejection)
+        self.log.refusal(&self.namespace, rejection)
     }
 
     fn attempt(&self, id: u64, frame: &Arc<Frame>) {
-        let (inner, frame) = (Arc::clone(&self.inner), Arc::clone(frame));
+        let (log, frame) = (Arc::clone(&self.log), Arc::clone(frame));
         let at_most = match self.producer {
             Some(_) => ATTEMPT_IDEMPOTENT_MAX,
             None => ATTEMPT_MAX,
@@ -166,7 +176,7 @@ impl PublishStream {
         // Not limited by the task's budget, which would let those that begin together overtake each other.
         self.attempts.push(unconstrained(async move {
             let deadline = Instant::now() + at_most;
-            let attempt = inner.attempt(&frame.command, &frame.bodies, Urgency::Now, deadline);
+            let attempt = log.attempt(&frame.command, &frame.bodies, Urgency::Now, deadline);
             (id, attempt.await)
         }));
     }
@@ -187,7 +197,7 @@ impl PublishStream {
             .and_then(|place| usize::try_from(place).ok());
         if let Some(sent) = place.and_then(|place| self.window.get_mut(place)) {
             if let FrameState::Done(Ok(_)) = &state {
-                let counts = self.inner.hub.counts();
+                let counts = self.log.hub.counts();
                 counts.note_confirm(&sent.frame.command, sent.since);
             }
             self.recovering |= matches!(state, FrameState::Lost);
@@ -197,12 +207,12 @@ impl PublishStream {
 
     /// The pause before what is lost goes again. Cancel safe: it goes on where it was.
     async fn before_again(&mut self) {
-        let inner = &self.inner;
+        let log = &self.log;
         let pause = self.pause.get_or_insert_with(|| {
-            let inner = Arc::clone(inner);
+            let log = Arc::clone(log);
             Box::pin(async move {
                 // Either way out of it the frames are tried again: the stream lives on.
-                let _ = inner.before_again(Instant::now() + ATTEMPT_MAX).await;
+                let _ = log.before_again(Instant::now() + ATTEMPT_MAX).await;
             })
         });
         pause.await;

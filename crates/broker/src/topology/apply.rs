@@ -13,9 +13,10 @@ use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
 use super::planned_change::Step;
-use super::{namespace_or_default, trial};
+use super::trial;
 use crate::broker::Broker;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_PARTS_MAX};
+use crate::input::namespace::namespace_or_default;
 use crate::log::submit::RETRY_AFTER;
 
 /// Steps that are on their way to the log together.
@@ -71,7 +72,7 @@ impl Broker {
             check_empty(&steps)?;
         }
         for command in steps.iter().flat_map(Step::commands) {
-            self.inner.await_version(command, deadline).await?;
+            self.log().await_version(command, deadline).await?;
         }
         if !options.validate_only {
             self.take_steps(&steps, deadline).await?;

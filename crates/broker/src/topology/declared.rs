@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use super::changes::Subject;
 use super::exchanges::has_room;
-use super::namespace_or_default;
 use crate::broker::Broker;
 use crate::input::limits::{BINDINGS_ROOM, TOPOLOGY_PARTS_MAX};
+use crate::input::namespace::namespace_or_default;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

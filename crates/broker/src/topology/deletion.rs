@@ -4,8 +4,9 @@ use ticketrail_core::{Command, Outcome};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use super::{DeletedQueue, Written};
+use super::queues::DeletedQueue;
 use crate::broker::Broker;
+use crate::broker::state::Written;
 use crate::log::submit::RETRY_AFTER;
 
 impl Broker {
@@ -29,7 +30,7 @@ impl Broker {
                         .empty_queue(&delete.namespace, &delete.queue, deadline)
                         .await?;
                 }
-                self.inner.submit(command, &[], deadline).await
+                self.log().submit(command, &[], deadline).await
             };
             let (position, outcome) = match part.await {
                 Err(problem) if has_begun => return Err(in_part(problem, gone)),

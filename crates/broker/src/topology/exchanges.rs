@@ -11,9 +11,10 @@ use ticketrail_core::{
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::{Written, done, namespace_or_default};
 use crate::broker::Broker;
+use crate::broker::state::{Written, done};
 use crate::input::limits::ANSWER_BYTES_MAX;
+use crate::input::namespace::namespace_or_default;
 
 /// What a binding takes of the room for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
 const ROOM_BYTES: usize = 1_024;
@@ -109,7 +110,7 @@ impl Broker {
             Ok(view.map(|view| read(state, view)))
         });
         let found: Result<Option<T>, Rejection> = found.await?;
-        let found = found.map_err(|rejection| self.inner.problem(&rejection))?;
+        let found = found.map_err(|rejection| self.log().problem(&rejection))?;
         found.ok_or_else(|| Problem::exchange_not_found(namespace, exchange, None))
     }
 
@@ -174,7 +175,7 @@ impl Broker {
             Ok(labelled.collect())
         });
         let listed: Result<_, Rejection> = listed.await?;
-        listed.map_err(|rejection| self.inner.problem(&rejection))
+        listed.map_err(|rejection| self.log().problem(&rejection))
     }
 
     /// Whether something is so for everybody, and not only as far as this node knows.
@@ -186,7 +187,7 @@ impl Broker {
         if !self.replica().with_state(&look) {
             return Ok(false);
         }
-        self.inner.read_barrier(deadline).await?;
+        self.log().read_barrier(deadline).await?;
         Ok(self.replica().with_state(&look))
     }
 }

@@ -12,9 +12,9 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::exchanges::has_room;
-use super::namespace_or_default;
 use super::nearest_binding::nearest_binding;
 use crate::broker::Broker;
+use crate::input::namespace::namespace_or_default;
 use crate::log::suggestions::Named;
 
 /// Room for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
@@ -53,10 +53,10 @@ impl Broker {
             Ok((route, candidates))
         });
         let read: Result<_, Rejection> = read.await?;
-        let (route, candidates) = read.map_err(|rejection| self.inner.problem(&rejection))?;
+        let (route, candidates) = read.map_err(|rejection| self.log().problem(&rejection))?;
         let nearest = match exchange {
             "" if route.queue_count == 0 && !routing_key.is_empty() => {
-                let queue = self.inner.nearest(Named::Queue, namespace, routing_key);
+                let queue = self.log().nearest(Named::Queue, namespace, routing_key);
                 queue.map(by_default)
             }
             _ => nearest_binding(candidates, routing_key, headers),

@@ -5,8 +5,9 @@ use ticketrail_core::{Command, Labelled, Labels, Outcome, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::{Written, done, namespace_or_default};
 use crate::broker::Broker;
+use crate::broker::state::{Written, done};
+use crate::input::namespace::namespace_or_default;
 
 impl Broker {
     /// Makes a namespace, queue, exchange or binding, or finds it made, and sets these labels on it in the same step. Tells whether it was
@@ -97,8 +98,8 @@ impl Broker {
         });
         let position = if only_reads {
             // Clients find out by this whether all nodes know labels.
-            self.inner.await_version(&command, deadline).await?;
-            self.inner.read_barrier(deadline).await?;
+            self.log().await_version(&command, deadline).await?;
+            self.log().read_barrier(deadline).await?;
             None
         } else {
             self.write(command, deadline, done).await?.position
@@ -106,7 +107,7 @@ impl Broker {
         let found = self
             .replica()
             .with_state(|state| state.labels_by_name(namespace, &subject));
-        let value = found.map_err(|rejection| self.inner.problem(&rejection))?;
+        let value = found.map_err(|rejection| self.log().problem(&rejection))?;
         Ok(Written { position, value })
     }
 }

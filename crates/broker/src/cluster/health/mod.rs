@@ -1,6 +1,6 @@
 //! Whether a node is well: it holds what was confirmed and goes on getting it, so that another node may stop now.
 //!
-//! [`Broker::health`] is the one place that decides it, and [`Unwell`] the one that words it. Hearing a leader is not enough: a node
+//! [`Cluster::health`] is the one place that decides it, and [`Unwell`] the one that words it. Hearing a leader is not enough: a node
 //! also compares how far it is with what was due a while ago (`progress`), and tries its way to the leader (`reach`).
 
 mod progress;
@@ -20,8 +20,8 @@ use self::progress::Progress;
 use self::reach::Reach;
 pub(crate) use self::reach::try_the_leader;
 pub use self::unwell::Unwell;
-use crate::broker::{Broker, Inner};
-use crate::cluster::members::silence;
+use super::Cluster;
+use crate::log::peers::silence;
 
 /// A node looks at itself so often.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -41,34 +41,6 @@ pub struct Health {
     pub serving: bool,
     /// Why it is not well; none where it is.
     pub unwell: Option<Unwell>,
-}
-
-impl Broker {
-    /// How this node is. Asks nobody.
-    #[must_use]
-    pub fn health(&self) -> Health {
-        let status = self.inner.replica.status();
-        self.inner.observed().health(&status)
-    }
-
-    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
-    #[must_use]
-    pub fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
-        self.inner.observed().progress.overdue_of(status, member)
-    }
-
-    /// As the leader: what it finds wrong with another member.
-    #[must_use]
-    pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
-        if !leads(status) || member == status.node_id {
-            return None;
-        }
-        if silence(status.members.get(&member)?, self.inner.led_for()) >= PATIENCE {
-            return Some(Unwell::Silent);
-        }
-        let entries = self.overdue_entries(status, member);
-        (entries > 0).then_some(Unwell::Unacknowledged { entries })
-    }
 }
 
 /// A leader that a majority answered lately, or contact with one.
@@ -124,7 +96,30 @@ impl Observed {
     }
 }
 
-impl Inner {
+impl Cluster {
+    /// How this node is. Asks nobody.
+    pub(crate) fn health(&self) -> Health {
+        let status = self.log.replica.status();
+        self.observed().health(&status)
+    }
+
+    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
+    pub(crate) fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
+        self.observed().progress.overdue_of(status, member)
+    }
+
+    /// As the leader: what it finds wrong with another member.
+    pub(crate) fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
+        if !leads(status) || member == status.node_id {
+            return None;
+        }
+        if silence(status.members.get(&member)?, self.log.led_for()) >= PATIENCE {
+            return Some(Unwell::Silent);
+        }
+        let entries = self.overdue_entries(status, member);
+        (entries > 0).then_some(Unwell::Unacknowledged { entries })
+    }
+
     fn observed(&self) -> MutexGuard<'_, Observed> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -142,13 +137,13 @@ impl Inner {
 }
 
 /// Notes how far this node is, again and again. The log tells once of each trouble that lasts, and of its end.
-pub(crate) async fn watch(inner: Arc<Inner>) {
+pub(crate) async fn watch(cluster: Arc<Cluster>) {
     let (mut told, mut unwell_looks) = (BTreeSet::new(), 0);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        let status = inner.replica.status();
-        inner.observed().progress.note(&status);
-        let Some(unwell) = inner.observed().health(&status).unwell else {
+        let status = cluster.log.replica.status();
+        cluster.observed().progress.note(&status);
+        let Some(unwell) = cluster.observed().health(&status).unwell else {
             if !std::mem::take(&mut told).is_empty() {
                 tracing::info!("this node is well again");
             }

@@ -9,7 +9,7 @@ use ticketrail_raft::Status;
 use tokio::time::{Instant, timeout};
 
 use super::{LOOK_EVERY, PATIENCE, Unwell, has_quorum, leads};
-use crate::broker::Inner;
+use crate::cluster::Cluster;
 use crate::log::route::Link;
 
 /// Pause between two tries.
@@ -94,26 +94,26 @@ impl Reach {
 }
 
 /// Tries the way to whoever leads, until the node stops.
-pub(crate) async fn try_the_leader(inner: Arc<Inner>, link: Arc<dyn Link>) {
-    let mut leadership = inner.leadership.clone();
+pub(crate) async fn try_the_leader(cluster: Arc<Cluster>, link: Arc<dyn Link>) {
+    let mut leadership = cluster.log.leadership.clone();
     loop {
         let leader = leadership.borrow_and_update().leader;
-        let is_heard = has_quorum(&inner.replica.status());
-        let is_open = inner.observed().reach.is_open;
+        let is_heard = has_quorum(&cluster.log.replica.status());
+        let is_open = cluster.observed().reach.is_open;
         match leader {
-            Some(leader) if leader == inner.config.node => inner.observed().reach.reached(0),
+            Some(leader) if leader == cluster.log.node() => cluster.observed().reach.reached(0),
             // A try is a sign of life, and would keep the sessions of a node that hears nothing from going elsewhere.
             Some(leader) if is_heard || !is_open => {
                 let began = Instant::now();
                 match link.reach(leader).await {
-                    Ok(overdue_entries) => inner.observed().reach.reached(overdue_entries),
-                    Err(why) if is_heard => inner.observed().reach.missed(leader, began, why),
+                    Ok(overdue_entries) => cluster.observed().reach.reached(overdue_entries),
+                    Err(why) if is_heard => cluster.observed().reach.missed(leader, began, why),
                     Err(_) => {}
                 }
             }
-            _ => inner.observed().reach.failing = None,
+            _ => cluster.observed().reach.failing = None,
         }
-        let pause = inner.observed().reach.pause();
+        let pause = cluster.observed().reach.pause();
         if let Ok(Err(_)) = timeout(pause, leadership.changed()).await {
             return;
         }

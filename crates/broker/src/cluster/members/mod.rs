@@ -19,10 +19,10 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::{ChangeError, Member, MemberChange, PeerAddress, Status};
 use tokio::time::{Instant, timeout_at};
 
+use super::Cluster;
+use crate::log::peers::silence;
 pub use node_ids::Standing;
 pub(crate) use node_ids::admit_self;
-
-use crate::broker::{Broker, Inner};
 
 /// A learner that lags by more entries than this is not made a voter, a voter not the leader.
 pub const LAG_ENTRIES_MAX: u64 = 2_000;
@@ -68,64 +68,52 @@ pub struct MembersAnswer {
     pub leader: Option<NodeId>,
 }
 
-impl Broker {
+impl Cluster {
     /// Makes a change of the members, as the leader.
-    ///
-    /// # Errors
-    /// `NOT_LEADER` where this node does not lead, or has just handed over because it is the one to
-    /// leave: ask the leader. Else why it was refused.
-    pub async fn change_members(
+    pub(crate) async fn change_members(
         &self,
         request: MembersRequest,
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
-        let inner = &self.inner;
-        if !inner.leadership.borrow().is_leader {
+        if !self.log.leadership.borrow().is_leader {
             return Err(Problem::not_leader(None));
         }
         // A change that was just seen to be made may still be at its last step.
         let until = deadline.min(Instant::now() + HAND_OVER_MAX);
-        let Ok(_alone) = timeout_at(until, inner.changing_members.lock()).await else {
+        let Ok(_alone) = timeout_at(until, self.changing_members.lock()).await else {
             return Err(in_progress());
         };
         // What is decided by the state must see all that was decided before.
-        inner.read_barrier(deadline).await?;
-        if inner.replica.status().changing_voters {
-            inner.step(MemberChange::Finish, deadline).await?;
+        self.log.read_barrier(deadline).await?;
+        if self.log.replica.status().changing_voters {
+            self.step(MemberChange::Finish, deadline).await?;
         }
         let mut answer = match request {
             MembersRequest::Add {
                 node,
                 address,
                 disk,
-            } => inner.add(node, address, disk, deadline).await,
-            MembersRequest::Promote(node) => inner.promote(node, deadline).await,
-            MembersRequest::Demote(node) => inner.demote(node, deadline).await,
-            MembersRequest::Remove(node) => inner.remove(node, deadline).await,
-            MembersRequest::Transfer(to) => inner.transfer(to, deadline).await,
+            } => self.add(node, address, disk, deadline).await,
+            MembersRequest::Promote(node) => self.promote(node, deadline).await,
+            MembersRequest::Demote(node) => self.demote(node, deadline).await,
+            MembersRequest::Remove(node) => self.remove(node, deadline).await,
+            MembersRequest::Transfer(to) => self.transfer(to, deadline).await,
         }?;
-        answer.leader = inner.leadership.borrow().leader;
+        answer.leader = self.log.leadership.borrow().leader;
         Ok(answer)
     }
 
-    /// If this node leads and another voter answers, asks the most complete of them to lead, and waits
-    /// until another one does: who leads now. For a node that stops, which then costs the others no
-    /// election timeout.
-    ///
-    /// # Errors
-    /// None has taken over in time.
-    pub async fn hand_over(&self, deadline: Instant) -> Result<Option<NodeId>, Problem> {
-        if !self.inner.leadership.borrow().is_leader {
+    /// If this node leads and another voter answers, lets the most complete of them lead; who leads then.
+    pub(crate) async fn resign(&self, deadline: Instant) -> Result<Option<NodeId>, Problem> {
+        if !self.log.leadership.borrow().is_leader {
             return Ok(None);
         }
-        match self.inner.hand_over(None, deadline).await {
+        match self.hand_over(None, deadline).await {
             Err(problem) if problem.reason() == Reason::NoMajority => Ok(None),
             handed => handed.map(Some),
         }
     }
-}
 
-impl Inner {
     async fn add(
         &self,
         node: NodeId,
@@ -133,7 +121,7 @@ impl Inner {
         disk: DiskId,
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
-        let members = self.replica.status().members;
+        let members = self.log.replica.status().members;
         // It answers other nodes there, so who is known at that address is there no more: a machine that has a new disk keeps its
         // addresses, and the node that it was is removed when this one votes.
         let taken = members.iter().find(|(other, member)| {
@@ -147,7 +135,8 @@ impl Inner {
             return Err(Problem::invalid_field("client_address", must));
         }
         // For a member, too: that it is still on the disk that it had.
-        self.submit(&Command::AdmitNode(AdmitNode { node, disk }), &[], deadline)
+        self.log
+            .submit(&Command::AdmitNode(AdmitNode { node, disk }), &[], deadline)
             .await?;
         match members.get(&node) {
             Some(member) if member.address == address => return Ok(unchanged()),
@@ -167,12 +156,12 @@ impl Inner {
 
     /// Whether a member does not answer this leader.
     fn is_away(&self, node: NodeId, member: &Member) -> bool {
-        let led_for = self.led_for();
-        node != self.config.node && silence(member, led_for) >= SILENCE_MAX
+        let led_for = self.log.led_for();
+        node != self.log.node() && silence(member, led_for) >= SILENCE_MAX
     }
 
     async fn promote(&self, node: NodeId, deadline: Instant) -> Result<MembersAnswer, Problem> {
-        let status = self.replica.status();
+        let status = self.log.replica.status();
         if known(&status, node)?.voter {
             return Ok(unchanged());
         }
@@ -185,11 +174,14 @@ impl Inner {
         .await?;
         self.step(MemberChange::Promote(node), deadline).await?;
         tracing::info!(%node, "a learner became a voter");
-        Ok(changed(quorum::warnings(&self.replica.status(), &voters)))
+        Ok(changed(quorum::warnings(
+            &self.log.replica.status(),
+            &voters,
+        )))
     }
 
     async fn demote(&self, node: NodeId, deadline: Instant) -> Result<MembersAnswer, Problem> {
-        let status = self.replica.status();
+        let status = self.log.replica.status();
         if !known(&status, node)?.voter {
             return Ok(unchanged());
         }
@@ -205,11 +197,14 @@ impl Inner {
         }
         self.step(MemberChange::Demote(node), deadline).await?;
         tracing::info!(%node, "a voter became a learner");
-        Ok(changed(quorum::warnings(&self.replica.status(), &voters)))
+        Ok(changed(quorum::warnings(
+            &self.log.replica.status(),
+            &voters,
+        )))
     }
 
     async fn remove(&self, node: NodeId, deadline: Instant) -> Result<MembersAnswer, Problem> {
-        let status = self.replica.status();
+        let status = self.log.replica.status();
         let retire = Command::RetireNode(RetireNode { node });
         let mut answer = MembersAnswer::default();
         match status.members.get(&node) {
@@ -218,20 +213,25 @@ impl Inner {
                     answer = self.demote(node, deadline).await?;
                 }
                 // Once it is no member, nothing would say that this id was ever used.
-                if self.replica.with_state(|state| state.node(node)).is_none() {
-                    self.submit(&retire, &[], deadline).await?;
+                if self
+                    .log
+                    .replica
+                    .with_state(|state| state.node(node))
+                    .is_none()
+                {
+                    self.log.submit(&retire, &[], deadline).await?;
                 }
                 let removed = MemberChange::RemoveLearner(node);
                 self.step(removed, deadline).await?;
             }
-            None => match self.replica.with_state(|state| state.node(node)) {
+            None => match self.log.replica.with_state(|state| state.node(node)) {
                 Some(known) if known.retired => return Ok(unchanged()),
                 // An earlier removal did not get to its end.
                 Some(_) => {}
                 None => return Err(no_such_node(node)),
             },
         }
-        self.submit(&retire, &[], deadline).await?;
+        self.log.submit(&retire, &[], deadline).await?;
         tracing::info!(%node, "a node was removed");
         Ok(answer)
     }
@@ -241,7 +241,7 @@ impl Inner {
         to: Option<NodeId>,
         deadline: Instant,
     ) -> Result<MembersAnswer, Problem> {
-        let status = self.replica.status();
+        let status = self.log.replica.status();
         if to == Some(status.node_id) {
             return Ok(unchanged());
         }
@@ -252,7 +252,7 @@ impl Inner {
     /// Another voter leads: `to`; or the most complete that answers is asked to, and whoever then leads
     /// is told.
     async fn hand_over(&self, to: Option<NodeId>, deadline: Instant) -> Result<NodeId, Problem> {
-        let status = self.replica.status();
+        let status = self.log.replica.status();
         let asked = match to {
             Some(to) => {
                 if !known(&status, to)?.voter {
@@ -274,10 +274,10 @@ impl Inner {
                     .0
             }
         };
-        let mut leadership = self.leadership.clone();
+        let mut leadership = self.log.leadership.clone();
         let until = deadline.min(Instant::now() + HAND_OVER_MAX);
         let other = async {
-            self.replica.transfer_leadership(asked).await;
+            self.log.replica.transfer_leadership(asked).await;
             leadership
                 .wait_for(|now| now.leader.is_some() && !now.is_leader)
                 .await
@@ -311,7 +311,7 @@ impl Inner {
     ) -> Result<(), Problem> {
         let until = deadline.min(Instant::now() + SILENCE_MAX);
         loop {
-            match check(&self.replica.status()) {
+            match check(&self.log.replica.status()) {
                 Err(_) if Instant::now() < until => tokio::time::sleep(AGAIN_AFTER).await,
                 checked => return checked,
             }
@@ -321,7 +321,7 @@ impl Inner {
     /// One step in the log. One that has to wait for the entry before it is tried again.
     async fn step(&self, change: MemberChange, deadline: Instant) -> Result<(), Problem> {
         loop {
-            let made = timeout_at(deadline, self.replica.change_members(change.clone()));
+            let made = timeout_at(deadline, self.log.replica.change_members(change.clone()));
             match made.await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(ChangeError::InProgress)) => {
@@ -345,19 +345,21 @@ impl Inner {
 
 /// Ends what an earlier leader did not: while two sets of voters are in force, a majority of both is
 /// needed.
-pub(crate) async fn finish_changes(inner: std::sync::Arc<Inner>) {
+pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
     let mut look = tokio::time::interval(RETRY_AFTER);
     loop {
         look.tick().await;
-        if !inner.leadership.borrow().is_leader || !inner.replica.status().changing_voters {
+        if !cluster.log.leadership.borrow().is_leader
+            || !cluster.log.replica.status().changing_voters
+        {
             continue;
         }
         // Whoever makes a change here will end it.
-        let Ok(_alone) = inner.changing_members.try_lock() else {
+        let Ok(_alone) = cluster.changing_members.try_lock() else {
             continue;
         };
         let deadline = Instant::now() + HAND_OVER_MAX;
-        match inner.step(MemberChange::Finish, deadline).await {
+        match cluster.step(MemberChange::Finish, deadline).await {
             Ok(()) => tracing::info!("a change of the voters was finished"),
             Err(problem) => tracing::debug!(%problem, "a change of the voters is not finished yet"),
         }
@@ -387,12 +389,6 @@ fn answers(member: &Member) -> bool {
     member
         .answered_ms_ago
         .is_some_and(|ms| u128::from(ms) < bound)
-}
-
-/// Since a member last answered its leader, which has led for so long.
-pub(crate) fn silence(member: &Member, led_for: Duration) -> Duration {
-    let answered = member.answered_ms_ago.map(Duration::from_millis);
-    answered.unwrap_or(led_for)
 }
 
 /// Entries that a node is not known to hold, as its leader sees it.

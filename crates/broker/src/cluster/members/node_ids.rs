@@ -6,7 +6,7 @@ use ticketrail_core::{Command, DiskId, NodeId};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::{Broker, Inner};
+use crate::cluster::Cluster;
 
 /// What this node's state says of an id and a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,31 +21,21 @@ pub enum Standing {
     Retired,
 }
 
-impl Broker {
-    /// What this node's state says of an id and a disk.
-    #[must_use]
-    pub fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
-        self.inner.standing(node, disk)
-    }
-
+impl Cluster {
     /// Has the log take an id for a disk; for a node that has no part in the cluster yet.
-    ///
-    /// # Errors
-    /// `NODE_ID_USED`; no leader in time.
-    pub async fn admit(
+    pub(crate) async fn admit(
         &self,
         node: NodeId,
         disk: DiskId,
         deadline: Instant,
     ) -> Result<(), Problem> {
         let admit = Command::AdmitNode(AdmitNode { node, disk });
-        self.inner.submit(&admit, &[], deadline).await.map(drop)
+        self.log.submit(&admit, &[], deadline).await.map(drop)
     }
-}
 
-impl Inner {
-    fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
-        match self.replica.with_state(|state| state.node(node)) {
+    /// What this node's state says of an id and a disk.
+    pub(crate) fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
+        match self.log.replica.with_state(|state| state.node(node)) {
             None => Standing::Unknown,
             Some(NodeRow { retired: true, .. }) => Standing::Retired,
             Some(known) if known.disk == disk => Standing::Admitted,
@@ -57,16 +47,16 @@ impl Inner {
 /// Has the log take this node's id for its disk, if that was not done before it started: the first
 /// members of a cluster start before there is a log. One attempt; `Ok` when it is done, or when this
 /// node has failed because it may not be what it says.
-pub(crate) async fn admit_self(inner: &Inner, deadline: Instant) -> Result<(), Problem> {
-    let (node, disk) = (inner.config.node, inner.config.disk);
-    if inner.standing(node, disk) == Standing::Admitted {
+pub(crate) async fn admit_self(cluster: &Cluster, deadline: Instant) -> Result<(), Problem> {
+    let (node, disk) = (cluster.log.node(), cluster.disk);
+    if cluster.standing(node, disk) == Standing::Admitted {
         return Ok(());
     }
     let admit = Command::AdmitNode(AdmitNode { node, disk });
-    match inner.submit(&admit, &[], deadline).await {
+    match cluster.log.submit(&admit, &[], deadline).await {
         Ok(_) => Ok(()),
         Err(problem) if problem.reason() == Reason::NodeIdUsed => {
-            inner.replica.fail(problem.message());
+            cluster.log.replica.fail(problem.message());
             Ok(())
         }
         Err(problem) => Err(problem),

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Consumer;
 use crate::bodies::{Entry, NotRead};
-use crate::broker::Inner;
+use crate::consuming::Deliverer;
 use crate::consuming::deliver::{BATCH_BYTES_MAX, Seen};
 use crate::consuming::unseen::GIVE_BACK_MAX;
 use crate::log::route::Urgency;
@@ -31,10 +31,13 @@ pub(super) enum Waited {
     GivenBack,
 }
 
-pub(super) fn read(inner: &Arc<Inner>, grant: Grant, seen: Seen) -> Wait {
-    let inner = Arc::clone(inner);
+pub(super) fn read(deliverer: &Arc<Deliverer>, grant: Grant, seen: Seen) -> Wait {
+    let deliverer = Arc::clone(deliverer);
     Box::pin(async move {
-        let read = inner.bodies.entry(&grant, seen.reads_until(&grant)).await;
+        let read = deliverer
+            .bodies
+            .entry(&grant, seen.reads_until(&grant))
+            .await;
         Waited::Read(grant, read)
     })
 }
@@ -44,9 +47,9 @@ pub(super) fn pause(until: Instant) -> Wait {
 }
 
 /// Of a batch from the disk, at most.
-pub(super) fn batch_bytes(inner: &Inner) -> usize {
-    let rate = inner.config.admission.backlog_bytes_per_second;
-    let paced = inner.hub.pace().batch_bytes(rate, Instant::now());
+pub(super) fn batch_bytes(deliverer: &Deliverer) -> usize {
+    let rate = deliverer.admission.config().backlog_bytes_per_second;
+    let paced = deliverer.log.hub.pace().batch_bytes(rate, Instant::now());
     paced.map_or(BATCH_BYTES_MAX, |bytes| bytes.clamp(1, BATCH_BYTES_MAX))
 }
 

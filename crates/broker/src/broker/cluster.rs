@@ -1,0 +1,104 @@
+//! The calls of operators and of other nodes about the cluster. `cluster` and `log` do the work.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ticketrail_core::{DiskId, NodeId};
+use ticketrail_proto::error::Problem;
+use ticketrail_raft::Status;
+use tokio::time::Instant;
+
+use super::Broker;
+use crate::cluster::health::{Health, Unwell};
+use crate::cluster::members::{MembersAnswer, MembersRequest, Standing};
+use crate::cluster::view::ClusterView;
+use crate::log::peers::PeerProcess;
+use crate::log::route::{Forward, LinkError};
+
+impl Broker {
+    /// The cluster as this node sees it; never waits.
+    #[must_use]
+    pub fn cluster(&self) -> ClusterView {
+        self.parts.cluster.view()
+    }
+
+    /// How this node is. Asks nobody.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.parts.cluster.health()
+    }
+
+    /// As the leader: entries that a member should have acknowledged by now, and has not. 0 on other nodes.
+    #[must_use]
+    pub fn overdue_entries(&self, status: &Status, member: NodeId) -> u64 {
+        self.parts.cluster.overdue_entries(status, member)
+    }
+
+    /// As the leader: what it finds wrong with another member.
+    #[must_use]
+    pub fn finding(&self, status: &Status, member: NodeId) -> Option<Unwell> {
+        self.parts.cluster.finding(status, member)
+    }
+
+    /// As the leader: since when each other member has not answered; since this node leads where it never did. Other nodes do not
+    /// hear all of them, and tell of none.
+    #[must_use]
+    pub fn silences(&self) -> BTreeMap<NodeId, Duration> {
+        self.parts.cluster.silences()
+    }
+
+    /// Makes a change of the members, as the leader.
+    ///
+    /// # Errors
+    /// `NOT_LEADER` where this node does not lead, or has just handed over because it is the one to
+    /// leave: ask the leader. Else why it was refused.
+    pub async fn change_members(
+        &self,
+        request: MembersRequest,
+        deadline: Instant,
+    ) -> Result<MembersAnswer, Problem> {
+        self.parts.cluster.change_members(request, deadline).await
+    }
+
+    /// If this node leads and another voter answers, asks the most complete of them to lead, and waits
+    /// until another one does: who leads now. For a node that stops, which then costs the others no
+    /// election timeout.
+    ///
+    /// # Errors
+    /// None has taken over in time.
+    pub async fn hand_over(&self, deadline: Instant) -> Result<Option<NodeId>, Problem> {
+        self.parts.cluster.resign(deadline).await
+    }
+
+    /// What this node's state says of an id and a disk.
+    #[must_use]
+    pub fn standing(&self, node: NodeId, disk: DiskId) -> Standing {
+        self.parts.cluster.standing(node, disk)
+    }
+
+    /// Has the log take an id for a disk; for a node that has no part in the cluster yet.
+    ///
+    /// # Errors
+    /// `NODE_ID_USED`; no leader in time.
+    pub async fn admit(
+        &self,
+        node: NodeId,
+        disk: DiskId,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        self.parts.cluster.admit(node, disk, deadline).await
+    }
+
+    /// Notes that a peer's process was heard of, and its wall clock (0: not told).
+    pub fn observe_peer(&self, peer: PeerProcess, wall_ms: u64) {
+        self.log().peers.heard(peer, wall_ms);
+    }
+
+    /// Takes commands that another node forwarded, to be proposed in `term` or never.
+    ///
+    /// # Errors
+    /// [`LinkError::NotTaken`] when this node does not lead in that term or its queue is full.
+    pub fn accept_forward(&self, forward: Forward) -> Result<(), LinkError> {
+        self.log().accept_forward(forward)
+    }
+}

@@ -1,0 +1,80 @@
+//! Numbers for those who watch a node: what its broker did since the start, and what waits now.
+
+use std::sync::atomic::Ordering;
+
+use ticketrail_core::WallTime;
+use ticketrail_raft::HistogramCounts;
+use tokio::time::Instant;
+
+use super::Broker;
+use crate::hub::recent_losses::Losses;
+
+/// A broker in numbers, at one moment; counted since the start of the process where nothing else
+/// is said.
+#[derive(Clone, Debug)]
+pub struct BrokerFigures {
+    /// From a publish frame's arrival to its confirm, ns.
+    pub publishes: HistogramCounts,
+    /// From a settle's arrival to its answer, ns.
+    pub settles: HistogramCounts,
+    /// The same of all other commands, ns.
+    pub other_commands: HistogramCounts,
+    /// Commands of each entry that this node proposed.
+    pub entry_commands: HistogramCounts,
+    /// Bytes of each entry that this node proposed.
+    pub entry_bytes: HistogramCounts,
+    /// The wall clocks of the nodes disagree; only the leader can tell.
+    pub clock_alarm: bool,
+    /// Commands of this node that wait for their outcome now.
+    pub waiting_commands: usize,
+    /// Their bytes.
+    pub waiting_bytes: usize,
+    /// Sessions that are served here now.
+    pub sessions: usize,
+    /// Long polls that wait here now.
+    pub long_polls: usize,
+}
+
+impl Broker {
+    /// The broker in numbers, for those who watch it. Cheap, and never waits.
+    #[must_use]
+    pub fn figures(&self) -> BrokerFigures {
+        let log = self.log();
+        let counts = log.hub.counts();
+        BrokerFigures {
+            publishes: counts.publishes.counts(),
+            settles: counts.settles.counts(),
+            other_commands: counts.others.counts(),
+            entry_commands: counts.entry_commands.counts(),
+            entry_bytes: counts.entry_bytes.counts(),
+            clock_alarm: counts.clock_alarm.load(Ordering::Relaxed),
+            waiting_commands: log.hub.waiting(),
+            waiting_bytes: log.waiting_bytes(),
+            sessions: log.hub.served().len(),
+            long_polls: log.hub.polling(),
+        }
+    }
+
+    /// The median of the nodes' wall clocks as far as known here, UTC in milliseconds since 1970.
+    #[must_use]
+    pub fn wall_median_ms(&self) -> u64 {
+        let (mut clocks, _) = self.log().peers.wall_clocks(Instant::now());
+        clocks.sort_unstable();
+        let median = clocks.get(clocks.len().saturating_sub(1) / 2).copied();
+        median.unwrap_or_default()
+    }
+
+    /// The time of day as the cluster would say it now: that median, never behind replicated time,
+    /// which itself stands still while nothing is written.
+    #[must_use]
+    pub fn wall_now_ms(&self) -> u64 {
+        self.log().hub.wall_now().0.max(self.wall_median_ms())
+    }
+
+    /// What was lost in the last 15 minutes, by the entries that this process has applied.
+    #[must_use]
+    pub fn recent_losses(&self) -> Losses {
+        let now = WallTime(self.wall_now_ms());
+        self.log().hub.losses().at(now)
+    }
+}

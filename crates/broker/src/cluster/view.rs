@@ -1,0 +1,96 @@
+//! The cluster as this node sees it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ticketrail_core::NodeId;
+use ticketrail_raft::Status;
+
+use super::Cluster;
+use crate::log::peers::silence;
+
+/// One node, as the node that answers sees it.
+#[derive(Clone, Debug)]
+pub struct NodeView {
+    /// The node.
+    pub node: NodeId,
+    /// Milliseconds since it was heard of; `None`: never, or it is the node that answers.
+    pub silent_ms: Option<u64>,
+    /// The newest version of the state machine that its program knows; `None` while it is not heard of.
+    pub state_version_max: Option<u32>,
+}
+
+/// The cluster, as the node that answers sees it.
+#[derive(Clone, Debug)]
+pub struct ClusterView {
+    /// Its identity.
+    pub cluster_id: u128,
+    /// Raft's side.
+    pub status: Status,
+    /// The nodes.
+    pub nodes: Vec<NodeView>,
+    /// Replicated lease time, ms.
+    pub lease_now_ms: u64,
+    /// Replicated wall time, ms since 1970.
+    pub wall_now_ms: u64,
+    /// Digest of all outcomes up to the applied index.
+    pub digest: u64,
+    /// State machine version.
+    pub version: u32,
+    /// Above all that a node ever had.
+    pub next_node: NodeId,
+}
+
+impl Cluster {
+    /// The cluster as this node sees it; never waits.
+    pub(crate) fn view(&self) -> ClusterView {
+        let status = self.log.replica.status();
+        let me = self.log.hub.owner().node;
+        let silent = |node: NodeId| {
+            let (_, silence) = self.log.peers.silence(node)?;
+            (node != me).then_some(u64::try_from(silence.as_millis()).unwrap_or(u64::MAX))
+        };
+        let node = |&node: &NodeId| NodeView {
+            node,
+            silent_ms: silent(node),
+            state_version_max: match node == me {
+                true => Some(self.state_version),
+                false => self.log.peers.state_version_of(node),
+            },
+        };
+        let nodes = status.members.keys().map(node).collect();
+        // A first member that was never up is a member, and not yet in the state.
+        let last_member = status.members.keys().map(|id| id.0).max().unwrap_or(0);
+        self.log.replica.with_state(|state| ClusterView {
+            cluster_id: self.cluster_id,
+            nodes,
+            lease_now_ms: state.lease_now().0,
+            wall_now_ms: state.wall_now().0,
+            digest: state.digest(),
+            version: state.version(),
+            next_node: NodeId(
+                state
+                    .nodes()
+                    .map(|(id, _)| id.0)
+                    .fold(last_member, u64::max)
+                    + 1,
+            ),
+            status,
+        })
+    }
+
+    /// As the leader: since when each other member has not answered; since this node leads where it never did. Other nodes do not
+    /// hear all of them, and tell of none.
+    pub(crate) fn silences(&self) -> BTreeMap<NodeId, Duration> {
+        let led_for = self.log.led_for();
+        let members = match self.log.leadership.borrow().is_leader {
+            true => self.log.replica.status().members,
+            false => BTreeMap::new(),
+        };
+        let others = members.into_iter();
+        let others = others.filter(|(node, _)| *node != self.log.node());
+        others
+            .map(|(node, member)| (node, silence(&member, led_for)))
+            .collect()
+    }
+}

@@ -1,0 +1,128 @@
+//! What this node knows of the others besides Raft: which process runs there, when it was last heard of, and what its clock says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use ticketrail_core::{BootId, NodeId};
+use ticketrail_raft::{Member, Replica};
+use tokio::time::Instant;
+
+use crate::runtime::WallClockSource;
+
+/// A node that was not heard of for so long is taken for gone by the leader; its consumers then
+/// have their grace to come back elsewhere.
+pub(crate) const GONE_AFTER: Duration = Duration::from_secs(2);
+/// A wall clock that was told longer ago does not count.
+const CLOCK_VALID: Duration = Duration::from_secs(30);
+/// A member that did not answer the leader for so long is away.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// What each message of a peer says of the process that sent it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerProcess {
+    /// The node.
+    pub node: NodeId,
+    /// This run of its process.
+    pub boot: BootId,
+    /// The newest version of the state machine that its program knows.
+    pub state_version_max: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Peer {
+    process: PeerProcess,
+    heard_at: Instant,
+    wall_ms: u64,
+}
+
+/// See the module.
+pub(crate) struct Peers {
+    me: NodeId,
+    /// How many, where it is not known who.
+    voters_expected: usize,
+    voters: Mutex<BTreeSet<NodeId>>,
+    wall: WallClockSource,
+    heard: Mutex<BTreeMap<NodeId, Peer>>,
+}
+
+impl Peers {
+    pub(crate) fn new(me: NodeId, voters: usize, wall: WallClockSource) -> Self {
+        Self {
+            me,
+            voters_expected: voters,
+            voters: Mutex::default(),
+            wall,
+            heard: Mutex::default(),
+        }
+    }
+
+    /// A peer was heard of.
+    pub(crate) fn heard(&self, process: PeerProcess, wall_ms: u64) {
+        let peer = Peer {
+            process,
+            heard_at: Instant::now(),
+            wall_ms,
+        };
+        self.heard
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(process.node, peer);
+    }
+
+    /// This node's wall clock and those of the other voters as far as known, carried on to `now`; and
+    /// how many voters there are (0: not known yet).
+    pub(crate) fn wall_clocks(&self, now: Instant) -> (Vec<u64>, usize) {
+        let mut clocks = vec![(self.wall)()];
+        let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
+        let votes = |node: &NodeId| voters.is_empty() || voters.contains(node);
+        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        for (node, peer) in heard.iter() {
+            let age = now.saturating_duration_since(peer.heard_at);
+            if *node != self.me && votes(node) && age < CLOCK_VALID && peer.wall_ms > 0 {
+                let age_ms = u64::try_from(age.as_millis()).unwrap_or(0);
+                clocks.push(peer.wall_ms.saturating_add(age_ms));
+            }
+        }
+        match voters.len() {
+            0 => (clocks, self.voters_expected),
+            known => (clocks, known),
+        }
+    }
+
+    /// The members are known, and change.
+    pub(crate) fn note_voters(&self, replica: &Replica) {
+        let members = replica.status().members;
+        let voters = members.iter().filter(|(_, member)| member.voter);
+        let voters = voters.map(|(node, _)| *node).collect();
+        *self.voters.lock().unwrap_or_else(PoisonError::into_inner) = voters;
+    }
+
+    /// Time since a peer's process was heard of.
+    pub(crate) fn silence(&self, node: NodeId) -> Option<(BootId, Duration)> {
+        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        heard
+            .get(&node)
+            .map(|peer| (peer.process.boot, peer.heard_at.elapsed()))
+    }
+
+    /// The newest version of the state machine that a peer's program knows; none while it is not heard of.
+    pub(crate) fn state_version_of(&self, node: NodeId) -> Option<u32> {
+        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let peer = heard
+            .get(&node)
+            .filter(|peer| peer.heard_at.elapsed() < GONE_AFTER)?;
+        Some(peer.process.state_version_max)
+    }
+}
+
+/// Since a member last answered its leader, which has led for so long.
+pub(crate) fn silence(member: &Member, led_for: Duration) -> Duration {
+    let answered = member.answered_ms_ago.map(Duration::from_millis);
+    answered.unwrap_or(led_for)
+}
+
+/// Whether a member does not answer its leader, which has led for so long.
+pub(crate) fn is_away(member: &Member, led_for: Duration) -> bool {
+    silence(member, led_for) >= SILENCE_MAX
+}

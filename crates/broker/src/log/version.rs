@@ -1,0 +1,130 @@
+//! Holds a command back, or refuses it, until the state machine has the version that it needs (`needed_version` says which).
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ticketrail_core::command::SettleKind;
+use ticketrail_core::{Command, NodeId, State};
+use ticketrail_proto::error::Problem;
+use ticketrail_raft::Member;
+use tokio::time::Instant;
+
+use super::Log;
+use super::peers::is_away;
+use super::submit::not_proposed;
+use crate::input::message::NewMessage;
+use crate::needed_version::{Needs, of_command, of_message, of_settlement};
+
+/// How long a command waits for its version where no member is known to hold that back: a cluster whose last node was just
+/// upgraded has it in a moment.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+impl Log {
+    /// Lets a command go that all replicas understand alike; waits a moment for that where it may come.
+    ///
+    /// # Errors
+    /// `NOT_YET`: the cluster is being upgraded. `NO_LEADER`: this node knows of no cluster in time.
+    pub(crate) async fn await_version(
+        &self,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let needs = of_command(command);
+        if needs == Needs::NOTHING {
+            return Ok(());
+        }
+        let version = needs.preferred;
+        let mut until = None;
+        loop {
+            let current = self.state_version();
+            if current >= version {
+                return Ok(());
+            }
+            let now = Instant::now();
+            if current > 0 {
+                let until = *until.get_or_insert_with(|| wait_until(now, deadline));
+                if now >= until {
+                    // Only the leader hears that a member is away: the others learn it here, once.
+                    self.waited_in_vain.store(true, Ordering::Relaxed);
+                }
+                if self.waited_in_vain.load(Ordering::Relaxed) || self.is_held_back(version) {
+                    return needs.check(current);
+                }
+            } else if now >= deadline {
+                // The first entry of a cluster brings a version with it, and nothing is done before.
+                return Err(not_proposed());
+            }
+            tokio::time::sleep_until(deadline.min(now + LOOK_EVERY)).await;
+        }
+    }
+
+    /// Refuses a command of a stream, which does not wait, unless all replicas understand it.
+    pub(crate) fn check_command(&self, command: &Command) -> Result<(), Problem> {
+        self.check_version(of_command(command))
+    }
+
+    /// The same for one message of a stream.
+    pub(crate) fn check_message(&self, message: &NewMessage) -> Result<(), Problem> {
+        self.check_version(of_message(
+            &message.exchange,
+            message.priority,
+            &message.timing,
+        ))
+    }
+
+    /// The same for one settlement of a stream.
+    pub(crate) fn check_settlement(&self, kind: SettleKind) -> Result<(), Problem> {
+        self.check_version(of_settlement(kind))
+    }
+
+    /// On the way of each message of a stream: most need nothing.
+    fn check_version(&self, needs: Needs) -> Result<(), Problem> {
+        match needs.required == Needs::NOTHING.required {
+            true => Ok(()),
+            false => needs.check(self.state_version()),
+        }
+    }
+
+    /// The version of the state machine; 0 before the first entry of a cluster. The hub hears of it with each entry, and only before
+    /// the first one after a start the state must be asked.
+    pub(crate) fn state_version(&self) -> u32 {
+        match self.hub.state_version() {
+            0 => self.replica.with_state(State::version),
+            version => version,
+        }
+    }
+
+    /// Whether a new version waits for a member: its program is older, or it is away, which only the leader hears.
+    fn is_held_back(&self, version: u32) -> bool {
+        let leads = self.leadership.borrow().is_leader;
+        let led_for = self.led_for();
+        let holds_back = |node: &NodeId, member: &Member| {
+            let known = self.peers.state_version_of(*node);
+            let is_old = known.is_some_and(|known| known < version);
+            is_old || (leads && is_away(member, led_for))
+        };
+        let members = self.replica.status().members;
+        let mut others = members.iter().filter(|(node, _)| **node != self.node());
+        others.any(|(node, member)| holds_back(node, member))
+    }
+}
+
+/// Until when a command waits for its version: most of the time is for the command itself.
+fn wait_until(now: Instant, deadline: Instant) -> Instant {
+    let left = deadline.saturating_duration_since(now);
+    now + WAIT_MAX.min(left / 4)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn most_of_the_time_is_left_for_the_command() {
+        let now = Instant::now();
+        let waits = |left_ms| wait_until(now, now + Duration::from_millis(left_ms)) - now;
+        assert_eq!(waits(400), Duration::from_millis(100));
+        assert_eq!(waits(30_000), WAIT_MAX);
+    }
+}

@@ -1,0 +1,157 @@
+//! The start of a broker: it makes the parts, gives each what it needs, and spawns the tasks. No other folder uses this one.
+//!
+//! [`Broker::start`] names every task that runs for as long as the node does.
+
+mod config;
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_core::Owner;
+use ticketrail_raft::{AppliedSink, Replica};
+use tokio::task::JoinSet;
+
+pub use self::config::BrokerConfig;
+use crate::bodies::{BROWSED_BYTES_MAX, Bodies};
+use crate::broker::{Broker, Parts};
+use crate::cluster::announce::announce;
+use crate::cluster::health;
+use crate::cluster::lost_nodes::watch_for_lost_nodes;
+use crate::cluster::upgrade::raise_version;
+use crate::cluster::{Cluster, members};
+use crate::consuming::{Deliverer, sessions};
+use crate::dead_letters;
+use crate::hub::{Hub, given_up_log};
+use crate::log::Log;
+use crate::log::peers::Peers;
+use crate::log::route::Link;
+use crate::overload::{self, Admission};
+
+/// Why a broker did not start.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct StartError(pub String);
+
+impl Broker {
+    /// Starts the replica by `start_replica`, which gets the sink for applied entries, and the
+    /// tasks around it. Must be called inside a tokio runtime.
+    ///
+    /// # Errors
+    /// What `start_replica` says.
+    pub async fn start<F, E>(
+        config: BrokerConfig,
+        link: Arc<dyn Link>,
+        start_replica: impl FnOnce(Arc<dyn AppliedSink>) -> F,
+    ) -> Result<Self, StartError>
+    where
+        F: Future<Output = Result<Replica, E>>,
+        E: std::fmt::Display,
+    {
+        let owner = Owner {
+            node: config.node,
+            boot: config.boot,
+            connection: 0,
+        };
+        let hub = Arc::new(Hub::new(owner));
+        let sink: Arc<dyn AppliedSink> = Arc::clone(&hub) as _;
+        let replica = start_replica(sink)
+            .await
+            .map_err(|error| StartError(error.to_string()))?;
+        let mut tasks = JoinSet::new();
+        let mut spawn = |name: &'static str, task: BoxFuture<'static, ()>| {
+            let replica = replica.clone();
+            let task = guarded(name, task, move |why| replica.fail(why)).boxed();
+            tasks.spawn((config.enclose)(task));
+        };
+
+        let admission = Arc::new(Admission::new(config.admission.clone()).of_node(config.node));
+        let peers = Arc::new(Peers::new(config.node, config.voters, config.wall_clock));
+        let log = Arc::new(Log::start(
+            Arc::clone(&hub),
+            replica.clone(),
+            peers,
+            &link,
+            &config.admission,
+            &mut spawn,
+        ));
+        let deliverer = Arc::new(Deliverer::new(
+            Arc::clone(&log),
+            Arc::clone(&admission),
+            Arc::clone(&config.entropy),
+            Arc::clone(&config.enclose),
+        ));
+        let browsed = Arc::new(Bodies::new(
+            replica.clone(),
+            &config.enclose,
+            BROWSED_BYTES_MAX,
+        ));
+        let cluster = Arc::new(Cluster::new(
+            Arc::clone(&log),
+            config.cluster_id,
+            config.disk,
+            config.state_version,
+        ));
+
+        let lost = watch_for_lost_nodes(Arc::clone(&log));
+        spawn("watch for lost nodes", lost.boxed());
+        let announcement = announce(Arc::clone(&cluster), Arc::clone(&config.entropy));
+        spawn("announcement", announcement.boxed());
+        let watch = overload::watch(Arc::clone(&admission), replica.clone());
+        spawn("watch over admission", watch.boxed());
+        let sessions = sessions::keep_true(Arc::clone(&log));
+        spawn("watch over sessions", sessions.boxed());
+        let changes = members::finish_changes(Arc::clone(&cluster));
+        spawn("watch over changes of the members", changes.boxed());
+        let upgrade = raise_version(Arc::clone(&cluster), Arc::clone(&admission));
+        spawn("watch over versions", upgrade.boxed());
+        let given_up = given_up_log::tell(hub, replica.clone(), log.leadership.clone());
+        spawn("word of what is given up", given_up.boxed());
+        let letters = dead_letters::work(Arc::clone(&log), Arc::clone(&browsed));
+        spawn("work on dead letters", letters.boxed());
+        let looks = health::watch(Arc::clone(&cluster));
+        spawn("watch over health", looks.boxed());
+        let tries = health::try_the_leader(Arc::clone(&cluster), link);
+        spawn("watch over the way to the leader", tries.boxed());
+
+        Ok(Self::of(Parts {
+            log,
+            admission,
+            deliverer,
+            cluster,
+            browsed,
+            entropy: config.entropy,
+            tasks: tokio::sync::Mutex::new(tasks),
+        }))
+    }
+}
+
+/// Runs a task of the broker. One that panics takes the node with it: a leader without its proposer
+/// would keep the others from electing one that works.
+async fn guarded(
+    name: &'static str,
+    task: BoxFuture<'static, ()>,
+    failed: impl FnOnce(&str) + Send,
+) {
+    if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+        failed(&format!("the broker's {name} ended by a panic"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_that_panics_is_told_of() {
+        let mut why = None;
+        let task = async { panic!("planted") };
+        guarded("route", task.boxed(), |reason| {
+            why = Some(reason.to_owned())
+        })
+        .await;
+        assert_eq!(why.as_deref(), Some("the broker's route ended by a panic"));
+        guarded("route", async {}.boxed(), |_| panic!("it ended well")).await;
+    }
+}
