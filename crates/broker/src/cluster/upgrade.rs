@@ -68,23 +68,3 @@ fn known_by_all(cluster: &Cluster) -> Option<u32> {
     let all: Option<Vec<u32>> = members.iter().map(known).collect();
     all?.into_iter().min()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_new_leader_has_not_heard_of_all_yet() {
-        let is_away = |answered_ms_ago, led_for_ms| {
-            let member = Member {
-                answered_ms_ago,
-                ..Member::default()
-            };
-            is_away(&member, Duration::from_millis(led_for_ms))
-        };
-        assert!(!is_away(None, 1_999));
-        assert!(is_away(None, 2_000));
-        assert!(!is_away(Some(100), 60_000));
-        assert!(is_away(Some(2_000), 60_000));
-    }
-}

@@ -4,68 +4,30 @@
 //! entries say and passes settles on. When the stream breaks the session stays for its grace and
 //! may be attached again here or on another node.
 
+mod attach;
+mod auto_ack;
 mod backlog;
+mod detach;
+mod handle;
+mod resync;
 
-use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
+use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_core::command::{
-    AttachConsumer, DetachConsumer, SetPrefetch, SettleKind, SettleRange,
-};
+use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::event::SessionEnd;
-use ticketrail_core::limits::PREFETCH_MAX;
-use ticketrail_core::version::LASTING_NAMES;
-use ticketrail_core::{
-    Command, Fence, Grant, Offset, Outcome, Owner, Position, QueueId, SessionId, State,
-};
-use ticketrail_proto::error::{Problem, Reason};
-use tokio::sync::{Semaphore, mpsc};
-use tokio::time::Instant;
+use ticketrail_core::{Fence, Grant, Offset, Position, QueueId};
+use ticketrail_proto::error::Problem;
+use tokio::sync::mpsc;
 
-use super::Deliverer;
+pub use self::attach::ConsumeRequest;
+use self::auto_ack::acknowledge;
+use self::detach::{Detach, detach_in_background};
+pub use self::handle::ConsumerHandle;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
-use super::farewell::Detaching;
-use super::settle::Settled;
 use crate::bodies::Entry;
-use crate::hub::{Now, Resynced, SessionEvent};
-use crate::input::namespace::namespace_or_default;
-use crate::log::route::Urgency;
-use crate::log::submit::{not_proposed, stopped, unexpected};
-
-/// How long the word that a connection ended is tried to be brought into the log; after that
-/// `sessions` goes on with it.
-const DETACH_MAX: Duration = Duration::from_secs(10);
-/// Events that may wait for a session beyond what its prefetch explains.
-const EVENTS_SPARE: usize = 1_024;
-
-/// Opens a consumer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsumeRequest {
-    /// The queue's namespace; empty: the default one.
-    pub namespace: String,
-    /// The queue's name.
-    pub queue: String,
-    /// Most unsettled deliveries.
-    pub prefetch: u32,
-    /// Most bytes of these; `None`: any.
-    pub prefetch_bytes: Option<u64>,
-    /// Consumers of a higher one come first while they have room.
-    pub priority: i32,
-    /// `None`: the queue's.
-    pub lease: Option<Duration>,
-    /// A session to come back to, or none for a new one.
-    pub session: Option<SessionId>,
-    /// Acknowledge before delivering: at most once.
-    pub auto_ack: bool,
-    /// Where the client connects from, for operators.
-    pub client: Option<SocketAddr>,
-    /// Make the queue for this consumer alone.
-    pub exclusive: bool,
-}
+use crate::hub::sessions::SessionEvent;
 
 /// What a consumer gets.
 #[derive(Debug)]
@@ -121,137 +83,6 @@ pub struct Consumer {
     ended: bool,
     /// Its client said goodbye.
     left_in_order: bool,
-}
-
-/// Steers a consumer.
-#[derive(Clone)]
-pub struct ConsumerHandle {
-    deliverer: Arc<Deliverer>,
-    session: SessionId,
-    owner: Owner,
-    queue: QueueId,
-    /// One command that steers at a time: two on their way at once might change places when a leader
-    /// is lost, and the older prefetch would stay.
-    turn: Arc<Semaphore>,
-}
-
-impl Deliverer {
-    /// Attaches a consumer.
-    pub(crate) async fn consume(
-        self: &Arc<Self>,
-        request: ConsumeRequest,
-        deadline: Instant,
-    ) -> Result<Consumer, Problem> {
-        let deliverer = Arc::clone(self);
-        let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
-        let owner = deliverer.connect();
-        let attach = AttachConsumer {
-            namespace: namespace_or_default(&request.namespace).to_owned(),
-            queue: request.queue,
-            session,
-            owner,
-            prefetch: request.prefetch,
-            prefetch_bytes: request.prefetch_bytes,
-            lease_ms: request
-                .lease
-                .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
-            priority: request.priority,
-            client: request.client,
-            exclusive: request.exclusive,
-        };
-        // Listening before attaching: the first grants come with the very entry that attaches.
-        // The credit may be raised later up to the most; what waits costs memory only when it waits.
-        let capacity = PREFETCH_MAX as usize + EVENTS_SPARE;
-        let events = deliverer.log.hub.serve(session, owner.connection, capacity);
-        let mut guard = Unserve {
-            deliverer: &deliverer,
-            session,
-            owner,
-            is_new: request.session.is_none(),
-            armed: true,
-            detach: true,
-        };
-        let attached = deliverer
-            .log
-            .submit(&Command::AttachConsumer(attach), &[], deadline)
-            .await;
-        if let Err(problem) = &attached {
-            guard.detach = problem.reason() == Reason::OutcomeUnknown;
-        }
-        let (position, outcome) = attached?;
-        let Outcome::Attached {
-            queue,
-            resumed,
-            mut held,
-        } = outcome
-        else {
-            return Err(unexpected(&outcome));
-        };
-        guard.armed = false;
-        let seen = Seen {
-            lease_now: deliverer.log.hub.lease_now(),
-            at: Instant::now(),
-        };
-        // As they were granted: a settlement renews what its consumer got later.
-        held.sort_by_key(|grant| grant.first_fence);
-        let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
-        let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
-        drop(guard);
-        Ok(Consumer {
-            handle: ConsumerHandle {
-                deliverer,
-                session,
-                owner,
-                queue,
-                turn: Arc::new(Semaphore::new(1)),
-            },
-            resumed,
-            position,
-            events,
-            grants,
-            attached_at: position.index,
-            told,
-            later: VecDeque::new(),
-            auto_ack: request.auto_ack,
-            acknowledging: None,
-            wait: None,
-            ended: false,
-            left_in_order: false,
-        })
-    }
-}
-
-/// Takes the session's channel back when attaching fails or is dropped in the middle; and, since
-/// it may have been attached all the same, says that the connection is gone.
-struct Unserve<'a> {
-    deliverer: &'a Arc<Deliverer>,
-    session: SessionId,
-    owner: Owner,
-    /// Nobody else can know this session, so nothing of it is being worked on. What a session that
-    /// came back holds has its grace instead.
-    is_new: bool,
-    armed: bool,
-    /// It may have been attached.
-    detach: bool,
-}
-
-impl Drop for Unserve<'_> {
-    fn drop(&mut self) {
-        if !self.armed {
-            return;
-        }
-        self.deliverer
-            .log
-            .hub
-            .unserve(self.session, self.owner.connection);
-        if self.detach {
-            let how = match self.is_new {
-                true => Detach::Release,
-                false => Detach::Broken,
-            };
-            detach_in_background(self.deliverer, self.session, self.owner, how);
-        }
-    }
 }
 
 impl Consumer {
@@ -417,59 +248,6 @@ impl Consumer {
         Ok(batch)
     }
 
-    /// Goes on from what a snapshot says of the session: what it holds and was not delivered here yet
-    /// is delivered, once; what waited here and it does not hold any more is not. An event if it is over.
-    fn resync(&mut self, resynced: Resynced) -> Option<SessionEvent> {
-        if resynced.index < self.attached_at {
-            return None; // It was attached after that: its entry says it all.
-        }
-        let held = match resynced.now {
-            Now::Holds(held) => held,
-            Now::Moved => return Some(SessionEvent::Moved),
-            Now::Gone => return Some(SessionEvent::CutOff),
-        };
-        let seen = Seen {
-            lease_now: resynced.lease_now,
-            at: resynced.at,
-        };
-        let (waiting, told) = (Waiting::of(&self.grants), self.told);
-        self.told = held.iter().map(last_fence).fold(told, Fence::max);
-        self.wait_with(held, seen, |fence| match waiting.get(fence) {
-            Some(resent) => Some(resent),
-            None if fence > told => Some(false),
-            None => None,
-        });
-        None
-    }
-
-    /// What waits here for long, behind a client that takes its time, may have been renewed, which the state alone knows.
-    fn look_again(&mut self) {
-        let ConsumerHandle { session, owner, .. } = self.handle;
-        let look = |state: &State| {
-            let view = state.session(session);
-            let is_ours = view.is_some_and(|view| view.owner == owner);
-            let held = match is_ours {
-                true => state.held(session),
-                false => Vec::new(),
-            };
-            (held, state.lease_now())
-        };
-        let (held, lease_now) = self.handle.deliverer.log.replica.with_state(look);
-        let at = Instant::now();
-        let waiting = Waiting::of(&self.grants);
-        self.wait_with(held, Seen { lease_now, at }, |fence| waiting.get(fence));
-    }
-
-    /// From now on that part of what the session holds waits to be delivered which is `wanted`, and whether it was sent before.
-    fn wait_with(&mut self, held: Vec<Grant>, seen: Seen, wanted: impl Fn(Fence) -> Option<bool>) {
-        let parts = held
-            .into_iter()
-            .flat_map(|grant| deliver::split(grant, &wanted));
-        let mut grants: Vec<_> = parts.map(|(grant, resent)| (grant, seen, resent)).collect();
-        grants.sort_by_key(|(grant, _, _)| grant.first_fence);
-        self.grants = grants.into();
-    }
-
     fn take_in(&mut self, event: Option<SessionEvent>) -> Option<ConsumerEvent> {
         let end = match event {
             Some(SessionEvent::Granted {
@@ -506,70 +284,8 @@ impl Consumer {
     }
 }
 
-/// Leases that wait to be delivered: by the first fence of neighbours the last one, and whether they were sent before.
-struct Waiting(BTreeMap<Fence, (Fence, bool)>);
-
-impl Waiting {
-    fn of(grants: &VecDeque<(Grant, Seen, bool)>) -> Self {
-        let grants = grants.iter();
-        let range = |(grant, _, resent): &(Grant, Seen, bool)| {
-            (grant.first_fence, (last_fence(grant), *resent))
-        };
-        Self(grants.map(range).collect())
-    }
-
-    /// Whether it was sent before; none where it does not wait.
-    fn get(&self, fence: Fence) -> Option<bool> {
-        let (_, (last, resent)) = self.0.range(..=fence).next_back()?;
-        (fence <= *last).then_some(*resent)
-    }
-}
-
 fn last_fence(grant: &Grant) -> Fence {
     Fence(grant.first_fence.0 + u64::from(grant.count.saturating_sub(1)))
-}
-
-/// Acknowledges a batch before it is delivered; gives what was still held.
-async fn acknowledge(
-    handle: ConsumerHandle,
-    batch: Vec<Delivery>,
-) -> Result<Vec<Delivery>, Problem> {
-    let ranges = ranges(&batch, SettleKind::Ack);
-    let deadline = Instant::now() + DETACH_MAX;
-    let settled = handle.settle(ranges, Urgency::Now, deadline).await?;
-    let refused = |delivery: &Delivery| {
-        settled.exceptions.iter().any(|exception| {
-            let first = exception.first_offset.0;
-            (first..first + u64::from(exception.count)).contains(&delivery.offset.0)
-        })
-    };
-    Ok(batch
-        .into_iter()
-        .filter(|delivery| !refused(delivery))
-        .collect())
-}
-
-/// Neighbouring deliveries together.
-fn ranges(batch: &[Delivery], kind: SettleKind) -> Vec<SettleRange> {
-    let mut ranges: Vec<SettleRange> = Vec::new();
-    for delivery in batch {
-        match ranges.last_mut() {
-            Some(last)
-                if last.first_offset.plus(u64::from(last.count)) == delivery.offset
-                    && last.first_fence.0 + u64::from(last.count) == delivery.fence.0 =>
-            {
-                last.count += 1;
-            }
-            _ => ranges.push(SettleRange {
-                queue: delivery.queue,
-                first_offset: delivery.offset,
-                count: 1,
-                first_fence: Fence(delivery.fence.0),
-                kind,
-            }),
-        }
-    }
-    ranges
 }
 
 impl Drop for Consumer {
@@ -588,125 +304,5 @@ impl Drop for Consumer {
             };
             detach_in_background(deliverer, *session, *owner, how);
         }
-    }
-}
-
-/// How a connection ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Detach {
-    /// Nobody knows the session: it ends.
-    Release,
-    /// Its client said goodbye.
-    InOrder,
-    /// It did not.
-    Broken,
-}
-
-fn detach_in_background(deliverer: &Arc<Deliverer>, session: SessionId, owner: Owner, how: Detach) {
-    let Ok(runtime) = tokio::runtime::Handle::try_current() else {
-        return;
-    };
-    let detaching = Detaching::begin(deliverer);
-    let enclose = Arc::clone(&deliverer.enclose);
-    let task = async move {
-        let detach = Command::DetachConsumer(DetachConsumer {
-            session,
-            owner,
-            release: how == Detach::Release,
-            // A program that does not know it would decide otherwise than the others.
-            in_order: how == Detach::InOrder
-                && detaching.deliverer().log.state_version() >= LASTING_NAMES,
-        });
-        let result = detaching
-            .deliverer()
-            .log
-            .submit_whole(&detach, Instant::now() + DETACH_MAX)
-            .await;
-        if let Err(problem) = result
-            && problem.reason() != Reason::SessionNotFound
-        {
-            tracing::debug!(%session, %problem, "the end of a connection was not recorded");
-        }
-    };
-    runtime.spawn(enclose(task.boxed()));
-}
-
-impl ConsumerHandle {
-    /// The session, to come back to.
-    #[must_use]
-    pub fn session(&self) -> SessionId {
-        self.session
-    }
-
-    /// The queue's incarnation.
-    #[must_use]
-    pub fn queue(&self) -> QueueId {
-        self.queue
-    }
-
-    /// Whether the session holds anything, also what was settled on other ways.
-    #[must_use]
-    pub fn holds_any(&self) -> bool {
-        let session = self.session;
-        let held = |state: &State| state.session(session).is_some_and(|view| view.held > 0);
-        self.deliverer.log.replica.with_state(held)
-    }
-
-    /// Settles ranges of leases.
-    ///
-    /// # Errors
-    /// As `Broker::settle`.
-    pub async fn settle(
-        &self,
-        ranges: Vec<SettleRange>,
-        urgency: Urgency,
-        deadline: Instant,
-    ) -> Result<Settled, Problem> {
-        let session = Some(self.session);
-        self.deliverer
-            .settle(session, ranges, urgency, deadline)
-            .await
-    }
-
-    /// Changes the prefetch, and the most bytes of it; 0 stops deliveries.
-    ///
-    /// # Errors
-    /// The session is over or elsewhere; no leader in time.
-    pub async fn set_prefetch(
-        &self,
-        prefetch: u32,
-        prefetch_bytes: Option<u64>,
-        deadline: Instant,
-    ) -> Result<(), Problem> {
-        let (session, owner) = (self.session, self.owner);
-        let command = Command::SetPrefetch(SetPrefetch {
-            session,
-            owner,
-            prefetch,
-            prefetch_bytes,
-        });
-        self.steer(command, deadline).await
-    }
-
-    /// Ends the session; what it holds goes back at once, without penalty.
-    ///
-    /// # Errors
-    /// The session is over or elsewhere; no leader in time.
-    pub async fn close(&self, deadline: Instant) -> Result<(), Problem> {
-        let (session, owner) = (self.session, self.owner);
-        let command = Command::DetachConsumer(DetachConsumer {
-            session,
-            owner,
-            release: true,
-            in_order: false,
-        });
-        self.steer(command, deadline).await
-    }
-
-    /// Gets a command that changes the session into the log, after those that were called before.
-    async fn steer(&self, command: Command, deadline: Instant) -> Result<(), Problem> {
-        let turn = tokio::time::timeout_at(deadline, self.turn.acquire()).await;
-        let _turn = turn.map_err(|_| not_proposed())?.map_err(|_| stopped())?;
-        self.deliverer.log.submit_whole(&command, deadline).await
     }
 }

@@ -2,9 +2,27 @@
 
 use std::collections::BTreeMap;
 
+use ticketrail_core::{Outcome, Position};
 use tokio::sync::oneshot;
 
-use super::Answer;
+/// How a command that was handed to the log ended, as far as this node can know.
+#[derive(Debug)]
+pub(crate) enum Answer {
+    /// It was applied.
+    Applied(AppliedCommand),
+    /// It was not and never will be: it was refused before it was proposed, or its term ended
+    /// without it.
+    Lost,
+    /// A snapshot took the place of entries that it may have been in.
+    Unknown,
+}
+
+/// A command that was applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AppliedCommand {
+    pub(crate) position: Position,
+    pub(crate) outcome: Outcome,
+}
 
 /// See the module. Every way out answers, or finds that nobody waits any more.
 #[derive(Default)]

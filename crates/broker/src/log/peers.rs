@@ -126,3 +126,23 @@ pub(crate) fn silence(member: &Member, led_for: Duration) -> Duration {
 pub(crate) fn is_away(member: &Member, led_for: Duration) -> bool {
     silence(member, led_for) >= SILENCE_MAX
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_leader_has_not_heard_of_all_yet() {
+        let is_away = |answered_ms_ago, led_for_ms| {
+            let member = Member {
+                answered_ms_ago,
+                ..Member::default()
+            };
+            is_away(&member, Duration::from_millis(led_for_ms))
+        };
+        assert!(!is_away(None, 1_999));
+        assert!(is_away(None, 2_000));
+        assert!(!is_away(Some(100), 60_000));
+        assert!(is_away(Some(2_000), 60_000));
+    }
+}

@@ -192,7 +192,7 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-    use crate::hub::Answer;
+    use crate::hub::waiters::Answer;
 
     /// Takes everything and never answers.
     #[derive(Default)]

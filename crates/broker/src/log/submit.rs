@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::Log;
 use super::lane::Lane;
 use super::route::{Outgoing, Urgency};
-use crate::hub::{Answer, AppliedCommand};
+use crate::hub::waiters::{Answer, AppliedCommand};
 
 /// Pause before a command that is known to be lost is proposed again, unless a leader shows up
 /// earlier.

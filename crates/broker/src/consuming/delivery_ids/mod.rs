@@ -3,10 +3,12 @@
 //! An id means something on its connection alone; what it stands for is a lease, which the log knows by
 //! offset and fence. Start reading at [`Settlements::gather`].
 
+mod frames;
+mod gathered;
 mod held;
 mod settlements;
 
+pub use frames::{Answer, DeliveryRange, Exception, Named, ReceiptItem, Wrong};
+pub use gathered::{Batch, Gathered};
 pub use held::{DeliveryRun, Held};
-pub use settlements::{
-    Answer, Batch, DeliveryRange, Exception, Gathered, Named, ReceiptItem, Settlements, Wrong,
-};
+pub use settlements::Settlements;

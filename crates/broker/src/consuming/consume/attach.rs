@@ -1,0 +1,167 @@
+//! A consumer attaches to a queue, with a new session or with one that it comes back to.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::command::AttachConsumer;
+use ticketrail_core::limits::PREFETCH_MAX;
+use ticketrail_core::{Command, Fence, Outcome, Owner, SessionId};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::detach::{Detach, detach_in_background};
+use super::{Consumer, ConsumerHandle, last_fence};
+use crate::consuming::Deliverer;
+use crate::consuming::deliver::Seen;
+use crate::input::namespace::namespace_or_default;
+use crate::log::submit::unexpected;
+
+/// Events that may wait for a session beyond what its prefetch explains.
+const EVENTS_SPARE: usize = 1_024;
+
+/// Opens a consumer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumeRequest {
+    /// The queue's namespace; empty: the default one.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// Most unsettled deliveries.
+    pub prefetch: u32,
+    /// Most bytes of these; `None`: any.
+    pub prefetch_bytes: Option<u64>,
+    /// Consumers of a higher one come first while they have room.
+    pub priority: i32,
+    /// `None`: the queue's.
+    pub lease: Option<Duration>,
+    /// A session to come back to, or none for a new one.
+    pub session: Option<SessionId>,
+    /// Acknowledge before delivering: at most once.
+    pub auto_ack: bool,
+    /// Where the client connects from, for operators.
+    pub client: Option<SocketAddr>,
+    /// Make the queue for this consumer alone.
+    pub exclusive: bool,
+}
+
+impl Deliverer {
+    /// Attaches a consumer.
+    pub(crate) async fn consume(
+        self: &Arc<Self>,
+        request: ConsumeRequest,
+        deadline: Instant,
+    ) -> Result<Consumer, Problem> {
+        let deliverer = Arc::clone(self);
+        let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
+        let owner = deliverer.connect();
+        let attach = AttachConsumer {
+            namespace: namespace_or_default(&request.namespace).to_owned(),
+            queue: request.queue,
+            session,
+            owner,
+            prefetch: request.prefetch,
+            prefetch_bytes: request.prefetch_bytes,
+            lease_ms: request
+                .lease
+                .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
+            priority: request.priority,
+            client: request.client,
+            exclusive: request.exclusive,
+        };
+        // Listening before attaching: the first grants come with the very entry that attaches.
+        // The credit may be raised later up to the most; what waits costs memory only when it waits.
+        let capacity = PREFETCH_MAX as usize + EVENTS_SPARE;
+        let events = deliverer.log.hub.serve(session, owner.connection, capacity);
+        let mut guard = Unserve {
+            deliverer: &deliverer,
+            session,
+            owner,
+            is_new: request.session.is_none(),
+            armed: true,
+            detach: true,
+        };
+        let attached = deliverer
+            .log
+            .submit(&Command::AttachConsumer(attach), &[], deadline)
+            .await;
+        if let Err(problem) = &attached {
+            guard.detach = problem.reason() == Reason::OutcomeUnknown;
+        }
+        let (position, outcome) = attached?;
+        let Outcome::Attached {
+            queue,
+            resumed,
+            mut held,
+        } = outcome
+        else {
+            return Err(unexpected(&outcome));
+        };
+        guard.armed = false;
+        let seen = Seen {
+            lease_now: deliverer.log.hub.lease_now(),
+            at: Instant::now(),
+        };
+        // As they were granted: a settlement renews what its consumer got later.
+        held.sort_by_key(|grant| grant.first_fence);
+        let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
+        let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
+        drop(guard);
+        Ok(Consumer {
+            handle: ConsumerHandle {
+                deliverer,
+                session,
+                owner,
+                queue,
+                turn: Arc::new(Semaphore::new(1)),
+            },
+            resumed,
+            position,
+            events,
+            grants,
+            attached_at: position.index,
+            told,
+            later: VecDeque::new(),
+            auto_ack: request.auto_ack,
+            acknowledging: None,
+            wait: None,
+            ended: false,
+            left_in_order: false,
+        })
+    }
+}
+
+/// Takes the session's channel back when attaching fails or is dropped in the middle; and, since
+/// it may have been attached all the same, says that the connection is gone.
+struct Unserve<'a> {
+    deliverer: &'a Arc<Deliverer>,
+    session: SessionId,
+    owner: Owner,
+    /// Nobody else can know this session, so nothing of it is being worked on. What a session that
+    /// came back holds has its grace instead.
+    is_new: bool,
+    armed: bool,
+    /// It may have been attached.
+    detach: bool,
+}
+
+impl Drop for Unserve<'_> {
+    fn drop(&mut self) {
+        if !self.armed {
+            return;
+        }
+        self.deliverer
+            .log
+            .hub
+            .unserve(self.session, self.owner.connection);
+        if self.detach {
+            let how = match self.is_new {
+                true => Detach::Release,
+                false => Detach::Broken,
+            };
+            detach_in_background(self.deliverer, self.session, self.owner, how);
+        }
+    }
+}

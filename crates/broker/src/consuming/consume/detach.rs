@@ -1,0 +1,63 @@
+//! The log is told that the connection of a consumer has ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use ticketrail_core::command::DetachConsumer;
+use ticketrail_core::version::LASTING_NAMES;
+use ticketrail_core::{Command, Owner, SessionId};
+use ticketrail_proto::error::Reason;
+use tokio::time::Instant;
+
+use crate::consuming::Deliverer;
+use crate::consuming::farewell::Detaching;
+
+/// How long the word that a connection ended is tried to be brought into the log; after that
+/// `sessions` goes on with it.
+pub(super) const DETACH_MAX: Duration = Duration::from_secs(10);
+
+/// How a connection ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detach {
+    /// Nobody knows the session: it ends.
+    Release,
+    /// Its client said goodbye.
+    InOrder,
+    /// It did not.
+    Broken,
+}
+
+pub(super) fn detach_in_background(
+    deliverer: &Arc<Deliverer>,
+    session: SessionId,
+    owner: Owner,
+    how: Detach,
+) {
+    let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+        return;
+    };
+    let detaching = Detaching::begin(deliverer);
+    let enclose = Arc::clone(&deliverer.enclose);
+    let task = async move {
+        let detach = Command::DetachConsumer(DetachConsumer {
+            session,
+            owner,
+            release: how == Detach::Release,
+            // A program that does not know it would decide otherwise than the others.
+            in_order: how == Detach::InOrder
+                && detaching.deliverer().log.state_version() >= LASTING_NAMES,
+        });
+        let result = detaching
+            .deliverer()
+            .log
+            .submit_whole(&detach, Instant::now() + DETACH_MAX)
+            .await;
+        if let Err(problem) = result
+            && problem.reason() != Reason::SessionNotFound
+        {
+            tracing::debug!(%session, %problem, "the end of a connection was not recorded");
+        }
+    };
+    runtime.spawn(enclose(task.boxed()));
+}

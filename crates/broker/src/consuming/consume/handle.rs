@@ -1,0 +1,106 @@
+//! Settling for a consumer and steering it, while somebody else waits for its deliveries.
+
+use std::sync::Arc;
+
+use ticketrail_core::command::{DetachConsumer, SetPrefetch, SettleRange};
+use ticketrail_core::{Command, Owner, QueueId, SessionId, State};
+use ticketrail_proto::error::Problem;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::consuming::Deliverer;
+use crate::consuming::settle::Settled;
+use crate::log::route::Urgency;
+use crate::log::submit::{not_proposed, stopped};
+
+/// Steers a consumer.
+#[derive(Clone)]
+pub struct ConsumerHandle {
+    pub(super) deliverer: Arc<Deliverer>,
+    pub(super) session: SessionId,
+    pub(super) owner: Owner,
+    pub(super) queue: QueueId,
+    /// One command that steers at a time: two on their way at once might change places when a leader
+    /// is lost, and the older prefetch would stay.
+    pub(super) turn: Arc<Semaphore>,
+}
+
+impl ConsumerHandle {
+    /// The session, to come back to.
+    #[must_use]
+    pub fn session(&self) -> SessionId {
+        self.session
+    }
+
+    /// The queue's incarnation.
+    #[must_use]
+    pub fn queue(&self) -> QueueId {
+        self.queue
+    }
+
+    /// Whether the session holds anything, also what was settled on other ways.
+    #[must_use]
+    pub fn holds_any(&self) -> bool {
+        let session = self.session;
+        let held = |state: &State| state.session(session).is_some_and(|view| view.held > 0);
+        self.deliverer.log.replica.with_state(held)
+    }
+
+    /// Settles ranges of leases.
+    ///
+    /// # Errors
+    /// As `Broker::settle`.
+    pub async fn settle(
+        &self,
+        ranges: Vec<SettleRange>,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<Settled, Problem> {
+        let session = Some(self.session);
+        self.deliverer
+            .settle(session, ranges, urgency, deadline)
+            .await
+    }
+
+    /// Changes the prefetch, and the most bytes of it; 0 stops deliveries.
+    ///
+    /// # Errors
+    /// The session is over or elsewhere; no leader in time.
+    pub async fn set_prefetch(
+        &self,
+        prefetch: u32,
+        prefetch_bytes: Option<u64>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (session, owner) = (self.session, self.owner);
+        let command = Command::SetPrefetch(SetPrefetch {
+            session,
+            owner,
+            prefetch,
+            prefetch_bytes,
+        });
+        self.steer(command, deadline).await
+    }
+
+    /// Ends the session; what it holds goes back at once, without penalty.
+    ///
+    /// # Errors
+    /// The session is over or elsewhere; no leader in time.
+    pub async fn close(&self, deadline: Instant) -> Result<(), Problem> {
+        let (session, owner) = (self.session, self.owner);
+        let command = Command::DetachConsumer(DetachConsumer {
+            session,
+            owner,
+            release: true,
+            in_order: false,
+        });
+        self.steer(command, deadline).await
+    }
+
+    /// Gets a command that changes the session into the log, after those that were called before.
+    async fn steer(&self, command: Command, deadline: Instant) -> Result<(), Problem> {
+        let turn = tokio::time::timeout_at(deadline, self.turn.acquire()).await;
+        let _turn = turn.map_err(|_| not_proposed())?.map_err(|_| stopped())?;
+        self.deliverer.log.submit_whole(&command, deadline).await
+    }
+}

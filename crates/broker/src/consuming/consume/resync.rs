@@ -1,0 +1,84 @@
+//! A consumer compares the grants that wait in it with the state: after a snapshot, and when they have waited for long.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use ticketrail_core::{Fence, Grant, State};
+use tokio::time::Instant;
+
+use super::{Consumer, ConsumerHandle, last_fence};
+use crate::consuming::deliver::{self, Seen};
+use crate::hub::sessions::{Now, Resynced, SessionEvent};
+
+impl Consumer {
+    /// Goes on from what a snapshot says of the session: what it holds and was not delivered here yet
+    /// is delivered, once; what waited here and it does not hold any more is not. An event if it is over.
+    pub(super) fn resync(&mut self, resynced: Resynced) -> Option<SessionEvent> {
+        if resynced.index < self.attached_at {
+            return None; // It was attached after that: its entry says it all.
+        }
+        let held = match resynced.now {
+            Now::Holds(held) => held,
+            Now::Moved => return Some(SessionEvent::Moved),
+            Now::Gone => return Some(SessionEvent::CutOff),
+        };
+        let seen = Seen {
+            lease_now: resynced.lease_now,
+            at: resynced.at,
+        };
+        let (waiting, told) = (Waiting::of(&self.grants), self.told);
+        self.told = held.iter().map(last_fence).fold(told, Fence::max);
+        self.wait_with(held, seen, |fence| match waiting.get(fence) {
+            Some(resent) => Some(resent),
+            None if fence > told => Some(false),
+            None => None,
+        });
+        None
+    }
+
+    /// What waits here for long, behind a client that takes its time, may have been renewed, which the state alone knows.
+    pub(super) fn look_again(&mut self) {
+        let ConsumerHandle { session, owner, .. } = self.handle;
+        let look = |state: &State| {
+            let view = state.session(session);
+            let is_ours = view.is_some_and(|view| view.owner == owner);
+            let held = match is_ours {
+                true => state.held(session),
+                false => Vec::new(),
+            };
+            (held, state.lease_now())
+        };
+        let (held, lease_now) = self.handle.deliverer.log.replica.with_state(look);
+        let at = Instant::now();
+        let waiting = Waiting::of(&self.grants);
+        self.wait_with(held, Seen { lease_now, at }, |fence| waiting.get(fence));
+    }
+
+    /// From now on that part of what the session holds waits to be delivered which is `wanted`, and whether it was sent before.
+    fn wait_with(&mut self, held: Vec<Grant>, seen: Seen, wanted: impl Fn(Fence) -> Option<bool>) {
+        let parts = held
+            .into_iter()
+            .flat_map(|grant| deliver::split(grant, &wanted));
+        let mut grants: Vec<_> = parts.map(|(grant, resent)| (grant, seen, resent)).collect();
+        grants.sort_by_key(|(grant, _, _)| grant.first_fence);
+        self.grants = grants.into();
+    }
+}
+
+/// Leases that wait to be delivered: by the first fence of neighbours the last one, and whether they were sent before.
+struct Waiting(BTreeMap<Fence, (Fence, bool)>);
+
+impl Waiting {
+    fn of(grants: &VecDeque<(Grant, Seen, bool)>) -> Self {
+        let grants = grants.iter();
+        let range = |(grant, _, resent): &(Grant, Seen, bool)| {
+            (grant.first_fence, (last_fence(grant), *resent))
+        };
+        Self(grants.map(range).collect())
+    }
+
+    /// Whether it was sent before; none where it does not wait.
+    fn get(&self, fence: Fence) -> Option<bool> {
+        let (_, (last, resent)) = self.0.range(..=fence).next_back()?;
+        (fence <= *last).then_some(*resent)
+    }
+}

@@ -1,0 +1,65 @@
+//! The parts of a settlement as a client gives them, and the answer that it gets.
+
+use bytes::Bytes;
+use ticketrail_core::command::SettleKind;
+use ticketrail_core::{Position, SettleStatus};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::receipt::Receipt;
+
+/// Deliveries that are settled in the same way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeliveryRange {
+    /// The first.
+    pub first_delivery_id: u64,
+    /// The last; of one alone the first again.
+    pub last_delivery_id: u64,
+    /// How their leases end or go on.
+    pub kind: SettleKind,
+}
+
+/// A delivery that is settled by its receipt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceiptItem {
+    /// The receipt, as its client gave it.
+    pub receipt: Bytes,
+    /// What it says.
+    pub lease: Receipt,
+    /// How the lease ends or goes on.
+    pub kind: SettleKind,
+}
+
+/// By what a client names deliveries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Named {
+    /// By the first and the last of their numbers.
+    Ids(u64, u64),
+    /// By a receipt.
+    Receipt(Bytes),
+}
+
+/// A part of a settlement that is wrong in itself, and why.
+pub type Wrong = (Named, Problem);
+
+/// What became of the settlements of a command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answer {
+    /// All settlements up to this one are through; they are counted from 1.
+    pub through_settlement: u64,
+    /// Deliveries whose settlement was not OK.
+    pub exceptions: Vec<Exception>,
+    /// Commit position; `None` where there was nothing to ask the log.
+    pub position: Option<Position>,
+}
+
+/// Deliveries whose settlement was not OK.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exception {
+    /// The settlement that named them.
+    pub settlement: u64,
+    /// Which.
+    pub named: Named,
+    /// What.
+    pub status: SettleStatus,
+    /// What is wrong with the settlement, where it is `Invalid`; the first ones of many are told.
+    pub problem: Option<Problem>,
+}

@@ -1,0 +1,126 @@
+//! Settlements that go to the log together, and how each range of their commands leads back to what the client named.
+
+use std::mem;
+
+use bytes::Bytes;
+use ticketrail_core::command::SettleRange;
+use ticketrail_core::limits as core;
+use ticketrail_core::outcome::SettleException;
+
+use super::frames::{Exception, Named};
+use crate::input::limits;
+
+/// Settlements that go to the log together.
+#[derive(Debug, Default)]
+pub struct Gathered {
+    pub(super) settlements: usize,
+    pub(super) ranges: Vec<SettleRange>,
+    /// Messages in the ranges.
+    pub(super) messages: u64,
+    pub(super) redelivered: bool,
+    pub(super) batch: Batch,
+}
+
+/// What is needed to answer the settlements of one command.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// The last settlement that is through with this command; 0 where a later one must follow.
+    pub(super) through: u64,
+    /// What is known without the log.
+    pub(super) known: Vec<Exception>,
+    /// For each range of the command: what it stands for.
+    pub(super) parts: Vec<Part>,
+}
+
+/// What a range of a command stands for.
+#[derive(Debug)]
+pub(super) struct Part {
+    pub(super) settlement: u64,
+    pub(super) first_offset: u64,
+    pub(super) named: PartNamed,
+}
+
+#[derive(Debug)]
+pub(super) enum PartNamed {
+    /// The id of the first delivery; the others follow.
+    FirstId(u64),
+    /// A receipt for each.
+    Receipts(Vec<Bytes>),
+}
+
+impl Gathered {
+    /// No more settlements are to be added.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.settlements >= limits::SETTLEMENTS_TOGETHER_MAX
+            || self.ranges.len() >= core::SETTLE_RANGES_MAX
+            // The answer names each of them.
+            || self.batch.known.len() >= core::SETTLE_RANGES_MAX
+            || self.messages >= limits::SETTLEMENT_MESSAGES_MAX
+    }
+
+    /// One settlement alone has named more than it may.
+    pub(super) fn has_too_much_since(&self, (ranges, messages): (usize, u64)) -> bool {
+        self.ranges.len() - ranges > limits::SETTLEMENT_RUNS_MAX
+            || self.messages - messages > limits::SETTLEMENT_MESSAGES_MAX
+    }
+
+    /// Whether they name a message that was delivered before, to whomever.
+    #[must_use]
+    pub fn has_redelivered(&self) -> bool {
+        self.redelivered
+    }
+
+    /// As commands of the size that one may have; none where no settlement was gathered. One without ranges
+    /// has nothing to ask.
+    #[must_use]
+    pub fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
+        let Self {
+            settlements,
+            mut ranges,
+            mut batch,
+            messages: _,
+            redelivered: _,
+        } = self;
+        let mut commands = Vec::new();
+        while ranges.len() > core::SETTLE_RANGES_MAX {
+            let rest = ranges.split_off(core::SETTLE_RANGES_MAX);
+            let parts = batch.parts.split_off(core::SETTLE_RANGES_MAX);
+            let first = Batch {
+                parts: mem::replace(&mut batch.parts, parts),
+                ..Batch::default()
+            };
+            commands.push((first, mem::replace(&mut ranges, rest)));
+        }
+        if settlements > 0 {
+            commands.push((batch, ranges));
+        }
+        commands
+    }
+}
+
+impl Batch {
+    pub(super) fn refused(&self, exception: &SettleException) -> Vec<Exception> {
+        let Some(part) = self.parts.get(exception.range as usize) else {
+            return Vec::new();
+        };
+        let told = |named| Exception {
+            settlement: part.settlement,
+            named,
+            status: exception.status,
+            problem: None,
+        };
+        let skipped = exception.first_offset.0 - part.first_offset;
+        let count = u64::from(exception.count);
+        match &part.named {
+            PartNamed::FirstId(id) => {
+                let first = id + skipped;
+                vec![told(Named::Ids(first, first + count - 1))]
+            }
+            PartNamed::Receipts(receipts) => {
+                let receipts = receipts.iter().skip(skipped as usize).take(count as usize);
+                receipts.cloned().map(Named::Receipt).map(told).collect()
+            }
+        }
+    }
+}

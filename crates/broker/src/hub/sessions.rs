@@ -1,0 +1,196 @@
+//! The sessions that are served on this node hear what an applied entry or a snapshot did to them.
+
+use ticketrail_core::event::SessionEnd;
+use ticketrail_core::{Event, GivenUp, Grant, LeaseTime, Offset, Owner, QueueId, SessionId, State};
+use ticketrail_raft::AppliedEntry;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::{Hub, lock};
+
+/// What a session served here is told.
+#[derive(Debug)]
+pub(crate) enum SessionEvent {
+    /// Messages were leased to it, by an entry applied at this instant.
+    Granted {
+        grant: Grant,
+        lease_now: LeaseTime,
+        at: Instant,
+    },
+    /// Leases of it ended.
+    LeasesLost {
+        queue: QueueId,
+        first_offset: Offset,
+        count: u32,
+    },
+    /// It ended.
+    Ended(SessionEnd),
+    /// Another connection serves it from now on.
+    Moved,
+    /// This node does not know what became of it: the client shall come back to it.
+    CutOff,
+    /// A snapshot took the place of the state: what happened to the session on the way there was not
+    /// told.
+    Resynced(Resynced),
+}
+
+/// A session as a snapshot has it.
+#[derive(Debug)]
+pub(crate) struct Resynced {
+    /// The last entry that the snapshot covers.
+    pub(crate) index: u64,
+    pub(crate) lease_now: LeaseTime,
+    pub(crate) at: Instant,
+    pub(crate) now: Now,
+}
+
+/// See [`Resynced`].
+#[derive(Debug)]
+pub(crate) enum Now {
+    /// It holds this.
+    Holds(Vec<Grant>),
+    /// Another connection serves it.
+    Moved,
+    /// There is no such session.
+    Gone,
+}
+
+impl Hub {
+    /// Events of a session that this process serves under `connection`, at most `capacity` waiting.
+    pub(crate) fn serve(
+        &self,
+        session: SessionId,
+        connection: u64,
+        capacity: usize,
+    ) -> mpsc::Receiver<SessionEvent> {
+        let (sender, receiver) = mpsc::channel(capacity);
+        lock(&self.sessions).insert((session, connection), sender);
+        receiver
+    }
+
+    /// That connection is over.
+    pub(crate) fn unserve(&self, session: SessionId, connection: u64) {
+        lock(&self.sessions).remove(&(session, connection));
+    }
+
+    /// Sessions served here now.
+    pub(crate) fn served(&self) -> Vec<(SessionId, u64)> {
+        lock(&self.sessions).keys().copied().collect()
+    }
+
+    /// Hands each event to whoever it concerns: mostly a session, else a long poll or the notes of what was given up.
+    pub(super) fn tell_sessions(
+        &self,
+        applied: &AppliedEntry<'_>,
+        lease_now: LeaseTime,
+        at: Instant,
+    ) {
+        let mut sessions = None;
+        for event in applied.events {
+            let (session, owner, told) = match event {
+                Event::Delivered {
+                    session,
+                    owner,
+                    grant,
+                } => (
+                    *session,
+                    owner,
+                    SessionEvent::Granted {
+                        grant: grant.clone(),
+                        lease_now,
+                        at,
+                    },
+                ),
+                Event::LeasesLost {
+                    session,
+                    owner,
+                    queue,
+                    first_offset,
+                    count,
+                } => {
+                    let (queue, first_offset, count) = (*queue, *first_offset, *count);
+                    (
+                        *session,
+                        owner,
+                        SessionEvent::LeasesLost {
+                            queue,
+                            first_offset,
+                            count,
+                        },
+                    )
+                }
+                Event::SessionEnded {
+                    session,
+                    owner,
+                    why,
+                } => (*session, owner, SessionEvent::Ended(*why)),
+                Event::SessionMoved { session, from } => (*session, from, SessionEvent::Moved),
+                Event::GivenUp {
+                    queue,
+                    count,
+                    reason,
+                    fate,
+                } => {
+                    // What this node reads in its log again was told before.
+                    if !applied.replaying {
+                        self.given_up.add(*queue, *count, *reason, *fate);
+                    }
+                    if *fate == GivenUp::Parked {
+                        self.letters.parked(*queue);
+                    }
+                    continue;
+                }
+                Event::RemovedUnused {
+                    namespace,
+                    name,
+                    count,
+                } => {
+                    if !applied.replaying {
+                        self.given_up.add_unused(namespace, name, *count);
+                    }
+                    continue;
+                }
+                Event::Ready { queue } | Event::QueueDeleted { queue, .. } => {
+                    if let Some(bell) = lock(&self.polls).get(queue) {
+                        bell.notify_waiters();
+                    }
+                    continue;
+                }
+            };
+            if owner.node != self.owner.node || owner.boot != self.owner.boot {
+                continue;
+            }
+            let sessions = sessions.get_or_insert_with(|| lock(&self.sessions));
+            let key = (session, owner.connection);
+            let full = sessions
+                .get(&key)
+                .is_some_and(|sender| sender.try_send(told).is_err());
+            if full {
+                // Dropping the sender ends the connection; its leases come back by the grace.
+                sessions.remove(&key);
+            }
+        }
+    }
+
+    pub(super) fn resync_sessions(&self, state: &State, index: u64) {
+        let (lease_now, at) = (state.lease_now(), Instant::now());
+        lock(&self.sessions).retain(|&(session, connection), sender| {
+            let here = Owner {
+                connection,
+                ..self.owner
+            };
+            let now = match state.session(session) {
+                None => Now::Gone,
+                Some(view) if view.owner != here => Now::Moved,
+                Some(_) => Now::Holds(state.held(session)),
+            };
+            let resynced = Resynced {
+                index,
+                lease_now,
+                at,
+                now,
+            };
+            sender.try_send(SessionEvent::Resynced(resynced)).is_ok()
+        });
+    }
+}
