@@ -1,5 +1,5 @@
 //! Entries that are not in memory. Other threads read and decode them, a piece of a file at a time, into a cache of their own: a backlog
-//! takes no room from what is new.
+//! takes no memory from what is new.
 //!
 //! A reader is known by its trail. Who wants an entry shortly behind a piece that was read goes through a backlog, and gets a larger piece
 //! each time; from the largest size on, the next one is read while this one is in use. So any number of readers are read ahead for, also
@@ -190,7 +190,7 @@ impl Pieces {
         }
     }
 
-    /// Also one that is larger than all the room, until the next one comes.
+    /// Also one that is larger than the whole cache, until the next one comes.
     fn keep(&mut self, piece: &Arc<Piece>) {
         while self.bytes + piece.bytes > self.bytes_max
             && let Some(oldest) = self.oldest_first.front().cloned()

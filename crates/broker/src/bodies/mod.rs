@@ -1,5 +1,7 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
 //! memory for normal traffic and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
+//!
+//! Start at [`Bodies`]. `pace` says how fast a backlog may be read.
 
 mod cold;
 mod pace;

@@ -33,7 +33,7 @@ pub(crate) async fn raise_version(cluster: Arc<Cluster>, admission: Arc<Admissio
             return;
         }
         let leads = cluster.log.leadership.borrow().is_leader;
-        // Before the first entry of a cluster there is no version to raise. And each node writes it down, for which it needs room.
+        // Before the first entry of a cluster there is no version to raise. And each node writes it down, for which it needs space.
         if version == 0 || !leads || admission.pressure_of_all().0 != 0 {
             continue;
         }

@@ -252,7 +252,7 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// What it has room for, and the disk reads until then, in their order, but for those whose lease is over.
+    /// The messages that fit and that the disk reads until then, in their order, except those whose lease is over.
     pub(crate) async fn read(
         bodies: &Bodies,
         grants: Vec<Grant>,
@@ -260,7 +260,7 @@ impl Answer {
         until: Instant,
     ) -> Result<Self, Problem> {
         let mut answer = Self::default();
-        let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
+        let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
         let mut grants = grants.into_iter();
         while let Some(mut grant) = grants.next() {
             if seen.is_over(&grant) {
@@ -271,7 +271,7 @@ impl Answer {
                 answer.cold.get_or_insert_with(|| grant.clone());
             }
             match entry {
-                Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut room)?,
+                Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut bytes_left)?,
                 Ok(None) => continue,
                 Err(NotRead::Late) if !answer.deliveries.is_empty() => {}
                 Err(not_read) => return Err(not_read.told()),
@@ -312,23 +312,23 @@ impl Answer {
         (deliveries.filter_map(still_leased).collect(), self.rest)
     }
 
-    /// Takes messages off the front of a grant while there is room.
+    /// Takes messages off the front of a grant while they fit.
     fn add(
         &mut self,
         bodies: &Bodies,
         entry: &Entry,
         grant: &mut Grant,
         seen: Seen,
-        room: &mut usize,
+        bytes_left: &mut usize,
     ) -> Result<(), Problem> {
         let lease_left = seen.left(grant.deadline);
         while grant.count > 0 {
             if let Some(mut delivery) = first(bodies, &entry.messages, grant, lease_left, false)? {
                 let bytes = delivery.answer_bytes();
-                if bytes > *room && !self.deliveries.is_empty() {
+                if bytes > *bytes_left && !self.deliveries.is_empty() {
                     break;
                 }
-                *room = room.saturating_sub(bytes);
+                *bytes_left = bytes_left.saturating_sub(bytes);
                 // Not a slice of its entry, which would keep all of that in memory until the client has read the answer.
                 delivery.message = Bytes::copy_from_slice(&delivery.message);
                 self.deliveries.push(delivery);

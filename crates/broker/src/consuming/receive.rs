@@ -232,7 +232,7 @@ impl Deliverer {
         Ok((position, deliveries))
     }
 
-    /// Reads what one answer has room for, and tells what is left over.
+    /// Reads what fits into one answer, and tells what is left over.
     async fn read(
         &self,
         grants: Vec<Grant>,

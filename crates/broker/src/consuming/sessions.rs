@@ -1,4 +1,4 @@
-//! Keeps the state's view of this process's sessions and the streams that serve them in step.
+//! Keeps the state's view of this process's sessions equal to the streams that serve them.
 //!
 //! A session without its stream would be granted messages that nobody delivers, one lease after the
 //! other until they are given up; a stream without its session would wait for ever.

@@ -98,17 +98,17 @@ impl Deliverer {
 
 /// Cuts ranges into those of several commands. Each part comes with the place of the range that it begins in.
 fn parts(ranges: Vec<SettleRange>) -> Vec<(u32, Vec<SettleRange>)> {
-    let (mut parts, mut room) = (Vec::new(), 0);
+    let (mut parts, mut left) = (Vec::new(), 0);
     for (place, mut range) in (0..).zip(ranges) {
         loop {
-            if room == 0 {
+            if left == 0 {
                 parts.push((place, Vec::new()));
-                room = SETTLED_PER_COMMAND_MAX;
+                left = SETTLED_PER_COMMAND_MAX;
             }
-            let count = range.count.min(room);
+            let count = range.count.min(left);
             let (_, part) = parts.last_mut().expect("one was begun");
             part.push(SettleRange { count, ..range });
-            room -= count;
+            left -= count;
             range.count -= count;
             if range.count == 0 {
                 break;

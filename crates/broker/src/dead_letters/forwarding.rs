@@ -90,7 +90,7 @@ impl Forwarding {
         if self.again_at.is_some_and(|at| at <= began) {
             self.begin_round(began);
         }
-        let is_done = self.step(log, browsed, queue).await;
+        let is_done = self.send_on(log, browsed, queue).await;
         let now = Instant::now();
         self.took += now - began;
         if is_done {
@@ -124,7 +124,7 @@ impl Forwarding {
     }
 
     /// Whether there is nothing left that was not tried.
-    async fn step(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) -> bool {
+    async fn send_on(&mut self, log: &Log, browsed: &Bodies, queue: QueueId) -> bool {
         let asked = log
             .replica
             .with_state(|state| asked_by_target(state, queue));
@@ -154,7 +154,7 @@ impl Forwarding {
     fn note(&mut self, moved: u64, offsets: &[Offset], asked: Asked) {
         let is_retry = mem::take(&mut self.is_retry);
         if moved > 0 {
-            // Those that stayed go with the next ones: they may only have had no room among so many.
+            // Those that stayed go with the next ones: perhaps their queue was only too full for so many.
             if is_retry {
                 self.in_vain = 0;
             }

@@ -30,7 +30,7 @@ const STEP_LOOKS: usize = 64;
 pub(super) const STEP_BYTES_MAX: usize = 256 << 10;
 /// After so long without an outcome it is looked where the job stands.
 pub(super) const STEP_TIME_MAX: Duration = Duration::from_secs(10);
-/// A job that cannot go on, mostly because a queue has no room, tries again after so long, then after twice that, and so on.
+/// A job that cannot go on, mostly because a queue is full, tries again after so long, then after twice that, and so on.
 const WAIT_MIN: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -39,7 +39,7 @@ pub(super) struct Job {
     id: JobId,
     filter: MessageFilter,
     pace: Pace,
-    /// Letters that go together at most: few at first where there was no room.
+    /// Letters that go together at most: few at first where a queue was full.
     most: usize,
     /// Since it could not go on.
     wait: Duration,
@@ -170,13 +170,13 @@ impl Job {
 
     /// The next steps, each of which begins where the one before it ends.
     async fn steps(&mut self, log: &Log, browsed: &Bodies, plan: &Plan) -> Vec<AdvanceJob> {
-        let mut room = self.most.min(self.pace.letters());
+        let mut left = self.most.min(self.pace.letters());
         let (mut steps, mut next) = (Vec::new(), Some(plan.next));
         while let Some(from) = next
-            && room > 0
+            && left > 0
             && steps.len() < STEPS_TOGETHER
         {
-            let most = room.min(MOVED_PER_COMMAND_MAX);
+            let most = left.min(MOVED_PER_COMMAND_MAX);
             let (letters, to) = match plan.undone {
                 Some(job) => sent_by(log, job, from, most).await,
                 None => self.read(log, browsed, plan, from, most).await,
@@ -184,7 +184,7 @@ impl Job {
             if letters.is_empty() && to == Some(from) {
                 break; // The disk is late.
             }
-            room -= letters.len();
+            left -= letters.len();
             next = to;
             steps.push(AdvanceJob {
                 job: self.id,
@@ -311,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_that_waits_for_room_tries_with_one_letter_and_then_with_more() {
+    fn a_job_that_waits_for_a_full_queue_tries_with_one_letter_and_then_with_more() {
         let start = Instant::now();
         let mut job = Job::new(
             JobId(1),

@@ -96,7 +96,7 @@ impl Broker {
     }
 
     /// Up to `limit` jobs of a namespace that are older than one of them, the newest first. The filter of each may have 64 KiB: there are no
-    /// more than begin in the room of an answer.
+    /// more than begin within the size of an answer.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
@@ -123,12 +123,12 @@ impl Broker {
             row.map(|row| (id, row))
         };
         let found = ids.into_iter().rev().filter_map(copy).take(limit);
-        let mut room = ANSWER_BYTES_MAX;
-        let has_room = |(_, row): &(JobId, JobRow)| {
-            let had_room = room > 0;
-            room = room.saturating_sub(row.filter.len());
-            had_room
+        let mut bytes_left = ANSWER_BYTES_MAX;
+        let fits = |(_, row): &(JobId, JobRow)| {
+            let begins_inside = bytes_left > 0;
+            bytes_left = bytes_left.saturating_sub(row.filter.len());
+            begins_inside
         };
-        Ok(found.take_while(has_room).collect())
+        Ok(found.take_while(fits).collect())
     }
 }

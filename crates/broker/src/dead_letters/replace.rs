@@ -41,7 +41,7 @@ impl From<MessageId> for Replacing {
 }
 
 impl Broker {
-    /// Publishes a message in the place of a dead letter, which is gone then, in one step; its id, and how many queues took it. With neither
+    /// Publishes a message in the place of a dead letter, which is gone then, in one command; its id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
     ///
     /// # Errors

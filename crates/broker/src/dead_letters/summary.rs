@@ -11,7 +11,7 @@ use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::runtime::half_way;
 
-/// Groups that one part has room for: any answer does for so many.
+/// Groups that one part may contain: any answer does for so many.
 const GROUPS_MAX: usize = 8_000;
 
 /// Dead letters that one queue gave up last for one reason.

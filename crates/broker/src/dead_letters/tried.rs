@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn many_places_take_bounded_room() {
+    fn many_places_take_bounded_memory() {
         let tried = tried((0..10 * RANGES_MAX as u64).map(|n| 2 * n));
         assert!(tried.0.len() <= RANGES_MAX);
         assert_eq!(tried.skip(Offset(1)), Offset(1));

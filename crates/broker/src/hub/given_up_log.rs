@@ -36,8 +36,8 @@ enum Cause {
     Consumers,
     /// Its time was over.
     Time,
-    /// There was no room for it.
-    Room,
+    /// Its queue was full.
+    Capacity,
 }
 
 impl From<DeathReason> for Cause {
@@ -45,7 +45,7 @@ impl From<DeathReason> for Cause {
         match reason {
             DeathReason::Rejected | DeathReason::MaxDeliveries => Self::Consumers,
             DeathReason::Expired => Self::Time,
-            DeathReason::MaxLength => Self::Room,
+            DeathReason::MaxLength => Self::Capacity,
         }
     }
 }
@@ -208,18 +208,18 @@ fn advice(cause: Cause, fate: GivenUp) -> &'static str {
             "messages expired before a consumer took them, and are dead letters now: add consumers, or give them more time; \
              `ticketrail dead` sends them back"
         }
-        (Cause::Room, GivenUp::DeadLettered) => {
+        (Cause::Capacity, GivenUp::DeadLettered) => {
             "a queue held more than it may, and its oldest messages are dead letters now: add consumers, or raise its limit; \
              `ticketrail dead` sends them back"
         }
-        (Cause::Time | Cause::Room, GivenUp::Parked) => {
+        (Cause::Time | Cause::Capacity, GivenUp::Parked) => {
             "messages that expired or had no room are parked in their queue, since the dead-letter queue is not there or full: create it, \
              or work on what is in it with `ticketrail dead`"
         }
         (Cause::Time, GivenUp::Dropped) => {
             "messages expired before a consumer took them, and are gone: to keep such messages, give the queue a dead-letter queue"
         }
-        (Cause::Room, GivenUp::Dropped) => {
+        (Cause::Capacity, GivenUp::Dropped) => {
             "a queue held more than it may, and its oldest messages are gone: to keep such messages, give the queue a dead-letter queue \
              and the overflow policy DEAD_LETTER_HEAD"
         }

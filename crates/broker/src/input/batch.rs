@@ -64,14 +64,14 @@ impl MessageLimits {
         &self,
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
     ) -> Result<Vec<BatchPart>, Problem> {
-        let mut room = items.len();
+        let mut capacity = items.len();
         let mut parts = Vec::with_capacity(1);
         self.each(items, |message| {
             match (message, parts.last_mut()) {
                 (Ok(message), Some(BatchPart::Messages(messages))) => messages.push(message),
                 (Ok(message), _) => {
                     // Most frames are one part.
-                    let mut messages = Vec::with_capacity(mem::take(&mut room));
+                    let mut messages = Vec::with_capacity(mem::take(&mut capacity));
                     messages.push(message);
                     parts.push(BatchPart::Messages(messages));
                 }

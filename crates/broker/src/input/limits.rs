@@ -1,4 +1,4 @@
-//! What clients may give and hold, whatever protocol they speak. The bounds of how this room works are beside what
+//! What clients may give and hold, whatever protocol they speak. The bounds of how this crate works are beside what
 //! they bound; those that the state machine holds are in [`ticketrail_core::limits`].
 
 use ticketrail_core::limits as core;
@@ -27,8 +27,8 @@ pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
 /// Queues, exchanges and bindings that are declared together, or shown as a declaration.
 pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
-/// Room for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
-pub(crate) const BINDINGS_ROOM: usize = 2 * TOPOLOGY_PARTS_MAX;
+/// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
+pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
 
 /// An answer that holds messages: gRPC clients of every language refuse a larger one unless told otherwise. Only a message that is
 /// larger by itself comes alone.

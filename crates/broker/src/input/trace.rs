@@ -144,7 +144,7 @@ mod tests {
         let names: Vec<String> = (0..64).map(|k| format!("k{k}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         assert_eq!(keys(&both, &names).len(), 64);
-        assert_eq!(keys(&both, &names[1..])[63], TRACEPARENT, "room for one");
+        assert_eq!(keys(&both, &names[1..])[63], TRACEPARENT, "one more fits");
     }
 
     #[test]

@@ -25,18 +25,18 @@ impl LeaseClock {
 
     /// What the next stamp would say, without stamping.
     pub(crate) fn read(&self, now: Instant) -> LeaseTime {
-        LeaseTime(self.last_ms + self.step_ms(now))
+        LeaseTime(self.last_ms + self.advance_ms(now))
     }
 
     /// The next stamp.
     pub(crate) fn stamp(&mut self, now: Instant) -> LeaseTime {
-        let step_ms = self.step_ms(now);
-        self.last_ms += step_ms;
+        let advance_ms = self.advance_ms(now);
+        self.last_ms += advance_ms;
         // Only whole milliseconds are consumed, else a busy leader's clock would stand still.
-        if step_ms == LEASE_STEP_MS_MAX {
+        if advance_ms == LEASE_STEP_MS_MAX {
             self.last_at = now;
         } else {
-            self.last_at += Duration::from_millis(step_ms);
+            self.last_at += Duration::from_millis(advance_ms);
         }
         LeaseTime(self.last_ms)
     }
@@ -46,7 +46,7 @@ impl LeaseClock {
         self.last_at
     }
 
-    fn step_ms(&self, now: Instant) -> u64 {
+    fn advance_ms(&self, now: Instant) -> u64 {
         let elapsed = now.saturating_duration_since(self.last_at).as_millis();
         u64::try_from(elapsed)
             .unwrap_or(u64::MAX)
@@ -158,8 +158,8 @@ mod tests {
     fn stamps_closer_than_a_millisecond_still_add_up() {
         let start = Instant::now();
         let mut clock = LeaseClock::resume(LeaseTime(0), start);
-        for step in 1..=1_000 {
-            clock.stamp(start + Duration::from_micros(step * 500));
+        for round in 1..=1_000 {
+            clock.stamp(start + Duration::from_micros(round * 500));
         }
         assert_eq!(clock.read(at(start, 500)), LeaseTime(500));
     }
@@ -200,8 +200,8 @@ mod tests {
         let start = Instant::now();
         let mut clock = WallClock::resume(WallTime(3_600_000), start);
         // Also where many stamps come in each millisecond.
-        for step in 1..=4_000 {
-            let now = start + Duration::from_micros(step * 250);
+        for round in 1..=4_000 {
+            let now = start + Duration::from_micros(round * 250);
             clock.stamp(now, &mut [1_000, 1_000, 1_000], 3);
         }
         let reached = clock.stamp(at(start, 1_000), &mut [1_000, 1_000, 1_000], 3);

@@ -8,7 +8,7 @@
 //! up ([`Urgency::WithOthers`]) make none of their own for [`ACKS_HELD_MAX`].
 //!
 //! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
-//! the log has room for, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
+//! the log can contain, or one larger command. All others wait while it is applied, so it holds no more work than [`ENTRY_EFFORT_MAX`].
 //! When something falls due and no traffic moves replicated time, an entry without commands (a
 //! tick) does; when nothing is pending and no request is known by its id, an idle cluster writes nothing.
 
@@ -88,7 +88,7 @@ impl Held {
         self.proposals.push_back(proposal);
     }
 
-    /// What is left of the first, for which there was no room in an entry: it has waited.
+    /// What is left of the first, which did not fit into an entry: it has waited.
     fn put_back(&mut self, mut proposal: Proposal) {
         proposal.forward.urgency = Urgency::Now;
         self.commands += proposal.forward.commands.len();

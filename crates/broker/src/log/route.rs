@@ -75,7 +75,7 @@ pub(crate) struct Outgoing {
     pub(crate) command: Bytes,
     pub(crate) urgency: Urgency,
     /// Its share of the bytes that may wait on this node.
-    pub(crate) _room: Option<Arc<Share>>,
+    pub(crate) _share: Option<Arc<Share>>,
 }
 
 /// The route task.
@@ -267,7 +267,7 @@ mod tests {
                 correlation,
                 command: Bytes::from(vec![0; bytes]),
                 urgency: Urgency::Now,
-                _room: None,
+                _share: None,
             };
             self.commands.send(outgoing).await.unwrap();
             answer

@@ -122,17 +122,17 @@ impl Log {
         let waiting = async {
             // Bounds what waits on this node, by bytes; held until the answer, and until the
             // command has left the route's queue if nobody waits for it any more.
-            let room = Arc::new(self.waiting.of(lane).take(command.len()).await);
+            let share = Arc::new(self.waiting.of(lane).take(command.len()).await);
             let outgoing = Outgoing {
                 correlation,
                 command,
                 urgency,
-                _room: Some(Arc::clone(&room)),
+                _share: Some(Arc::clone(&share)),
             };
             let sent = self.routes.of(lane).send(outgoing).await;
             sent.map_err(|_| stopped())?;
             let answer = answer.await.map_err(|_| stopped())?;
-            drop(room);
+            drop(share);
             Ok(answer)
         };
         let guard = GiveUp {

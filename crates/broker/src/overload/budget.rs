@@ -18,7 +18,7 @@ const RETRY_MAX: Duration = Duration::from_secs(5);
 /// So much may be under way at a time.
 #[derive(Clone, Debug)]
 pub struct Budget {
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     max: u32,
     given_back: Arc<AtomicU64>,
     rate: Arc<Mutex<Rate>>,
@@ -44,7 +44,7 @@ impl Budget {
     #[must_use]
     pub fn new(max: u32) -> Self {
         Self {
-            room: Arc::new(Semaphore::new(max as usize)),
+            permits: Arc::new(Semaphore::new(max as usize)),
             max,
             given_back: Arc::default(),
             rate: Arc::new(Mutex::new(Rate {
@@ -58,20 +58,20 @@ impl Budget {
     /// Takes so much if it is free and nobody waits; what is larger than the budget takes all of it.
     #[must_use]
     pub fn try_take(&self, amount: usize) -> Option<Share> {
-        let permit = Arc::clone(&self.room).try_acquire_many_owned(self.clamp(amount));
+        let permit = Arc::clone(&self.permits).try_acquire_many_owned(self.clamp(amount));
         permit.ok().map(|permit| self.share(permit))
     }
 
     /// As [`Budget::try_take`], waiting in the order of the calls.
     pub async fn take(&self, amount: usize) -> Share {
-        let permit = Arc::clone(&self.room).acquire_many_owned(self.clamp(amount));
+        let permit = Arc::clone(&self.permits).acquire_many_owned(self.clamp(amount));
         self.share(permit.await.expect("the budget is never closed"))
     }
 
     /// How much is taken.
     #[must_use]
     pub fn used(&self) -> u64 {
-        let free = u64::try_from(self.room.available_permits()).unwrap_or(u64::MAX);
+        let free = u64::try_from(self.permits.available_permits()).unwrap_or(u64::MAX);
         u64::from(self.max).saturating_sub(free)
     }
 

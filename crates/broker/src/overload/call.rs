@@ -1,6 +1,6 @@
 //! What a call may use, by what it does. A protocol says the latter, and need not know the former:
 //!
-//! | a call that | counts as bytes of | finds no room | comes while a watermark is reached |
+//! | a call that | counts as bytes of | finds its budget used up | comes while a watermark is reached |
 //! | --- | --- | --- | --- |
 //! | publishes, once | publishes | is refused | is refused |
 //! | publishes on a stream | publishes | waits | is told to pause |
@@ -36,7 +36,7 @@ pub enum CallKind {
 }
 
 impl CallKind {
-    /// Where there is no room its messages wait, unread, instead of being refused.
+    /// Where the budget is used up its messages wait, unread, instead of being refused.
     const fn waits(self) -> bool {
         matches!(self, Self::PublishStream | Self::Consume)
     }
@@ -87,7 +87,7 @@ impl CallBudgets {
     /// Takes the share of a message of so many bytes; `None`: it must wait ([`Self::take`]).
     ///
     /// # Errors
-    /// `OVERLOADED`: there is no room, and calls of this kind do not wait.
+    /// `OVERLOADED`: the budget is used up, and calls of this kind do not wait.
     pub fn try_take(&self, bytes: usize) -> Result<Option<MessageShare>, Problem> {
         match self.share(bytes) {
             Ok(share) => Ok(Some(share)),
@@ -96,7 +96,7 @@ impl CallBudgets {
         }
     }
 
-    /// The share of a message, once there is room.
+    /// The share of a message, once the budget allows it.
     pub async fn take(self, bytes: usize) -> MessageShare {
         let connection = match &self.connection {
             Some(source) => Some(source.take(bytes).await),

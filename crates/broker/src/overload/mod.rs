@@ -6,7 +6,7 @@
 //! its own, because it is what makes a node shrink again; it is never refused for a watermark. What a call
 //! may use follows from its [`CallKind`].
 //!
-//! A budget is counted when a request's length arrives, before its bytes are buffered, and given
+//! Start at [`Admission`]. A budget is counted when a request's length arrives, before its bytes are buffered, and given
 //! back by dropping the [`Share`]: no path can forget it.
 
 mod bound;
@@ -228,7 +228,7 @@ impl Admission {
     }
 
     /// To be taken before [`Self::answer`] by who may have to wait for the disk, and held meanwhile: a disk that hangs leaves half of the
-    /// room to answers out of memory.
+    /// budget to answers out of memory.
     ///
     /// # Errors
     /// As [`Self::answer`].
@@ -290,7 +290,7 @@ impl Admission {
         short
     }
 
-    /// How often the disk was short, and then had room again.
+    /// How often the disk was short, and then had space again.
     #[must_use]
     pub fn disk_recoveries(&self) -> u64 {
         self.marks().disk_recoveries

@@ -1,6 +1,6 @@
 //! The bytes of publishes, in two parts, so that calls and streams both get their share.
 //!
-//! Streams wait for room in the order in which they came, so while one waits nothing is free for a
+//! Streams wait for their share in the order in which they came, so while one waits nothing is free for a
 //! call, which does not wait. Therefore a part is for calls alone; they may use the rest, too,
 //! while no stream waits for it.
 
@@ -79,7 +79,7 @@ impl From<Budget> for BudgetSource {
 }
 
 impl BudgetSource {
-    /// As [`Budget::try_take`], from whichever part has room.
+    /// As [`Budget::try_take`], from whichever part has enough left.
     #[must_use]
     pub fn try_take(&self, amount: usize) -> Option<Share> {
         let own = self.own.as_ref().and_then(|own| own.try_take(amount));
@@ -104,7 +104,7 @@ mod tests {
     use futures::FutureExt;
 
     #[tokio::test]
-    async fn calls_have_room_of_their_own_while_streams_wait() {
+    async fn calls_have_a_part_of_their_own_while_streams_wait() {
         let budget = PublishBudget::new(100);
         let (calls, streams) = (budget.of_calls(), budget.of_streams());
         let of_stream = streams.try_take(75).unwrap();

@@ -12,14 +12,14 @@ use super::declared::{DeclaredTopology, labels_of};
 use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
-use super::planned_change::Step;
+use super::planned_change::PlannedChange;
 use super::trial;
 use crate::broker::Broker;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::RETRY_AFTER;
 
-/// Steps that are on their way to the log together.
+/// Changes that are on their way to the log together.
 const TOGETHER_MAX: usize = 64;
 
 /// How a declaration is applied.
@@ -65,23 +65,23 @@ impl Broker {
             Ok(Known { labels, ..known })
         };
         let known = self.read(deadline, look).await??;
-        let steps = plan(namespace, declared, &known, options.delete_others)?;
-        trial::check(namespace, &known, &steps)?;
-        check_answer(&steps)?;
+        let changes = plan(namespace, declared, &known, options.delete_others)?;
+        trial::check(namespace, &known, &changes)?;
+        check_answer(&changes)?;
         if !options.validate_only {
-            check_empty(&steps)?;
+            check_empty(&changes)?;
         }
-        for command in steps.iter().flat_map(Step::commands) {
+        for command in changes.iter().flat_map(PlannedChange::commands) {
             self.log().await_version(command, deadline).await?;
         }
         if !options.validate_only {
-            self.take_steps(&steps, deadline).await?;
+            self.make_changes(&changes, deadline).await?;
             let again = self.declare_again(namespace, declared, &known, deadline);
             again
                 .await
-                .map_err(|problem| in_part(problem, steps.len(), 1))?;
+                .map_err(|problem| in_part(problem, changes.len(), 1))?;
         }
-        Ok(steps.into_iter().map(|step| step.change).collect())
+        Ok(changes.into_iter().map(|planned| planned.change).collect())
     }
 
     /// Declares the queues again that were there and end without use: that is a use, too.
@@ -113,18 +113,22 @@ impl Broker {
         Ok(())
     }
 
-    async fn take_steps(&self, steps: &[Step], deadline: Instant) -> Result<(), Problem> {
-        let mut rest = steps;
+    async fn make_changes(
+        &self,
+        changes: &[PlannedChange],
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let mut rest = changes;
         while let Some(first) = rest.first() {
             let alike = rest.iter().take(TOGETHER_MAX);
-            let alike = alike.take_while(|step| step.goes_with(first)).count();
+            let alike = alike.take_while(|planned| planned.goes_with(first)).count();
             let (together, later) = rest.split_at(alike.max(1));
             let mut taken = Vec::with_capacity(together.len());
-            for step in together {
-                taken.push(self.take_step(step, deadline));
+            for planned in together {
+                taken.push(self.make_change(planned, deadline));
             }
-            let made = steps.len() - rest.len();
-            let commands = together.iter().flat_map(Step::commands).count();
+            let made = changes.len() - rest.len();
+            let commands = together.iter().flat_map(PlannedChange::commands).count();
             let taken = try_join_all(taken).await;
             taken.map_err(|problem| in_part(problem, made, commands))?;
             rest = later;
@@ -132,14 +136,14 @@ impl Broker {
         Ok(())
     }
 
-    async fn take_step(&self, step: &Step, deadline: Instant) -> Result<(), Problem> {
-        for command in step.commands() {
+    async fn make_change(&self, planned: &PlannedChange, deadline: Instant) -> Result<(), Problem> {
+        for command in planned.commands() {
             match self.write_whole(command, deadline).await {
                 Ok(_) => {}
                 // Somebody else deleted it.
-                Err(problem) if step.deletes() && is_gone(problem.reason()) => {}
-                Err(problem) if step.declared_at.is_empty() => return Err(problem),
-                Err(problem) => return Err(problem.with("field", &step.declared_at)),
+                Err(problem) if planned.deletes() && is_gone(problem.reason()) => {}
+                Err(problem) if planned.declared_at.is_empty() => return Err(problem),
+                Err(problem) => return Err(problem.with("field", &planned.declared_at)),
             }
         }
         Ok(())
@@ -147,8 +151,11 @@ impl Broker {
 }
 
 /// What is changed must fit into the answer: whoever cannot read that would not know that anything was done.
-fn check_answer(steps: &[Step]) -> Result<(), Problem> {
-    let bytes: usize = steps.iter().map(|step| step.change.answer_bytes()).sum();
+fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
+    let bytes: usize = changes
+        .iter()
+        .map(|planned| planned.change.answer_bytes())
+        .sum();
     if bytes <= ANSWER_BYTES_MAX {
         return Ok(());
     }
@@ -159,11 +166,11 @@ fn check_answer(steps: &[Step]) -> Result<(), Problem> {
     Err(Problem::new(Reason::TopologyTooLarge, message))
 }
 
-/// A problem with one of the steps that went `together`, told for the whole call, of which so many steps are `made`.
+/// A problem with one of the changes that went `together`, told for the whole call, of which so many changes are `made`.
 fn in_part(problem: Problem, made: usize, together: usize) -> Problem {
     let is_alone = made == 0 && together == 1;
     let problem = match problem.reason() {
-        // It says that nothing was done, which is so for this step only.
+        // It says that nothing was done, which is so for this change only.
         Reason::NoLeader if !is_alone => Problem::new(
             Reason::OutcomeUnknown,
             "the cluster has no leader at the moment, and a part of the changes may be made; repeat this to make the rest",
@@ -181,7 +188,7 @@ fn is_gone(reason: Reason) -> bool {
     )
 }
 
-impl Step {
+impl PlannedChange {
     /// Neighbours that do not need each other go together: queues and bindings, but not exchanges, which may lead to each other.
     fn goes_with(&self, other: &Self) -> bool {
         let are_of_a_kind = matches!(
@@ -214,16 +221,16 @@ mod tests {
                 ..BindingRule::default()
             },
         };
-        let step = || {
+        let planned = || {
             let command = Command::DeleteQueue(DeleteQueue {
                 namespace: "shop".to_owned(),
                 queue: "q".to_owned(),
                 if_empty: true,
             });
-            Step::delete(Subject::Binding(binding.clone()), command)
+            PlannedChange::delete(Subject::Binding(binding.clone()), command)
         };
-        assert_eq!(check_answer(&[step(), step(), step()]), Ok(()));
-        let problem = check_answer(&[step(), step(), step(), step()]).unwrap_err();
+        assert_eq!(check_answer(&[planned(), planned(), planned()]), Ok(()));
+        let problem = check_answer(&[planned(), planned(), planned(), planned()]).unwrap_err();
         assert_eq!(problem.reason(), Reason::TopologyTooLarge);
     }
 

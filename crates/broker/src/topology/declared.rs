@@ -10,9 +10,9 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::changes::Subject;
-use super::exchanges::has_room;
+use super::exchanges::fits_budget;
 use crate::broker::Broker;
-use crate::input::limits::{BINDINGS_ROOM, TOPOLOGY_PARTS_MAX};
+use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
@@ -56,11 +56,11 @@ impl DeclaredTopology {
         }
         let start = (ExchangeId(0), 0);
         let bindings = state.bindings(namespace, BindingFilter::All, start);
-        let mut room = BINDINGS_ROOM;
+        let mut budget = BINDINGS_BUDGET;
         let bindings = bindings.map(|(_, binding)| binding);
-        let bindings = bindings.take_while(|binding| has_room(&mut room, binding));
+        let bindings = bindings.take_while(|binding| fits_budget(&mut budget, binding));
         let bindings: Vec<Binding> = bindings.collect();
-        if room == 0 {
+        if budget == 0 {
             let what = "bindings with more headers than an answer holds";
             return Err(Problem::topology_too_large(what));
         }
@@ -130,10 +130,12 @@ fn has_few_parts(state: &State, namespace: &str) -> bool {
     };
     let max = TOPOLOGY_PARTS_MAX + 1;
     let queues = state.queues(namespace, None);
-    let queues = queues.take(BINDINGS_ROOM).filter(|queue| !queue.exclusive);
+    let queues = queues
+        .take(BINDINGS_BUDGET)
+        .filter(|queue| !queue.exclusive);
     let exchanges = state.exchanges(namespace, None);
     let bindings = state.bindings(namespace, BindingFilter::All, (ExchangeId(0), 0));
-    let bindings = bindings.take(BINDINGS_ROOM);
+    let bindings = bindings.take(BINDINGS_BUDGET);
     let declared = bindings.filter(|(_, binding)| match &binding.to {
         Destination::Queue(name) => !is_exclusive(state, namespace, name),
         Destination::Exchange(_) => true,

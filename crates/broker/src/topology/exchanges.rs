@@ -16,8 +16,8 @@ use crate::broker::state::{Written, done};
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::namespace::namespace_or_default;
 
-/// What a binding takes of the room for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
-const ROOM_BYTES: usize = 1_024;
+/// What a binding takes of the budget for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
+const BUDGET_UNIT_BYTES: usize = 1_024;
 
 impl Broker {
     /// Makes an exchange, or finds it made with the same settings, which writes nothing; whether it was made.
@@ -165,9 +165,9 @@ impl Broker {
         let listed = self.read(deadline, |state| {
             check_filter(state, namespace, filter)?;
             // At least as many bytes as an answer has.
-            let mut room = limit + ANSWER_BYTES_MAX / ROOM_BYTES;
+            let mut budget = limit + ANSWER_BYTES_MAX / BUDGET_UNIT_BYTES;
             let found = state.bindings(namespace, filter, from).take(limit);
-            let found = found.take_while(|(_, binding)| has_room(&mut room, binding));
+            let found = found.take_while(|(_, binding)| fits_budget(&mut budget, binding));
             let labelled = found.map(|(place, binding)| {
                 let labels = state.labels(&LabelsOf::Binding(place.0, place.1));
                 (place, binding, labels)
@@ -204,14 +204,14 @@ fn created(outcome: &Outcome) -> Option<bool> {
     }
 }
 
-/// Whether there is room for one more binding, which takes its part of that. Apply waits while many are copied, and headers make some
+/// Whether the budget allows one more binding, whose part is then taken from it. Apply waits while many are copied, and headers make some
 /// of them large.
-pub(crate) fn has_room(room: &mut usize, binding: &Binding) -> bool {
+pub(crate) fn fits_budget(budget: &mut usize, binding: &Binding) -> bool {
     let headers = binding.rule.headers.iter();
     let bytes = headers.map(|header| header.name.len() + header.value.as_ref().map_or(0, Vec::len));
-    let had_room = *room > 0;
-    *room = room.saturating_sub(1 + bytes.sum::<usize>() / ROOM_BYTES);
-    had_room
+    let fits = *budget > 0;
+    *budget = budget.saturating_sub(1 + bytes.sum::<usize>() / BUDGET_UNIT_BYTES);
+    fits
 }
 
 /// The bindings of an exchange that lead to one place, oldest first.
@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_binding_takes_more_room() {
+    fn a_large_binding_takes_more_of_the_budget() {
         let with_header = |bytes| {
             let header = HeaderMatch {
                 name: String::new(),
@@ -278,14 +278,14 @@ mod tests {
                 },
             }
         };
-        let fit = |bytes, mut room| {
+        let fit = |bytes, mut budget| {
             let binding = with_header(bytes);
             (0..100)
-                .take_while(|_| has_room(&mut room, &binding))
+                .take_while(|_| fits_budget(&mut budget, &binding))
                 .count()
         };
         assert_eq!(fit(0, 10), 10);
-        assert_eq!(fit(4 * ROOM_BYTES, 10), 2);
-        assert_eq!(fit(4 * ROOM_BYTES, 0), 0);
+        assert_eq!(fit(4 * BUDGET_UNIT_BYTES, 10), 2);
+        assert_eq!(fit(4 * BUDGET_UNIT_BYTES, 0), 0);
     }
 }

@@ -11,13 +11,13 @@ use ticketrail_core::{
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use super::exchanges::has_room;
+use super::exchanges::fits_budget;
 use super::nearest_binding::nearest_binding;
 use crate::broker::Broker;
 use crate::input::namespace::namespace_or_default;
 use crate::log::suggestions::Named;
 
-/// Room for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
+/// The budget for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
 const CANDIDATES_MAX: usize = 10_000;
 
 /// The way of a message.
@@ -84,7 +84,7 @@ fn candidates(
     first: &str,
     route: &RouteExplanation,
 ) -> Vec<(ExchangeType, Binding)> {
-    let further = route.steps.iter().filter_map(|step| match &step.to {
+    let further = route.steps.iter().filter_map(|hop| match &hop.to {
         Destination::Exchange(name) => Some(name.as_str()),
         Destination::Queue(_) => None,
     });
@@ -93,7 +93,7 @@ fn candidates(
     let names = names.filter(|name| seen.insert(*name));
     let taken = route.steps.iter();
     let taken: BTreeSet<(&str, &BindingRule)> = taken
-        .filter_map(|step| Some((step.exchange.as_str(), step.rule.as_ref()?)))
+        .filter_map(|hop| Some((hop.exchange.as_str(), hop.rule.as_ref()?)))
         .collect();
     let start = (ExchangeId(0), 0);
     let bindings = names
@@ -102,9 +102,9 @@ fn candidates(
             let all = state.bindings(namespace, BindingFilter::Of(exchange.name), start);
             all.map(move |(_, binding)| (exchange.kind, binding))
         });
-    let mut room = CANDIDATES_MAX;
+    let mut budget = CANDIDATES_MAX;
     bindings
-        .take_while(|(_, binding)| has_room(&mut room, binding))
+        .take_while(|(_, binding)| fits_budget(&mut budget, binding))
         .filter(|(_, binding)| !taken.contains(&(binding.exchange.as_str(), &binding.rule)))
         .collect()
 }

@@ -10,8 +10,8 @@ use ticketrail_proto::error::Problem;
 
 use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
-use super::exchanges::{bindings_between, has_room};
-use crate::input::limits::BINDINGS_ROOM;
+use super::exchanges::{bindings_between, fits_budget};
+use crate::input::limits::BINDINGS_BUDGET;
 
 /// See the top of the file.
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ impl Known {
         queues.extend(declared.queues.iter().map(|(name, _)| name.as_str()));
         // Of what lies between two ends and is not seen for being too much, a part is taken for missing: to make it again changes
         // nothing.
-        let mut room = BINDINGS_ROOM;
+        let mut budget = BINDINGS_BUDGET;
         let mut seen = BTreeSet::new();
         for binding in &declared.bindings {
             open.push(binding.exchange.clone());
@@ -70,7 +70,7 @@ impl Known {
                 Destination::Queue(name) if seen.insert((&binding.exchange, name)) => {
                     queues.insert(name);
                     let there = bindings_between(state, namespace, &binding.exchange, &binding.to);
-                    known.add(there, &mut room);
+                    known.add(there, &mut budget);
                 }
                 Destination::Queue(_) => {}
             }
@@ -78,12 +78,12 @@ impl Known {
         let queues = queues.into_iter();
         let queues = queues.filter_map(|name| state.queue(namespace, name));
         known.queues = queues.map(queue).collect();
-        known.follow(state, namespace, open, room);
+        known.follow(state, namespace, open, budget);
         known
     }
 
     /// Looks at exchanges, at those that they have as alternate ones, and at those that lead to them.
-    fn follow(&mut self, state: &State, namespace: &str, mut open: Vec<String>, mut room: usize) {
+    fn follow(&mut self, state: &State, namespace: &str, mut open: Vec<String>, mut budget: usize) {
         while let Some(name) = open.pop() {
             if self.exchanges.contains_key(&name) {
                 continue;
@@ -92,14 +92,14 @@ impl Known {
                 continue;
             };
             let settings = settings_of(there);
-            if let (Some(alternate), 1..) = (&settings.alternate_exchange, room) {
-                room -= 1;
+            if let (Some(alternate), 1..) = (&settings.alternate_exchange, budget) {
+                budget -= 1;
                 open.push(alternate.clone());
             }
             let start = (ExchangeId(0), 0);
             let leading = state.bindings(namespace, BindingFilter::ToExchange(&name), start);
             let before = self.bindings.len();
-            self.add(leading.map(|(_, binding)| binding), &mut room);
+            self.add(leading.map(|(_, binding)| binding), &mut budget);
             let found = self.bindings[before..].iter();
             open.extend(found.map(|binding| binding.exchange.clone()));
             self.exchanges.insert(name, settings);
@@ -114,9 +114,9 @@ impl Known {
         }
     }
 
-    fn add(&mut self, bindings: impl Iterator<Item = Binding>, room: &mut usize) {
+    fn add(&mut self, bindings: impl Iterator<Item = Binding>, budget: &mut usize) {
         self.bindings
-            .extend(bindings.take_while(|binding| has_room(room, binding)));
+            .extend(bindings.take_while(|binding| fits_budget(budget, binding)));
     }
 }
 

@@ -10,7 +10,7 @@ use crate::broker::state::{Written, done};
 use crate::input::namespace::namespace_or_default;
 
 impl Broker {
-    /// Makes a namespace, queue, exchange or binding, or finds it made, and sets these labels on it in the same step. Tells whether it was
+    /// Makes a namespace, queue, exchange or binding, or finds it made, and sets these labels on it in the same command. Tells whether it was
     /// made; of a namespace that is not known, and told as false.
     ///
     /// # Errors

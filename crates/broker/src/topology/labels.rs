@@ -10,22 +10,22 @@ use super::changes::{SettingChange, Subject};
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};
-use super::planned_change::Step;
+use super::planned_change::PlannedChange;
 use super::words;
 
-/// Gives labels to the steps that create or change something, and adds steps where nothing but labels changes.
+/// Gives labels to the changes that create or update something, and adds a change where only labels differ.
 pub(super) fn add_labels(
     namespace: &str,
     declared: &DeclaredTopology,
     known: &Known,
-    steps: &mut Vec<Step>,
+    plan: &mut Vec<PlannedChange>,
     problems: &mut Problems,
 ) {
     if declared.labels.is_empty() {
         return;
     }
-    let planned = steps.iter().map(|step| step.change.subject.clone());
-    let planned: BTreeMap<Subject, usize> = planned.zip(0..).collect();
+    let places = plan.iter().map(|planned| planned.change.subject.clone());
+    let places: BTreeMap<Subject, usize> = places.zip(0..).collect();
     for (place, subject) in declared.subjects() {
         let Some(wanted) = declared.labels.get(&subject) else {
             continue;
@@ -41,12 +41,12 @@ pub(super) fn add_labels(
             problems.add(Problem::field_must(format!("{at}.labels"), must));
             continue;
         }
-        let mut step = planned.get(&subject).and_then(|at| steps.get_mut(*at));
-        if let Some(step) = &mut step
-            && let Some(creation) = creation(&step.command)
+        let mut planned = places.get(&subject).and_then(|at| plan.get_mut(*at));
+        if let Some(planned) = &mut planned
+            && let Some(creation) = creation(&planned.command)
         {
             let labels = wanted.clone();
-            step.command = Command::CreateLabelled(CreateLabelled { creation, labels });
+            planned.command = Command::CreateLabelled(CreateLabelled { creation, labels });
             continue;
         }
         let told = differences(&there, wanted);
@@ -59,12 +59,12 @@ pub(super) fn add_labels(
             set: wanted.clone(),
             remove: Vec::new(),
         });
-        match step {
-            Some(step) => {
-                step.change.settings.extend(told);
-                step.then = Some(command);
+        match planned {
+            Some(planned) => {
+                planned.change.settings.extend(told);
+                planned.then = Some(command);
             }
-            None => steps.push(Step::update(subject, told, command, at)),
+            None => plan.push(PlannedChange::update(subject, told, command, at)),
         }
     }
 }

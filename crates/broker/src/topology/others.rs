@@ -10,9 +10,9 @@ use super::changes::{Subject, TopologyChange};
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{Key, behind_alternates, binding_at, exchange_at, key, queue_at};
-use super::planned_change::Step;
+use super::planned_change::PlannedChange;
 
-/// The steps that delete all that is known and not declared: bindings, exchanges, queues, with messages or without. What is declared
+/// The changes that delete all that is known and not declared: bindings, exchanges, queues, with messages or without. What is declared
 /// must not lead to these. A queue that a consumer has for itself stays, and what leads to it from an exchange that does.
 ///
 /// # Errors
@@ -22,10 +22,10 @@ pub(super) fn delete_others(
     declared: &DeclaredTopology,
     known: &Known,
     problems: &mut Problems,
-) -> Result<Vec<Step>, Problem> {
+) -> Result<Vec<PlannedChange>, Problem> {
     let stay = Staying::of(declared);
     stay.check(declared, known, problems);
-    let mut steps = Vec::new();
+    let mut plan = Vec::new();
     let bindings: BTreeSet<Key<'_>> = declared.bindings.iter().map(key).collect();
     for binding in &known.bindings {
         let serves_one =
@@ -35,7 +35,10 @@ pub(super) fn delete_others(
                 namespace: namespace.to_owned(),
                 binding: binding.clone(),
             });
-            steps.push(Step::delete(Subject::Binding(binding.clone()), command));
+            plan.push(PlannedChange::delete(
+                Subject::Binding(binding.clone()),
+                command,
+            ));
         }
     }
     let others = known.exchanges.iter();
@@ -51,7 +54,10 @@ pub(super) fn delete_others(
                 exchange: name.clone(),
                 with_bindings: false,
             });
-            steps.push(Step::delete(Subject::Exchange(name.clone()), command));
+            plan.push(PlannedChange::delete(
+                Subject::Exchange(name.clone()),
+                command,
+            ));
         }
     }
     for (name, there) in &known.queues {
@@ -63,19 +69,19 @@ pub(super) fn delete_others(
             queue: name.clone(),
             if_empty: true,
         });
-        let mut step = Step::delete(Subject::Queue(name.clone()), command);
-        step.change.messages = there.messages;
-        steps.push(step);
+        let mut planned = PlannedChange::delete(Subject::Queue(name.clone()), command);
+        planned.change.messages = there.messages;
+        plan.push(planned);
     }
-    Ok(steps)
+    Ok(plan)
 }
 
 /// No message is deleted with its queue.
 ///
 /// # Errors
 /// The first queue that has some.
-pub(super) fn check_empty(steps: &[Step]) -> Result<(), Problem> {
-    let changes = steps.iter().map(|step| &step.change);
+pub(super) fn check_empty(plan: &[PlannedChange]) -> Result<(), Problem> {
+    let changes = plan.iter().map(|planned| &planned.change);
     let mut full = changes.filter(|change| change.messages > 0);
     let Some(TopologyChange {
         subject: Subject::Queue(queue),

@@ -1,4 +1,4 @@
-//! What must be done so that a namespace is as declared, in an order in which each step finds what it needs: queues, exchanges with
+//! What must be done so that a namespace is as declared, in an order in which each change finds what it needs: queues, exchanges with
 //! their alternate ones before them, bindings, labels; what is deleted comes last.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,10 +16,10 @@ use super::declared::DeclaredTopology;
 use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
 use super::others::delete_others;
-use super::planned_change::Step;
+use super::planned_change::PlannedChange;
 use super::words;
 
-/// The steps from what is there to what is declared.
+/// The changes from what is there to what is declared.
 ///
 /// # Errors
 /// All that is wrong: something is declared twice; a queue would have to hold less than it does; the type of an exchange differs;
@@ -30,7 +30,7 @@ pub(super) fn plan(
     declared: &DeclaredTopology,
     known: &Known,
     deletes_others: bool,
-) -> Result<Vec<Step>, Problem> {
+) -> Result<Vec<PlannedChange>, Problem> {
     let DeclaredTopology {
         queues,
         exchanges,
@@ -45,16 +45,21 @@ pub(super) fn plan(
     let at = |place| format!("{}.name", exchange_at(place));
     check_once(names, at, &mut problems);
     check_once(bindings.iter().map(key), binding_at, &mut problems);
-    let mut steps = queue_steps(namespace, queues, known, &mut problems);
-    steps.extend(exchange_steps(namespace, exchanges, known, &mut problems)?);
-    steps.extend(binding_steps(namespace, bindings, known));
-    add_labels(namespace, declared, known, &mut steps, &mut problems);
+    let mut changes = queue_changes(namespace, queues, known, &mut problems);
+    changes.extend(exchange_changes(
+        namespace,
+        exchanges,
+        known,
+        &mut problems,
+    )?);
+    changes.extend(binding_changes(namespace, bindings, known));
+    add_labels(namespace, declared, known, &mut changes, &mut problems);
     if deletes_others {
         let others = delete_others(namespace, declared, known, &mut problems)?;
-        steps.extend(others);
+        changes.extend(others);
     }
     problems.check()?;
-    Ok(steps)
+    Ok(changes)
 }
 
 pub(super) fn queue_at(place: usize) -> String {
@@ -99,13 +104,13 @@ fn check_once<K: Ord>(
     }
 }
 
-fn queue_steps(
+fn queue_changes(
     namespace: &str,
     declared: &[(String, QueueSettings)],
     known: &Known,
     problems: &mut Problems,
-) -> Vec<Step> {
-    let mut steps = Vec::new();
+) -> Vec<PlannedChange> {
+    let mut changes = Vec::new();
     for (place, (name, settings)) in declared.iter().enumerate() {
         let (namespace, queue) = (namespace.to_owned(), name.clone());
         let (subject, at) = (Subject::Queue(name.clone()), queue_at(place));
@@ -115,7 +120,7 @@ fn queue_steps(
                 queue,
                 settings: settings.clone(),
             });
-            steps.push(Step::create(subject, command, at));
+            changes.push(PlannedChange::create(subject, command, at));
             continue;
         };
         if there.exclusive {
@@ -126,21 +131,21 @@ fn queue_steps(
             continue;
         }
         check_limits(there, settings, &at, problems);
-        let (changes, told) = words::queue_changes(&there.settings, settings);
+        let (changed, told) = words::queue_changes(&there.settings, settings);
         if !told.is_empty() {
             let command = Command::UpdateQueue(UpdateQueue {
                 namespace,
                 queue,
-                changes,
+                changes: changed,
                 revision: None,
             });
-            steps.push(Step::update(subject, told, command, at));
+            changes.push(PlannedChange::update(subject, told, command, at));
         }
     }
-    steps
+    changes
 }
 
-/// A limit that is set or lowered has room for what is there.
+/// A limit that is set or lowered must not be below what the queue contains.
 fn check_limits(there: &KnownQueue, wanted: &QueueSettings, at: &str, problems: &mut Problems) {
     let before = &there.settings;
     let limits = [
@@ -165,13 +170,13 @@ fn check_limits(there: &KnownQueue, wanted: &QueueSettings, at: &str, problems: 
     }
 }
 
-fn exchange_steps(
+fn exchange_changes(
     namespace: &str,
     declared: &[(String, ExchangeSettings)],
     known: &Known,
     problems: &mut Problems,
-) -> Result<Vec<Step>, Problem> {
-    let (mut steps, mut updates) = (Vec::new(), Vec::new());
+) -> Result<Vec<PlannedChange>, Problem> {
+    let (mut changes, mut updates) = (Vec::new(), Vec::new());
     for place in behind_alternates(declared)? {
         let Some((name, settings)) = declared.get(place) else {
             continue;
@@ -184,7 +189,7 @@ fn exchange_steps(
                 exchange,
                 settings: settings.clone(),
             });
-            steps.push(Step::create(subject, command, at));
+            changes.push(PlannedChange::create(subject, command, at));
             continue;
         };
         if there.kind != settings.kind {
@@ -204,14 +209,14 @@ fn exchange_steps(
                 exchange,
                 alternate_exchange: settings.alternate_exchange.clone(),
             });
-            let step = Step::update(subject, told, command, at);
-            updates.push((after.is_some(), step));
+            let planned = PlannedChange::update(subject, told, command, at);
+            updates.push((after.is_some(), planned));
         }
     }
     // First those that lead to no other any more: until then they may close a circle.
     updates.sort_by_key(|(leads_on, _)| *leads_on);
-    steps.extend(updates.into_iter().map(|(_, step)| step));
-    Ok(steps)
+    changes.extend(updates.into_iter().map(|(_, planned)| planned));
+    Ok(changes)
 }
 
 /// Places of exchanges in an order in which each comes behind its alternate one.
@@ -252,9 +257,9 @@ pub(super) fn behind_alternates(
     Ok(order)
 }
 
-fn binding_steps(namespace: &str, declared: &[Binding], known: &Known) -> Vec<Step> {
+fn binding_changes(namespace: &str, declared: &[Binding], known: &Known) -> Vec<PlannedChange> {
     let there: BTreeSet<Key<'_>> = known.bindings.iter().map(key).collect();
-    let mut steps = Vec::new();
+    let mut changes = Vec::new();
     for (place, binding) in declared.iter().enumerate() {
         if !there.contains(&key(binding)) {
             let command = Command::CreateBinding(CreateBinding {
@@ -262,10 +267,10 @@ fn binding_steps(namespace: &str, declared: &[Binding], known: &Known) -> Vec<St
                 binding: binding.clone(),
             });
             let subject = Subject::Binding(binding.clone());
-            steps.push(Step::create(subject, command, binding_at(place)));
+            changes.push(PlannedChange::create(subject, command, binding_at(place)));
         }
     }
-    steps
+    changes
 }
 
 #[cfg(test)]

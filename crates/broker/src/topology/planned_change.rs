@@ -1,4 +1,4 @@
-//! One change, and how it is made.
+//! One change of a plan, with the commands that make it.
 
 use ticketrail_core::Command;
 
@@ -6,7 +6,7 @@ use super::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
 
 /// See the top of the file.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(super) struct PlannedChange {
     pub(super) change: TopologyChange,
     pub(super) command: Command,
     /// What follows it, where labels change beside settings.
@@ -15,7 +15,7 @@ pub(super) struct Step {
     pub(super) declared_at: String,
 }
 
-impl Step {
+impl PlannedChange {
     pub(super) fn create(subject: Subject, command: Command, declared_at: String) -> Self {
         Self::new(ChangeKind::Create, subject, command, declared_at)
     }
@@ -26,9 +26,9 @@ impl Step {
         command: Command,
         declared_at: String,
     ) -> Self {
-        let mut step = Self::new(ChangeKind::Update, subject, command, declared_at);
-        step.change.settings = settings;
-        step
+        let mut planned = Self::new(ChangeKind::Update, subject, command, declared_at);
+        planned.change.settings = settings;
+        planned
     }
 
     pub(super) fn delete(subject: Subject, command: Command) -> Self {

@@ -14,23 +14,24 @@ use ticketrail_proto::error::{Problem, Problems, Reason, nearest_name};
 
 use super::changes::Subject;
 use super::known::Known;
-use super::planned_change::Step;
+use super::planned_change::PlannedChange;
 
-/// So many steps that are refused are told at most: for each all names are compared.
+/// So many changes that are refused are told at most: for each all names are compared.
 const TOLD_MAX: usize = 20;
 
 /// Tries what is created and changed.
 ///
 /// # Errors
-/// The steps that are refused, by their fields.
-pub(super) fn check(namespace: &str, known: &Known, steps: &[Step]) -> Result<(), Problem> {
+/// The changes that are refused, by their fields.
+pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> Result<(), Problem> {
     let mut commands = what_is_there(namespace, known);
     let there = commands.len();
     // The plan has judged labels by those that are there, which this state has not.
-    let is_tried =
-        |step: &&Step| !step.deletes() && !matches!(step.command, Command::UpdateLabels(_));
-    let made = || steps.iter().filter(is_tried);
-    commands.extend(made().map(|step| step.command.clone()));
+    let is_tried = |planned: &&PlannedChange| {
+        !planned.deletes() && !matches!(planned.command, Command::UpdateLabels(_))
+    };
+    let made = || plan.iter().filter(is_tried);
+    commands.extend(made().map(|planned| planned.command.clone()));
     let stamps = Stamps::default();
     let tried = State::new().apply(1, &Entry { stamps, commands }, &());
     let tried = tried.map_err(|halt| {
@@ -43,15 +44,15 @@ pub(super) fn check(namespace: &str, known: &Known, steps: &[Step]) -> Result<()
     let mut problems = Problems::default();
     let mut told = 0;
     let mut missing = BTreeSet::new();
-    for (step, outcome) in made().zip(tried.outcomes.iter().skip(there)) {
+    for (planned, outcome) in made().zip(tried.outcomes.iter().skip(there)) {
         let Outcome::Rejected(rejection) = outcome else {
             continue;
         };
         // What needs something that is refused itself may be right.
         let may_be_right = needs(rejection).is_some_and(|name| missing.contains(&name));
-        missing.extend(made_by(step));
+        missing.extend(made_by(planned));
         if !may_be_right {
-            problems.add(refused(step, rejection, known, steps));
+            problems.add(refused(planned, rejection, known, plan));
             told += 1;
         }
         if told == TOLD_MAX {
@@ -64,16 +65,16 @@ pub(super) fn check(namespace: &str, known: &Known, steps: &[Step]) -> Result<()
 /// Whether it is a queue, and its name.
 type Name<'a> = (bool, &'a str);
 
-/// What a step makes, if that is a queue or an exchange.
-fn made_by(step: &Step) -> Option<Name<'_>> {
-    match &step.change.subject {
+/// What a change makes, if that is a queue or an exchange.
+fn made_by(planned: &PlannedChange) -> Option<Name<'_>> {
+    match &planned.change.subject {
         Subject::Queue(name) => Some((true, name.as_str())),
         Subject::Exchange(name) => Some((false, name.as_str())),
         Subject::Namespace | Subject::Binding(_) => None,
     }
 }
 
-/// What is not there, if that is why a step is refused.
+/// What is not there, if that is why a change is refused.
 fn needs(rejection: &Rejection) -> Option<Name<'_>> {
     match rejection {
         Rejection::QueueNotFound { queue, .. } => Some((true, queue.as_str())),
@@ -133,10 +134,15 @@ fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
     commands
 }
 
-/// Why a step is refused, with the field of the declaration.
-fn refused(step: &Step, rejection: &Rejection, known: &Known, steps: &[Step]) -> Problem {
-    let at = &step.declared_at;
-    let made = steps.iter().map(|step| &step.change.subject);
+/// Why a change is refused, with the field of the declaration.
+fn refused(
+    planned: &PlannedChange,
+    rejection: &Rejection,
+    known: &Known,
+    plan: &[PlannedChange],
+) -> Problem {
+    let at = &planned.declared_at;
+    let made = plan.iter().map(|planned| &planned.change.subject);
     let is_exchange = |name: &String| {
         let is_it = |made: &Subject| matches!(made, Subject::Exchange(made) if made == name);
         known.exchanges.contains_key(name) || made.clone().any(is_it)
@@ -165,7 +171,7 @@ fn refused(step: &Step, rejection: &Rejection, known: &Known, steps: &[Step]) ->
                 _ => None,
             });
             let names = known.exchanges.keys().chain(made);
-            let field = match &step.change.subject {
+            let field = match &planned.change.subject {
                 Subject::Binding(binding) if binding.exchange == *exchange => "exchange",
                 Subject::Binding(_) => "to_exchange",
                 _ => "settings.alternate_exchange",

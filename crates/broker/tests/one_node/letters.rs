@@ -180,7 +180,7 @@ async fn letters_are_looked_at_and_counted_by_what_is_in_them() {
 }
 
 #[tokio::test]
-async fn a_job_waits_for_room_and_can_be_ended_meanwhile() {
+async fn a_job_waits_for_a_full_queue_and_can_be_ended_meanwhile() {
     let node = Node::with_letters(5).await;
     let small = QueueSettings {
         max_messages: Some(2),

@@ -1,4 +1,4 @@
-//! More than one look, step or command has room for: nothing is left out at the seams, and nothing comes twice.
+//! More than one look, step or command can take: nothing is left out at the seams, and nothing comes twice.
 
 use std::sync::atomic::Ordering;
 
@@ -302,7 +302,7 @@ async fn of_many_delayed_messages_each_is_cancelled_or_told_as_missing() {
 }
 
 #[tokio::test]
-async fn jobs_with_large_filters_are_listed_as_far_as_an_answer_has_room() {
+async fn jobs_with_large_filters_are_listed_as_far_as_they_fit_into_an_answer() {
     let node = Node::with_letters(0).await;
     let header = |number: u32| v1::Header {
         key: format!("h{number}"),

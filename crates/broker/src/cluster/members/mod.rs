@@ -30,7 +30,7 @@ pub const LAG_ENTRIES_MAX: u64 = 2_000;
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// How long a leader waits for another one to lead.
 const HAND_OVER_MAX: Duration = Duration::from_secs(2);
-/// Pause before a step is tried again that had to wait for the one before it.
+/// Pause before an entry is tried again that had to wait for the one before it.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
 /// What to wait before a retry.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -78,7 +78,7 @@ impl Cluster {
         if !self.log.leadership.borrow().is_leader {
             return Err(Problem::not_leader(None));
         }
-        // A change that was just seen to be made may still be at its last step.
+        // A change that was just seen to be made may still be at its last entry.
         let until = deadline.min(Instant::now() + HAND_OVER_MAX);
         let Ok(_alone) = timeout_at(until, self.changing_members.lock()).await else {
             return Err(in_progress());
@@ -86,7 +86,7 @@ impl Cluster {
         // What is decided by the state must see all that was decided before.
         self.log.read_barrier(deadline).await?;
         if self.log.replica.status().changing_voters {
-            self.step(MemberChange::Finish, deadline).await?;
+            self.commit(MemberChange::Finish, deadline).await?;
         }
         let mut answer = match request {
             MembersRequest::Add {
@@ -142,12 +142,12 @@ impl Cluster {
             Some(member) if member.address == address => return Ok(unchanged()),
             Some(_) => {
                 let moved = MemberChange::SetAddress { node, address };
-                self.step(moved, deadline).await?;
+                self.commit(moved, deadline).await?;
                 tracing::info!(%node, "a member has a new address");
             }
             None => {
                 let learner = MemberChange::AddLearner { node, address };
-                self.step(learner, deadline).await?;
+                self.commit(learner, deadline).await?;
                 tracing::info!(%node, "a learner was added");
             }
         }
@@ -172,7 +172,7 @@ impl Cluster {
             quorum::check(&self.without_laggards(status), &voters)
         })
         .await?;
-        self.step(MemberChange::Promote(node), deadline).await?;
+        self.commit(MemberChange::Promote(node), deadline).await?;
         tracing::info!(%node, "a learner became a voter");
         Ok(changed(quorum::warnings(
             &self.log.replica.status(),
@@ -195,7 +195,7 @@ impl Cluster {
             self.hand_over(None, deadline).await?;
             return Err(Problem::not_leader(None));
         }
-        self.step(MemberChange::Demote(node), deadline).await?;
+        self.commit(MemberChange::Demote(node), deadline).await?;
         tracing::info!(%node, "a voter became a learner");
         Ok(changed(quorum::warnings(
             &self.log.replica.status(),
@@ -222,7 +222,7 @@ impl Cluster {
                     self.log.submit(&retire, &[], deadline).await?;
                 }
                 let removed = MemberChange::RemoveLearner(node);
-                self.step(removed, deadline).await?;
+                self.commit(removed, deadline).await?;
             }
             None => match self.log.replica.with_state(|state| state.node(node)) {
                 Some(known) if known.retired => return Ok(unchanged()),
@@ -318,8 +318,8 @@ impl Cluster {
         }
     }
 
-    /// One step in the log. One that has to wait for the entry before it is tried again.
-    async fn step(&self, change: MemberChange, deadline: Instant) -> Result<(), Problem> {
+    /// Commits one entry that changes the members. One that has to wait for the entry before it is tried again.
+    async fn commit(&self, change: MemberChange, deadline: Instant) -> Result<(), Problem> {
         loop {
             let made = timeout_at(deadline, self.log.replica.change_members(change.clone()));
             match made.await {
@@ -359,7 +359,7 @@ pub(crate) async fn finish_changes(cluster: std::sync::Arc<Cluster>) {
             continue;
         };
         let deadline = Instant::now() + HAND_OVER_MAX;
-        match cluster.step(MemberChange::Finish, deadline).await {
+        match cluster.commit(MemberChange::Finish, deadline).await {
             Ok(()) => tracing::info!("a change of the voters was finished"),
             Err(problem) => tracing::debug!(%problem, "a change of the voters is not finished yet"),
         }

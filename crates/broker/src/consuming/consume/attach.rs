@@ -33,7 +33,7 @@ pub struct ConsumeRequest {
     pub prefetch: u32,
     /// Most bytes of these; `None`: any.
     pub prefetch_bytes: Option<u64>,
-    /// Consumers of a higher one come first while they have room.
+    /// Consumers of a higher one come first while they have credit.
     pub priority: i32,
     /// `None`: the queue's.
     pub lease: Option<Duration>,

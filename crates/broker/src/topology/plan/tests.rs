@@ -1,4 +1,4 @@
-//! What a declaration comes to: its steps, or the field that is wrong.
+//! Tests of plans: the changes that a declaration leads to, or the field that is wrong.
 
 use ticketrail_core::{
     Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, Overflow,
@@ -11,7 +11,7 @@ use crate::topology::declared::DeclaredTopology;
 use crate::topology::known::{Known, KnownQueue};
 use crate::topology::others::check_empty;
 use crate::topology::plan::plan;
-use crate::topology::planned_change::Step;
+use crate::topology::planned_change::PlannedChange;
 use crate::topology::trial;
 
 use ExchangeType::{Direct, Fanout, Topic};
@@ -68,25 +68,25 @@ fn known(there: &DeclaredTopology, messages: u64) -> Known {
     }
 }
 
-fn steps(
+fn tried_plan(
     declared: &DeclaredTopology,
     known: &Known,
     delete_others: bool,
-) -> Result<Vec<Step>, Problem> {
-    let steps = plan("shop", declared, known, delete_others)?;
-    trial::check("shop", known, &steps)?;
-    Ok(steps)
+) -> Result<Vec<PlannedChange>, Problem> {
+    let changes = plan("shop", declared, known, delete_others)?;
+    trial::check("shop", known, &changes)?;
+    Ok(changes)
 }
 
 /// As `+queue a`, `~exchange b`, `-binding b c`.
-fn told(steps: &[Step]) -> Vec<String> {
-    let one = |step: &Step| {
-        let sign = match step.change.kind {
+fn told(changes: &[PlannedChange]) -> Vec<String> {
+    let one = |planned: &PlannedChange| {
+        let sign = match planned.change.kind {
             ChangeKind::Create => '+',
             ChangeKind::Update => '~',
             ChangeKind::Delete => '-',
         };
-        match &step.change.subject {
+        match &planned.change.subject {
             Subject::Namespace => format!("{sign}namespace"),
             Subject::Queue(name) => format!("{sign}queue {name}"),
             Subject::Exchange(name) => format!("{sign}exchange {name}"),
@@ -97,7 +97,7 @@ fn told(steps: &[Step]) -> Vec<String> {
             },
         }
     };
-    steps.iter().map(one).collect()
+    changes.iter().map(one).collect()
 }
 
 fn logs() -> DeclaredTopology {
@@ -116,9 +116,9 @@ fn logs() -> DeclaredTopology {
 }
 
 #[test]
-fn each_step_finds_what_it_needs() {
+fn each_change_finds_what_it_needs() {
     let nothing = Known::default();
-    let made = steps(&logs(), &nothing, false).unwrap();
+    let made = tried_plan(&logs(), &nothing, false).unwrap();
     let expected = [
         "+queue errors",
         "+queue all",
@@ -129,7 +129,7 @@ fn each_step_finds_what_it_needs() {
     ];
     assert_eq!(told(&made), expected);
     let there = known(&logs(), 7);
-    assert_eq!(told(&steps(&logs(), &there, true).unwrap()), [""; 0]);
+    assert_eq!(told(&tried_plan(&logs(), &there, true).unwrap()), [""; 0]);
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_queue_that_a_consumer_has_for_itself_stays() {
         exchanges: vec![exchange("news", Fanout, None)],
         ..DeclaredTopology::default()
     };
-    let made = steps(&declared, &there, true).unwrap();
+    let made = tried_plan(&declared, &there, true).unwrap();
     let expected = [format!("-binding old {own}"), "-exchange old".to_owned()];
     assert_eq!(told(&made), expected);
     assert!(check_empty(&made).is_ok(), "its messages hinder nobody");
@@ -170,7 +170,7 @@ fn what_differs_is_changed_and_what_is_not_declared_goes_last() {
     };
     let mut wanted = logs();
     wanted.queues[0].1.lease_ms = 60_000;
-    let changed = steps(&wanted, &known(&there, 0), true).unwrap();
+    let changed = tried_plan(&wanted, &known(&there, 0), true).unwrap();
     let expected = [
         "~queue errors",
         "+queue all",
@@ -188,7 +188,7 @@ fn what_differs_is_changed_and_what_is_not_declared_goes_last() {
     assert_eq!((lease.before.as_str(), lease.after.as_str()), ("30s", "1m"));
     assert!(check_empty(&changed).is_ok());
     // It is told, so that all of them can be seen, and then not done.
-    let full = steps(&wanted, &known(&there, 7), true).unwrap();
+    let full = tried_plan(&wanted, &known(&there, 7), true).unwrap();
     assert_eq!(told(&full), expected);
     assert_eq!(full.last().unwrap().change.messages, 7);
     let problem = check_empty(&full).unwrap_err();
@@ -237,7 +237,7 @@ fn whatever_is_wrong_is_named_before_anything_is_done() {
     for (change, field) in table {
         let mut declared = logs();
         change(&mut declared);
-        let problem = steps(&declared, &Known::default(), false).unwrap_err();
+        let problem = tried_plan(&declared, &Known::default(), false).unwrap_err();
         assert_eq!(problem.reason(), Reason::InvalidField, "{field}");
         let named = format!("`{field}` must");
         assert!(problem.message().starts_with(&named), "{field}: {problem}");
@@ -265,7 +265,7 @@ fn circles_are_found_among_what_is_declared_and_what_is_there() {
         (bindings, Known::default()),
         (through_others, known(&there, 0)),
     ] {
-        let problem = steps(&declared, &known, false).unwrap_err();
+        let problem = tried_plan(&declared, &known, false).unwrap_err();
         assert_eq!(problem.reason(), Reason::RoutingCycle, "{problem}");
         assert!(problem.message().contains("`logs` -> "), "{problem}");
     }
@@ -277,7 +277,7 @@ fn another_type_is_refused_with_the_way_out() {
         exchanges: vec![exchange("logs", Direct, None)],
         ..DeclaredTopology::default()
     };
-    let problem = steps(&logs(), &known(&there, 0), false).unwrap_err();
+    let problem = tried_plan(&logs(), &known(&there, 0), false).unwrap_err();
     let message = problem.message();
     assert!(message.starts_with("`topology.exchanges[0].settings.type` must be DIRECT"));
     assert!(message.contains("delete the exchange"), "{problem}");
@@ -288,8 +288,11 @@ fn what_would_be_deleted_must_not_be_needed() {
     let mut declared = logs();
     declared.queues.truncate(1);
     let there = known(&logs(), 0);
-    assert_eq!(told(&steps(&declared, &there, false).unwrap()), [""; 0]);
-    let problem = steps(&declared, &there, true).unwrap_err();
+    assert_eq!(
+        told(&tried_plan(&declared, &there, false).unwrap()),
+        [""; 0]
+    );
+    let problem = tried_plan(&declared, &there, true).unwrap_err();
     let named = "`topology.bindings[1].queue` must be declared, too";
     assert!(problem.message().starts_with(named), "{problem}");
 }
@@ -313,20 +316,20 @@ fn where_dead_letters_go_is_needed() {
             ..DeclaredTopology::default()
         };
         // It may be created later.
-        assert!(steps(&declared, &Known::default(), true).is_ok());
-        let problem = steps(&declared, &known(&there, 0), true).unwrap_err();
+        assert!(tried_plan(&declared, &Known::default(), true).is_ok());
+        let problem = tried_plan(&declared, &known(&there, 0), true).unwrap_err();
         let named = "`topology.queues[0].settings.dead_letter` must be declared, too";
         assert!(problem.message().starts_with(named), "{problem}");
     }
 }
 
 #[test]
-fn a_limit_has_room_for_what_is_there() {
+fn a_limit_is_not_below_what_is_there() {
     let there = known(&logs(), 7);
     let with_limit = |max_messages| {
         let mut declared = logs();
         declared.queues[0].1.max_messages = Some(max_messages);
-        steps(&declared, &there, false)
+        tried_plan(&declared, &there, false)
     };
     assert_eq!(told(&with_limit(7).unwrap()), ["~queue errors"]);
     let problem = with_limit(6).unwrap_err();
@@ -341,6 +344,6 @@ fn what_changes_is_tried_on_the_settings_that_there_are() {
     let mut wanted = before.clone();
     // Only a queue with a target may have it.
     wanted.queues[0].1.overflow = Overflow::DeadLetterHead;
-    let changed = steps(&wanted, &known(&before, 0), false).unwrap();
+    let changed = tried_plan(&wanted, &known(&before, 0), false).unwrap();
     assert_eq!(told(&changed), ["~queue errors"]);
 }
