@@ -66,6 +66,12 @@ impl File {
         methods
     }
 
+    fn defines(&self, name: &str) -> bool {
+        let definitions = self.code.split("struct ").skip(1);
+        let mut definitions = definitions.chain(self.code.split("enum ").skip(1));
+        definitions.any(|rest| first_word(rest) == name)
+    }
+
     /// Whether it calls a method of a type. That is seen where the receiver is `self` or is named after the type, as `queue` is.
     fn calls(&self, of: &str, method: &str) -> bool {
         let calls_on = |code: &str, receiver: &str| {
@@ -132,11 +138,17 @@ fn breaches(order: &[&str], files: &[File]) -> Vec<String> {
             }
         }
         for (of, method) in file.methods() {
-            let before = files
-                .iter()
-                .filter(|other| place(other.folder()) < place(folder));
+            let before = || {
+                files
+                    .iter()
+                    .filter(|other| place(other.folder()) < place(folder))
+            };
+            // An earlier folder cannot name a type of this one.
+            if !before().any(|other| other.defines(of)) {
+                continue;
+            }
             for caller in
-                before.filter(|other| other.code.contains(method) && other.calls(of, method))
+                before().filter(|other| other.code.contains(method) && other.calls(of, method))
             {
                 found.push(format!(
                     "{} calls `{of}::{method}`, which {path} adds",
@@ -180,7 +192,11 @@ fn each_kind_of_breach_is_found() {
     let found = |path: &str, text: &str| {
         breaches(
             &order,
-            &[File::new(path, text), File::new("apply/mod.rs", adds)],
+            &[
+                File::new(path, text),
+                File::new("messages/mod.rs", "struct State;"),
+                File::new("apply/mod.rs", adds),
+            ],
         )
     };
     for (path, text, expected) in [
