@@ -358,7 +358,7 @@ fn not_void(done: &Counts, seeds: u64) {
         ("messages whose time came", done.time_came),
         ("messages cancelled before that", done.cancelled),
         ("messages that expired", done.out_of_time),
-        ("messages that made room", done.made_room),
+        ("messages that a full queue pushed out", done.pushed_out),
         ("publishes to a full queue", done.held_up),
         ("leases ended by an operator", done.leases_ended),
         ("messages removed by their owner", done.removed),

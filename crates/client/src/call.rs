@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_full_queue_is_waited_for_unless_it_never_has_room() {
+    async fn a_full_queue_is_waited_for_unless_it_is_too_small() {
         let second = Some(Duration::from_secs(1));
         let full = refused(Code::ResourceExhausted, "QUEUE_FULL", second);
         let (result, calls) = fails_first(Repeat::IfNothingDone, vec![full; 3]).await;

@@ -68,7 +68,7 @@
 //! With an `idle_expiry` in its settings a queue is deleted when nobody used it for so long.
 //!
 //! A queue that holds as much as it may refuses more, unless its [`overflow`](OverflowPolicy) says otherwise: then producers slow down, and
-//! go on when there is room. What expired, failed too often, was rejected or found no room is a *dead letter*:
+//! go on when it is no longer full. What expired, failed too often, was rejected or exceeded the queue's capacity is a *dead letter*:
 //! [`Client::summarize_dead_letters`] counts them, [`Client::redrive`] sends them back where they came from, as a job that
 //! [`Client::follow_job`] follows and [`Client::undo_redrive`] takes back.
 //!
@@ -103,7 +103,7 @@
 //! # Publishing
 //!
 //! A [`Producer`] sends messages in order over a stream, up to 1,024 of them unconfirmed. [`Producer::publish`] waits for
-//! room among these and gives a [`Confirm`], a future of its own: await it now, later, many together, or never.
+//! a place among these and gives a [`Confirm`], a future of its own: await it now, later, many together, or never.
 //! Whatever breaks, the producer goes on at another node with what is unconfirmed; the cluster knows the producer's
 //! sequence numbers and stores each message once.
 //!

@@ -83,7 +83,7 @@ impl Client {
     /// Publishes a batch of 1..100 messages and up to 4 MiB, all or nothing; one result per message, in their order.
     ///
     /// It is stored once, however often it is tried: a random `request_id` goes with each attempt, so that it is repeated also where
-    /// the outcome of one is unknown. Where a queue is full, it waits for room within the [`timeout`](crate::ClientOptions::timeout).
+    /// the outcome of one is unknown. Where a queue is full, it waits within the [`timeout`](crate::ClientOptions::timeout).
     /// To be able to repeat the call itself, choose the id: [`publish_with_request_id`](Client::publish_with_request_id).
     ///
     /// A cluster that is being upgraded from release 0.1.0 knows no such ids yet, and one that got 4,000,000 of them within 5 minutes takes no

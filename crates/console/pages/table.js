@@ -81,7 +81,7 @@ export function table(label, columns, options = {}) {
   };
 }
 
-/** The room of rows that are not in sight. @param {number} rows @param {number} columns */
+/** The height of rows that are not in sight. @param {number} rows @param {number} columns */
 function space(rows, columns) {
   if (rows <= 0) return null;
   return h("tr", { class: "space", "aria-hidden": "true" }, h("td", { colspan: columns, style: { height: `${rows * ROW_PX}px` } }));

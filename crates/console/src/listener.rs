@@ -11,13 +11,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A browser has six at most; who finds no room waits.
+/// A browser has six at most; a connection beyond the limit waits.
 const CONNECTIONS_MAX: usize = 512;
 
 /// See the top of the file.
 pub(crate) struct Bounded {
     listener: TcpListener,
-    room: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     may_stay: fn() -> bool,
 }
 
@@ -29,10 +29,10 @@ pub(crate) struct Connection {
 
 impl Bounded {
     pub(crate) fn new(listener: TcpListener, may_stay: fn() -> bool) -> Self {
-        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         Self {
             listener,
-            room,
+            slots,
             may_stay,
         }
     }
@@ -44,7 +44,7 @@ impl Listener for Bounded {
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
         // Nobody closes it.
-        let place = Arc::clone(&self.room).acquire_owned().await.ok();
+        let place = Arc::clone(&self.slots).acquire_owned().await.ok();
         let (stream, from) = loop {
             let accepted = Listener::accept(&mut self.listener).await;
             if (self.may_stay)() {

@@ -1,12 +1,12 @@
 //! Why something was refused: one stable [`Reason`], and [`Problem`], which says it as a gRPC status or
 //! as the [`Refusal`](crate::v1::Refusal) of one item.
 
+mod capacity;
 mod nearest;
 mod problem;
 mod problems;
 mod reason;
 mod rejection;
-mod room;
 mod routing;
 
 pub use nearest::{edits, nearest_name};

@@ -1,7 +1,7 @@
 //! What Ticketrail's bytes look like to someone else: the generated code of `proto/`, the conversions
 //! between the stored form and `ticketrail-core`, and the stable error reasons.
 //!
-//! Called by every room that reads or writes bytes: `raft` and `broker` (log entries, checkpoint rows,
+//! Called by every crate that reads or writes bytes: `raft` and `broker` (log entries, checkpoint rows,
 //! peer messages), `server` and `client` (the public services). It never decides anything: no limits, no
 //! defaults that the core acts on, no IO.
 //!

@@ -15,10 +15,10 @@ use ticketrail_storage::disk::is_shortage;
 use tokio::sync::{oneshot, watch};
 
 use crate::commit_notices::Commits;
+use crate::disk_space::DiskSpace;
 use crate::divergence::{Digests, Diverged};
 use crate::figures::Counts;
 use crate::read_confirmation::Answered;
-use crate::room::Room;
 use crate::rows;
 use crate::status::Leadership;
 use crate::types::{Answer, Entry, LogId, StoredMembership, term_of};
@@ -86,7 +86,7 @@ pub(crate) struct ReplicaState {
     pub(crate) failure: watch::Sender<Option<String>>,
     pub(crate) leadership: Watched<Leadership>,
     pub(crate) counts: Counts,
-    pub(crate) room: Room,
+    pub(crate) disk_space: DiskSpace,
     pub(crate) commits: Arc<Commits>,
     pub(crate) answered: Answered,
     applied: Mutex<AppliedState>,
@@ -171,7 +171,7 @@ impl ReplicaState {
             failure: watch::Sender::new(None),
             leadership: Watched::new(Leadership::default()),
             counts: Counts::default(),
-            room: Room::default(),
+            disk_space: DiskSpace::default(),
             commits: Arc::default(),
             answered: Answered::default(),
             applied: Mutex::new(applied),

@@ -9,8 +9,8 @@
 //! * A segment is recycled when the state of a *durable* checkpoint refers to nothing in it: what a
 //!   crash brings back must find its bodies.
 //! * Where a few bodies stay in a segment, they are moved first (see `compaction`).
-//! * A full disk stops nothing here: the log is the durable state, and what found no room is tried
-//!   again (see `room`). Nothing is recycled meanwhile.
+//! * A full disk stops nothing here: the log is the durable state, and what found no space is tried
+//!   again (see `disk_space`). Nothing is recycled meanwhile.
 //! * While somebody reads a checkpoint (see `hold`), nothing in or after it is purged or recycled;
 //!   and since nothing could be purged, no snapshot file is made but those that are asked for.
 
@@ -27,11 +27,11 @@ use crate::applied::{AppliedState, ReplicaState};
 use crate::codec;
 use crate::compaction::{Around, CompactionCounts, Compactor};
 use crate::config::ReplicaConfig;
+use crate::disk_space::{self, StepError};
 use crate::export::{Export, ExportError, Exported, Exports};
 use crate::gathering::Gathering;
 use crate::hold::{Hold, Holds};
 use crate::restore::CheckpointOpener;
-use crate::room::{self, StepError};
 use crate::snapshot_files::SnapshotFiles;
 use crate::types::SnapshotMeta;
 
@@ -73,7 +73,7 @@ pub(crate) struct Stored {
 pub(crate) struct Checkpointer {
     shared: Arc<ReplicaState>,
     log: Log,
-    /// None after it found no room: what it is worth then, only opening it anew tells.
+    /// None after it found no space: what it is worth then, only opening it anew tells.
     store: Option<Box<dyn CheckpointStore>>,
     opener: Box<dyn CheckpointOpener>,
     snapshot_files: Arc<SnapshotFiles>,
@@ -89,8 +89,8 @@ pub(crate) struct Checkpointer {
     /// So often in a row that could not be done.
     checks_refused: u32,
     compactor: Compactor,
-    /// Nothing is written before: there was no room.
-    no_room_until: Option<Duration>,
+    /// Nothing is written before: there was no space.
+    no_space_until: Option<Duration>,
     /// Since the last checkpoint that was written.
     stores_given_up: u32,
 }
@@ -174,7 +174,7 @@ impl Checkpointer {
             check_at: Some(now + CHECK_EVERY),
             checks_refused: 0,
             stores_given_up: 0,
-            no_room_until: None,
+            no_space_until: None,
         }
     }
 
@@ -188,23 +188,23 @@ impl Checkpointer {
             return;
         }
         let now = (self.shared.now)();
-        if self.no_room_until.is_some_and(|until| now < until) && !last {
+        if self.no_space_until.is_some_and(|until| now < until) && !last {
             return;
         }
         match self.try_step(last) {
-            Ok(()) if self.no_room_until.is_some() && self.drained.is_none() => {
+            Ok(()) if self.no_space_until.is_some() && self.drained.is_none() => {
                 tracing::info!("checkpoints have room again");
-                self.no_room_until = None;
-                self.shared.room.set_waits(false);
+                self.no_space_until = None;
+                self.shared.disk_space.set_waits(false);
             }
             Ok(()) => {}
-            Err(StepError::NoRoom(reason)) => {
-                if self.no_room_until.is_none() {
+            Err(StepError::NoSpace(reason)) => {
+                if self.no_space_until.is_none() {
                     tracing::warn!(reason, "no room for a checkpoint; it is tried again");
                 }
                 let times = 1 << self.stores_given_up.saturating_sub(1).min(DOUBLINGS_MAX);
-                self.no_room_until = Some((self.shared.now)() + room::AGAIN_AFTER * times);
-                self.shared.room.set_waits(true);
+                self.no_space_until = Some((self.shared.now)() + disk_space::AGAIN_AFTER * times);
+                self.shared.disk_space.set_waits(true);
             }
             Err(StepError::Broken(reason)) => self
                 .shared
@@ -302,17 +302,17 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// The same rows may be written twice: what a store that found no room has kept of them does not
+    /// The same rows may be written twice: what a store that found no space has kept of them does not
     /// matter.
     fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), StepError> {
         // What was measured a moment ago may be gone.
         if let Some(free) = self.opener.free_bytes() {
-            self.shared.room.set_free(free);
+            self.shared.disk_space.set_free(free);
         }
         let bytes = drained.changes.bytes();
-        if !self.shared.room.is_enough_for(bytes) {
+        if !self.shared.disk_space.is_enough_for(bytes) {
             let reason = format!("{bytes} bytes of rows might not fit the disk");
-            return Err(StepError::NoRoom(reason));
+            return Err(StepError::NoSpace(reason));
         }
         let mut store = match self.store.take() {
             Some(store) => store,
@@ -328,7 +328,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Opens the store anew after it found no room. The changes go onto what it held before or already
+    /// Opens the store anew after it found no space. The changes go onto what it held before or already
     /// hold these; onto anything else the whole state is written.
     fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, StepError> {
         let mut store = match self.opener.open() {
@@ -353,7 +353,7 @@ impl Checkpointer {
             (self.store, self.checkpoint.index) = (Some(store), held);
             self.shared.lock().replaced = true;
             let reason = "the whole state is to be written first".to_owned();
-            return Err(StepError::NoRoom(reason));
+            return Err(StepError::NoSpace(reason));
         }
         if held.is_none() {
             // A first write that ended in the middle may have left rows without a meta.
@@ -512,7 +512,7 @@ impl Checkpointer {
 
     fn snapshot_is_due(&self) -> bool {
         let (done, newest) = (self.snapshot, self.checkpoint);
-        let pace = self.shared.room.pace(&self.config);
+        let pace = self.shared.disk_space.pace(&self.config);
         done.index < newest.index
             && !self.readers.holds.any()
             && (newest.bytes - done.bytes >= pace.snapshot_bytes
@@ -564,7 +564,7 @@ impl Checkpointer {
     /// that are kept for peers which lag.
     fn purge_upto(&self, covered: u64) -> Option<u64> {
         let mut kept = 0;
-        let log_bytes_kept = self.shared.room.pace(&self.config).log_bytes_kept;
+        let log_bytes_kept = self.shared.disk_space.pace(&self.config).log_bytes_kept;
         for segment in self.log.segments().iter().rev() {
             kept += segment.entry_bytes;
             let Some((first, _)) = segment.indexes else {

@@ -1,4 +1,4 @@
-//! What a replica is told when it starts, and every limit of this room.
+//! What a replica is told when it starts, and every limit of this crate.
 
 use std::time::Duration;
 

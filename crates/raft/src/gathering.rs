@@ -52,7 +52,7 @@ impl Gathering {
             if !self.is_whole && self.seen.insert(digest::bytes(0, &key)) {
                 self.first.push(&key, row.as_deref());
             } else if self.again.insert(key, row).is_some() {
-                // It changes all the time, and needs room in each part.
+                // It changes all the time, and needs a place in each part.
                 self.taken += GROWS_EVERY / 4;
             }
         }

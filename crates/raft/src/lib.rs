@@ -1,9 +1,9 @@
 //! One replicated copy of the core: Raft over our log, our state machine and our messages. The only
-//! room that knows openraft.
+//! crate that knows openraft.
 //!
 //! `broker` holds a [`Replica`]: it proposes entries, confirms reads, looks at the state and hears
 //! of every applied entry ([`AppliedSink`]). `server` carries peer messages: it implements
-//! [`Transport`] and calls [`Replica::handle`]. This room never reads a wall clock, opens no socket
+//! [`Transport`] and calls [`Replica::handle`]. This crate never reads a wall clock, opens no socket
 //! and knows no client; runtime, network and disk are seams, so that a simulator runs three
 //! replicas on one thread from a seed ([`Runtime`]).
 //!
@@ -22,6 +22,7 @@ mod compaction;
 mod config;
 mod dead_leader;
 mod disk_reads;
+mod disk_space;
 mod divergence;
 mod error;
 mod export;
@@ -40,7 +41,6 @@ mod read_confirmation;
 mod replica;
 mod restore;
 mod rollback;
-mod room;
 mod rows;
 mod runtime;
 mod runtime_traits;

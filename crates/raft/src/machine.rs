@@ -13,8 +13,8 @@ use ticketrail_storage::Log;
 use ticketrail_storage::disk::is_shortage;
 
 use crate::applied::ReplicaState;
+use crate::disk_space;
 use crate::hold::Holds;
-use crate::room;
 use crate::rows;
 use crate::runtime_traits::Runtime;
 use crate::snapshot_files::{SnapshotFiles, StoredSnapshot, push_all};
@@ -23,7 +23,7 @@ use crate::types::{
 };
 
 /// What openraft hands from a builder to a receiver: a snapshot file, not its bytes. A pointer, as each of openraft's commands
-/// and futures has room for one, and is copied several times for each entry.
+/// and futures has space for one, and is copied several times for each entry.
 pub(crate) type SnapshotFile = Arc<StoredSnapshot>;
 
 type FileSnapshot = Snapshot<CommittedLeaderId, u64, PeerAddress, SnapshotFile>;
@@ -192,7 +192,7 @@ impl<R> Machine<R> {
     }
 }
 
-/// Tries again while room or open files are wanting: to openraft each error is the end.
+/// Tries again while disk space or open files are short: to openraft each error is the end.
 async fn outlast_shortage<R: Runtime, T, F: Future<Output = io::Result<T>>>(
     attempt: impl Fn() -> F,
 ) -> io::Result<T> {
@@ -201,7 +201,7 @@ async fn outlast_shortage<R: Runtime, T, F: Future<Output = io::Result<T>>>(
             Err(error) if is_shortage(&error) => tracing::warn!(%error, "the state waits"),
             done => return done,
         }
-        R::sleep(room::AGAIN_AFTER).await;
+        R::sleep(disk_space::AGAIN_AFTER).await;
     }
 }
 

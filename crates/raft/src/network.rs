@@ -311,11 +311,11 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             |open| async move {
                 let (mut calls, mut working) = open?;
                 let answer = loop {
-                    let has_room = working.len() < FRAMES_IN_FLIGHT_MAX;
+                    let takes_more = working.len() < FRAMES_IN_FLIGHT_MAX;
                     tokio::select! {
                         biased;
                         Some(answer) = working.next() => break answer,
-                        Some(call) = calls.next(), if has_room => working.push(call),
+                        Some(call) = calls.next(), if takes_more => working.push(call),
                         else => return None,
                     }
                 };

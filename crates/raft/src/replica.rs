@@ -365,7 +365,7 @@ impl Replica {
         self.log.locate_bodies(from..=applied, bytes_max)
     }
 
-    /// Lets a thread that may block do `read` with what was located, once the budget for such reads has room.
+    /// Lets a thread that may block do `read` with what was located, once the budget for such reads allows it.
     ///
     /// # Errors
     /// The runtime ends.
@@ -452,7 +452,7 @@ impl Replica {
         (self.shared.now)()
     }
 
-    /// Bytes of log files that wait to be written to again: room that a full disk does not take away.
+    /// Bytes of log files that wait to be written to again: space that a full disk does not take away.
     #[must_use]
     pub fn spare_log_bytes(&self) -> u64 {
         self.log.spare_bytes()
@@ -467,13 +467,13 @@ impl Replica {
     /// The disk was measured. One that `is_short` has its log purged sooner, and checkpoints wait
     /// where they might not fit.
     pub fn disk_measured(&self, free_bytes: u64, is_short: bool) {
-        self.shared.room.measured(free_bytes, is_short);
+        self.shared.disk_space.measured(free_bytes, is_short);
     }
 
-    /// Whether a checkpoint or a snapshot file waits for room on the disk.
+    /// Whether a checkpoint or a snapshot file waits for space on the disk.
     #[must_use]
-    pub fn waits_for_room(&self) -> bool {
-        self.shared.room.waits()
+    pub fn waits_for_space(&self) -> bool {
+        self.shared.disk_space.waits()
     }
 
     /// Why this node must stop, once it must: the log failed, an entry cannot be applied, or Raft

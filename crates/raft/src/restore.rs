@@ -24,7 +24,7 @@ pub trait CheckpointOpener: Send + 'static {
     fn discard(&mut self) -> io::Result<()> {
         self.set_aside().map(drop)
     }
-    /// The room that there is for it at this moment; none where that is not known.
+    /// The space that there is for it at this moment; none where that is not known.
     fn free_bytes(&self) -> Option<u64> {
         None
     }

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use crate::runtime::NodeRuntime;
 
-/// What this room needs of a runtime besides openraft's tasks. Production: [`NodeRuntime`]. The
+/// What this crate needs of a runtime besides openraft's tasks. Production: [`NodeRuntime`]. The
 /// simulator brings one that runs everything on one thread from a seed.
 pub trait Runtime: AsyncRuntime {
     /// Runs `step` again and again with pauses of `every`, where blocking on a disk holds up no

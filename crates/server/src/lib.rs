@@ -1,8 +1,8 @@
 //! The process: gRPC services for clients, the peer transport, configuration, health, start and
-//! stop. The only room that opens sockets or reads the wall clock.
+//! stop. The only crate that opens sockets or reads the wall clock.
 //!
 //! `cli` calls [`run`] with a validated [`ServerConfig`]. A call of a client is read and answered in
-//! `grpc`, checked and done by `ticketrail-broker`; this room decides nothing about messages and keeps
+//! `grpc`, checked and done by `ticketrail-broker`; this crate decides nothing about messages and keeps
 //! nothing of them. What bounds a connection is in `listen`, what nodes say to each other in `peer`, what
 //! watchers are told in `metrics`, every number in `limits`.
 //!

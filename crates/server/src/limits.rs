@@ -1,4 +1,4 @@
-//! Every bound of this room that is not the state machine's own (those are in
+//! Every bound of this crate that is not the state machine's own (those are in
 //! [`ticketrail_core::limits`]) and does not hold on any protocol (those are in
 //! [`ticketrail_broker::limits`]), with what must hold between them.
 
@@ -55,7 +55,7 @@ pub(crate) const TOPOLOGY_BYTES_MAX: usize = 3 << 20;
 pub(crate) const STREAM_CREDIT_MESSAGES: u32 = 1_024;
 /// Bytes that may be unconfirmed on one publish stream; one batch always may.
 pub(crate) const STREAM_CREDIT_BYTES: u64 = 8 << 20;
-/// A stream's message may wait so long for room before its client is told to pause.
+/// A stream's message may wait so long for its share of the budget before its client is told to pause.
 pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
 /// A client that was told to pause is told again so often, for as long as it lasts.
 pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
@@ -202,7 +202,7 @@ pub(crate) const SCRAPER_BUFFER_BYTES: usize = 16 << 10;
 /// consume streams are ever left unread, so their number bounds what is.
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// HTTP/2 window of a client's connection: above those of all its streams together, so that streams that
-/// wait for room hold nothing else up, such as settles.
+/// wait for their share hold nothing else up, such as settles.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;
 /// The windows of all publish streams may take one of so many parts of the memory, and so may those of
 /// all consume streams.
@@ -269,7 +269,7 @@ pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 pub(crate) const CONNECTION_STREAMS_MAX: u32 = 1_024;
 /// Names and values of a request's metadata together.
 pub(crate) const METADATA_BYTES_MAX: u32 = 16 << 10;
-/// Room in a request beside its messages' bytes: field tags, lengths, names.
+/// Space in a request beside its messages' bytes: field tags, lengths, names.
 pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 1 << 20;
 
 /// Largest message between nodes: one entry with a batch of the hard size, and what is around it.

@@ -37,7 +37,7 @@ pub(crate) struct Guarded {
     greeting: Option<Greeting>,
     watch: TcpWatch,
     connection: Connection,
-    _room: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
     _counted: metrics::Connection,
     _connected: Option<OpenClient>,
 }
@@ -82,7 +82,7 @@ struct Greeting {
 /// What the connections of a listener share.
 struct Lobby {
     door: Door,
-    room: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     turned_away: Arc<Semaphore>,
     turned_away_for_files: Arc<Semaphore>,
     kill: CancellationToken,
@@ -95,7 +95,7 @@ pub(crate) fn accept(
     door: Door,
 ) -> impl Stream<Item = io::Result<Guarded>> {
     let lobby = Lobby {
-        room: Arc::new(Semaphore::new(door.connections_max)),
+        slots: Arc::new(Semaphore::new(door.connections_max)),
         turned_away: Arc::new(Semaphore::new(limits::TURNED_AWAY_MAX)),
         turned_away_for_files: Arc::new(Semaphore::new(limits::TURNED_AWAY_FOR_FILES_MAX)),
         door,
@@ -130,7 +130,7 @@ impl Lobby {
             turn_away(stream, &why, door, &self.turned_away_for_files);
             return None;
         }
-        let Ok(permit) = Arc::clone(&self.room).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&self.slots).try_acquire_owned() else {
             let (max, setting) = (door.connections_max, Bound::Connections.setting());
             tracing::debug!(%from, max, "too many connections, one is refused");
             let why = format!(
@@ -166,7 +166,7 @@ impl Lobby {
                 publish: PublishBudget::new(door.connection_bytes_max),
                 client,
             },
-            _room: permit,
+            _slot: permit,
             _counted: door.counts.accept(),
             _connected: connected,
         })
@@ -349,7 +349,7 @@ mod tests {
         let mut said = Vec::new();
         tokio::select! {
             read = second.read_to_end(&mut said) => drop(read.unwrap()),
-            _ = accepted.next() => panic!("there is room for one"),
+            _ = accepted.next() => panic!("there is one slot"),
         }
         let said = String::from_utf8_lossy(&said);
         assert!(said.contains("limits.connections_max"), "{said}");

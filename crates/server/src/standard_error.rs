@@ -176,7 +176,7 @@ impl Output {
                     self.is_torn = !bytes.is_empty();
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => wait_for_room(),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => wait_until_writable(),
                 Err(error) => return Err(error),
             }
         }
@@ -185,7 +185,7 @@ impl Output {
 }
 
 /// Whoever shares the pipe may have made it one that does not block.
-fn wait_for_room() {
+fn wait_until_writable() {
     let mut asked = libc::pollfd {
         fd: libc::STDERR_FILENO,
         events: libc::POLLOUT,

@@ -1,7 +1,7 @@
 //! Tells a machine that is gone from a program that is busy. The kernel of a busy program answers by TCP, also when nobody reads there.
 //!
 //! Keep-alive ends an idle connection. It is off while something is on its way, so then the kernel is asked whether it calls in vain.
-//! `TCP_USER_TIMEOUT` would do that, too, but also ends a connection whose other side answers that it has no room.
+//! `TCP_USER_TIMEOUT` would do that, too, but also ends a connection whose other side answers that its window is full.
 
 use std::io;
 use std::pin::Pin;

@@ -31,7 +31,7 @@ pub(crate) fn encode_as(
 ) -> [u8; HEADER_BYTES] {
     assert!(
         extra.len() <= EXTRA_BYTES,
-        "the header's extra part has room for {EXTRA_BYTES} bytes"
+        "the header's extra part has space for {EXTRA_BYTES} bytes"
     );
     let mut bytes = [0; HEADER_BYTES];
     bytes[..8].copy_from_slice(magic.0);

@@ -1,8 +1,8 @@
-//! Room `storage`: how bytes survive a crash.
+//! Crate `storage`: how bytes survive a crash.
 //!
 //! The log (which is also the message store), the vote, the node's identity, the checkpoint of the state machine, the snapshot
 //! file and backups. Called by `raft`, which gives it opaque bytes; it knows neither commands nor queues, starts no async runtime, and is the
-//! only room that names sled. Everything but sled goes through the [`disk`] seam, so that a simulator can crash, tear and flip it.
+//! only crate that names sled. Everything but sled goes through the [`disk`] seam, so that a simulator can crash, tear and flip it.
 //!
 //! It never repairs by guessing: bytes that had been durable and are damaged stop the start with `DATA_LOSS`, and a failed write
 //! or sync stops the log for good.

@@ -330,7 +330,7 @@ fn a_full_disk_is_waited_out() {
 }
 
 #[test]
-fn a_log_that_waits_for_room_can_be_closed() {
+fn a_log_that_waits_for_space_can_be_closed() {
     let disk = Arc::new(SimDisk::new(1));
     disk.set_capacity(Some(160 << 10));
     let running = Running::start(disk);

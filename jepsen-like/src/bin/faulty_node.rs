@@ -6,7 +6,7 @@
 //! * a file `fsync-takes-ms`: every sync takes so much longer;
 //! * a file `read-hangs`: every read of a file waits until that file is gone, and says so in the log;
 //! * a file `read-takes-ms`: every read takes so much longer;
-//! * a file `snapshots-full`: there is no room for another snapshot file;
+//! * a file `snapshots-full`: there is no space for another snapshot file;
 //! * a file `fsync-lies`: a sync of a file says that it was done and does nothing, a planted bug;
 //! * a file `task-panics` or `thread-panics`: one that nobody joins does so;
 //! * a file `wall-clock-offset-ms`: the wall clock is off by so much, forwards or (`-`) backwards.

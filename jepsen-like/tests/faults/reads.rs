@@ -10,7 +10,7 @@ use ticketrail_tests::cluster::{Cluster, Consumer, Program, Refused, millis, sec
 use tonic::{Code, Status};
 
 const OLD: usize = 1_000;
-/// More calls than the memory of these nodes has room for answers.
+/// More calls than the memory of these nodes has space for answers.
 const CALLS: u64 = 12;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -72,7 +72,7 @@ impl SmallDisk {
         Ok(Self { mounted })
     }
 
-    /// Takes all room but so many bytes, whatever was taken before.
+    /// Takes all space but so many bytes, whatever was taken before.
     ///
     /// # Errors
     /// Where the file system refuses otherwise than for being full.

@@ -53,7 +53,7 @@ impl Model {
         }
         self.leave_line(session);
         if offsets.is_empty() {
-            self.reached("no room for the bytes of the next message");
+            self.reached("no credit for the bytes of the next message");
             let session = self.sessions.get_mut(&session);
             session.expect("in line").is_full = true;
             return true;

@@ -298,7 +298,7 @@ impl Generator {
                 })
             }
             7 => self.open_producer(),
-            8 if self.is_overfull(model) => self.make_room(model),
+            8 if self.is_overfull(model) => self.thin_out(model),
             8 => self.publish(model),
             9 => self.receive(model),
             10 => self.attach(model),
@@ -322,7 +322,7 @@ impl Generator {
         messages > self.habits.backlog && !self.dice.one_in(20)
     }
 
-    fn make_room(&mut self, model: &Model) -> Command {
+    fn thin_out(&mut self, model: &Model) -> Command {
         let longest = model.queues.values().max_by_key(|q| q.messages.len());
         let longest = longest.expect("overfull");
         let (namespace, queue) = (longest.namespace.clone(), longest.name.clone());

@@ -18,7 +18,7 @@ enum Moved {
     Yes,
     /// It was left alone.
     No,
-    /// This queue has no room for it.
+    /// This queue has no capacity for it.
     Full(QueueId),
 }
 
@@ -53,7 +53,7 @@ impl Model {
             }
             JobTask::Redrive { to: None } | JobTask::Delete => {}
         }
-        self.make_room_for_job()?;
+        self.free_a_place_for_job()?;
         if let JobTask::Undo { job } = c.task {
             self.cancel_undone(job);
         }
@@ -109,7 +109,7 @@ impl Model {
     }
 
     /// The oldest job that has ended is forgotten where there are too many.
-    fn make_room_for_job(&mut self) -> Result<(), Rejection> {
+    fn free_a_place_for_job(&mut self) -> Result<(), Rejection> {
         if self.jobs.len() < limits::JOBS_MAX {
             return Ok(());
         }
@@ -166,7 +166,7 @@ impl Model {
         job.waits_for = full.map(|(_, queue)| self.queues[&queue].name.clone());
         match (full, c.to) {
             (Some((at, _)), _) => {
-                self.reached("a job that waits for room");
+                self.reached("a job that waits for a full queue");
                 job.next = JobPlace {
                     queue: at.queue,
                     offset: at.offset,
@@ -276,8 +276,8 @@ impl Model {
                 last.map(|queue| queue.id).into_iter().collect()
             }
         };
-        let has_room = |target: &&QueueId| self.takes_letter(**target, at.queue);
-        let full = targets.iter().find(|target| !has_room(target));
+        let has_capacity = |target: &&QueueId| self.takes_letter(**target, at.queue);
+        let full = targets.iter().find(|target| !has_capacity(target));
         if let Some(full) = full {
             return Moved::Full(*full);
         }

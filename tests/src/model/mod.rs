@@ -18,6 +18,7 @@ pub mod normal;
 pub mod scenes;
 
 mod bindings;
+mod capacity;
 mod consumers;
 mod copies;
 mod deal;
@@ -34,7 +35,6 @@ mod queues;
 mod rate;
 mod renewals;
 mod requests;
-mod room;
 mod routes;
 mod settings;
 mod settle;

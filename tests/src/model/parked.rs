@@ -68,7 +68,7 @@ impl Model {
         round.contains(&target) || round.len() > limits::DEATHS_MAX
     }
 
-    /// Whether a queue has room for a message of another one. One of its own only changes its place.
+    /// Whether a queue has capacity for a message of another one. One of its own only changes its place.
     pub(super) fn takes_letter(&self, target: QueueId, from: QueueId) -> bool {
         target == from || self.queues[&target].takes_letter()
     }
@@ -169,9 +169,9 @@ impl Model {
         }
         let mut targets = reached.clone();
         targets.retain(|target| !self.goes_round(id, message, *target));
-        let has_room = |target: &QueueId| self.takes_letter(*target, id);
-        if !targets.iter().all(has_room) {
-            self.reached("dead letters that an exchange has no room for");
+        let has_capacity = |target: &QueueId| self.takes_letter(*target, id);
+        if !targets.iter().all(has_capacity) {
+            self.reached("dead letters that an exchange has no capacity for");
             return false;
         }
         let Standing::Parked { reason, .. } = message.standing else {

@@ -6,10 +6,10 @@ use ticketrail_core::command::{Publish, PublishRun, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
 use ticketrail_core::{BodyRef, History, MessageId, Offset, Position, QueueId, WallTime, limits};
 
+use super::capacity::Load;
 use super::copies::Copies;
 use super::producers::{Claim, check_claim, check_digests};
 use super::requests::check_request;
-use super::room::Load;
 use super::state::{Message, Model, Producer, Standing};
 use super::{Answer, normal::invalid};
 
@@ -164,7 +164,7 @@ impl Model {
         let queues = self.queues_for(&c.namespace, run, k, &mut trial.copies);
         let queues = queues.and_then(|queues| {
             let is_known = c.atomic || run.count == 1;
-            self.find_room(&queues, stored, (c.atomic, is_known), &mut trial.coming)?;
+            self.check_capacity(&queues, stored, (c.atomic, is_known), &mut trial.coming)?;
             Ok(queues)
         });
         let queues = match queues {
@@ -186,8 +186,8 @@ impl Model {
         Verdict::Accepted(id, queues)
     }
 
-    /// Refuses a message where one of its queues has no room behind what is accepted already.
-    fn find_room(
+    /// Refuses a message where one of its queues has no capacity left behind what is accepted already.
+    fn check_capacity(
         &self,
         queues: &[QueueId],
         stored: &Stored,

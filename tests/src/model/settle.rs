@@ -175,7 +175,7 @@ impl Model {
         true
     }
 
-    /// A lease is over: its consumer may have room again.
+    /// A lease is over: its consumer may have credit again.
     pub(super) fn end_lease(&mut self, id: QueueId, holder: Option<SessionId>) {
         let queue = self.queue_mut(id);
         queue.became_ready |= queue.settings.single_active_consumer;

@@ -2,8 +2,8 @@
 //!
 //! From version 2 on a message that may have broken its consumers is granted alone, to one that holds nothing else, and by turns
 //! with the others. One is kept free for it, but not for long. Whoever has it gets nothing more until it settles or extends it.
-//! Who let leases end stands behind all others, with room for one message, until it settles something: it gets nothing while
-//! anybody else has room.
+//! Who let leases end stands behind all others, with credit for one message, until it settles something: it gets nothing while
+//! anybody else has credit.
 
 use std::cmp::Reverse;
 
@@ -59,7 +59,7 @@ impl Model {
         kept_free.filter(|_| other > alone).map(|id| (id, false))
     }
 
-    /// Those in line whose turn it may be: who let leases end only where nobody else has room.
+    /// Those in line whose turn it may be: who let leases end only where nobody else has credit.
     fn takers(&self, queue: &Queue) -> Vec<SessionId> {
         let line = queue.line.iter().copied();
         if queue.settings.single_active_consumer {
@@ -68,8 +68,8 @@ impl Model {
         let lapsed = |id: &SessionId| self.sessions[id].lapsed.is_some();
         let all = self.sessions_on(queue.id);
         let mut others = all.iter().filter(|id| !lapsed(id));
-        let has_room = others.any(|id| self.room(queue, *id) > 0);
-        line.filter(|id| !(has_room && lapsed(id))).collect()
+        let has_credit = others.any(|id| self.credit(queue, *id) > 0);
+        line.filter(|id| !(has_credit && lapsed(id))).collect()
     }
 
     /// The first of them who holds nothing.
@@ -127,12 +127,12 @@ impl Model {
         let mut messages = queue.messages.iter();
         match messages.any(|m| m.holder() == Some(id) && m.alone) {
             true => 0,
-            false => self.room(queue, id),
+            false => self.credit(queue, id),
         }
     }
 
     /// How many more messages a consumer may hold.
-    fn room(&self, queue: &Queue, id: SessionId) -> u32 {
+    fn credit(&self, queue: &Queue, id: SessionId) -> u32 {
         let session = &self.sessions[&id];
         if session.grace.is_some() || session.is_full {
             return 0;

@@ -109,12 +109,12 @@ pub struct Counts {
     /// Messages that expired.
     pub out_of_time: u64,
     /// Messages that a queue gave up because it held too many.
-    pub made_room: u64,
+    pub pushed_out: u64,
     /// Publishes that had to wait because a queue was full.
     pub held_up: u64,
     /// Leases that an operator ended.
     pub leases_ended: u64,
-    /// Messages that their owner had removed, or wanted gone after some time or for want of room.
+    /// Messages that their owner had removed, or wanted gone after some time or when the queue was full.
     pub removed: u64,
     /// Messages for consumers that want no receipts.
     pub at_once: u64,
@@ -149,7 +149,7 @@ impl Counts {
             if let Event::GivenUp { count, reason, .. } = event {
                 match reason {
                     DeathReason::Expired => self.out_of_time += count,
-                    DeathReason::MaxLength => self.made_room += count,
+                    DeathReason::MaxLength => self.pushed_out += count,
                     DeathReason::Rejected | DeathReason::MaxDeliveries => {}
                 }
             }
@@ -224,7 +224,7 @@ impl Counts {
             &mut self.time_came,
             &mut self.cancelled,
             &mut self.out_of_time,
-            &mut self.made_room,
+            &mut self.pushed_out,
             &mut self.held_up,
             &mut self.leases_ended,
             &mut self.removed,

@@ -491,11 +491,11 @@ impl SimNode {
         }
     }
 
-    /// Leaves the disk hardly any room.
+    /// Leaves the disk hardly any space.
     pub(crate) fn fill_disk(&mut self) {
         (self.may_stop, self.disk_fails) = (true, true);
-        let room = self.dice.below(64 << 10);
-        self.disk.set_capacity(Some(self.disk.used_bytes() + room));
+        let space = self.dice.below(64 << 10);
+        self.disk.set_capacity(Some(self.disk.used_bytes() + space));
     }
 
     /// Nothing can be opened but the log's next segment. That is no reason to stop.
@@ -504,7 +504,7 @@ impl SimNode {
         self.snapshots.set_out_of_files(true);
     }
 
-    /// The disk has all its room and its speed again.
+    /// The disk has all its space and its speed again.
     pub(crate) fn calm_disk(&mut self) {
         self.disk.set_capacity(None);
         self.disk.set_out_of_files(false);

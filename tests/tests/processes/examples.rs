@@ -377,7 +377,7 @@ impl Example {
 }
 
 /// Makes what a program in another language needs. None where this machine cannot, which is a failure
-/// where the gate runs.
+/// in CI.
 pub(crate) async fn prepared<T: Send + 'static>(
     what: &str,
     prepare: impl FnOnce() -> Result<T, String> + Send + 'static,

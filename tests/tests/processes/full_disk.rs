@@ -1,5 +1,5 @@
 //! A full disk: publishes are refused on all nodes, settles and deletes go on, nothing is lost, and
-//! all goes on by itself when there is room again.
+//! all goes on by itself when there is space again.
 
 mod surprises;
 
@@ -45,7 +45,7 @@ async fn a_full_disk_refuses_publishes_and_nothing_else() {
     goes_on_with_full(&cluster, &full).await;
 }
 
-/// Where each write takes new room, unless the file system is asked to leave that.
+/// Where each write takes new space, unless the file system is asked to leave that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_that_copies_on_write_stops_no_node() {
     let Some(cluster) = on_small_disks(FileSystem::Btrfs).await else {
@@ -71,9 +71,9 @@ async fn goes_on_with_full(cluster: &Cluster, nodes: &[(&str, Vec<u64>)]) {
     for (name, full) in nodes {
         println!("full: {name}, nodes {full:?}");
         fill(cluster, &mut sets, name).await;
-        short_of_room(cluster, &mut sets, full, FLOOR_BYTES / 2, name).await;
+        short_of_space(cluster, &mut sets, full, FLOOR_BYTES / 2, name).await;
         fill(cluster, &mut sets, &format!("{name}, between")).await;
-        short_of_room(cluster, &mut sets, full, 0, name).await;
+        short_of_space(cluster, &mut sets, full, 0, name).await;
     }
     // What is on the disks is whole, too.
     cluster.kill_all();
@@ -97,7 +97,7 @@ async fn fill(cluster: &Cluster, sets: &mut Sets, name: &str) {
 }
 
 /// Fills some disks but for a rest, sees what works, and relieves them.
-async fn short_of_room(cluster: &Cluster, sets: &mut Sets, full: &[u64], rest: u64, name: &str) {
+async fn short_of_space(cluster: &Cluster, sets: &mut Sets, full: &[u64], rest: u64, name: &str) {
     cluster.queue("gone").create().await;
     for id in full {
         cluster.disk(*id).leave(rest).unwrap();
@@ -231,10 +231,10 @@ async fn checkpoint_waits(cluster: &Cluster, sets: &mut Sets, id: u64) {
             .matches("checkpoints have room again")
             .count()
     };
-    until("a checkpoint to wait for room", secs(20), async || {
-        // Files that were removed since have left room again.
+    until("a checkpoint to wait for space", secs(20), async || {
+        // Files that were removed since have left space again.
         cluster.disk(id).leave(0).unwrap();
-        // Something for it to write: the last one may have found its room in time.
+        // Something for it to write: the last one may have found its space in time.
         Producer::open(cluster, "").await;
         match waiting() > again() {
             true => Ok(()),

@@ -1,5 +1,5 @@
 //! A queue holds no more than its owner wants, and gives no faster: producers wait and go on by themselves, or the oldest messages
-//! make room.
+//! are pushed out.
 
 use std::time::{Duration, Instant};
 
@@ -19,20 +19,20 @@ use tonic::Code;
 async fn a_full_queue_stops_who_publishes_and_loses_nothing() {
     let cluster = Cluster::start().await;
     cluster.has_newest_version().await;
-    a_producer_waits_for_room_and_goes_on(&cluster).await;
+    a_producer_waits_for_a_full_queue_and_goes_on(&cluster).await;
     what_also_goes_to_a_full_queue_goes_nowhere(&cluster).await;
-    the_oldest_make_room_where_that_is_wanted(&cluster).await;
-    what_made_room_is_a_dead_letter_where_that_is_wanted(&cluster).await;
+    the_oldest_are_pushed_out_where_that_is_wanted(&cluster).await;
+    what_was_pushed_out_is_a_dead_letter_where_that_is_wanted(&cluster).await;
     agreed(&cluster).await;
 }
 
 const MESSAGES: usize = 1_000;
-const ROOM: u64 = 200;
+const CAPACITY: u64 = 200;
 
-async fn a_producer_waits_for_room_and_goes_on(cluster: &Cluster) {
+async fn a_producer_waits_for_a_full_queue_and_goes_on(cluster: &Cluster) {
     const QUEUE: &str = "narrow";
     let queue = cluster.queue(QUEUE);
-    let queue = queue.holds(ROOM, OverflowPolicy::RejectPublish);
+    let queue = queue.holds(CAPACITY, OverflowPolicy::RejectPublish);
     queue.create().await;
     let nodes = cluster.ids().into_iter().map(|id| cluster.address(id));
     let client = Client::connect(nodes).await.unwrap();
@@ -48,7 +48,11 @@ async fn a_producer_waits_for_room_and_goes_on(cluster: &Cluster) {
         })
         .await;
         let stats = cluster.stats(QUEUE).await;
-        assert_eq!((stats.ready, stats.published), (ROOM, ROOM), "{stats:?}");
+        assert_eq!(
+            (stats.ready, stats.published),
+            (CAPACITY, CAPACITY),
+            "{stats:?}"
+        );
         take_all(&clients(cluster, 1), QUEUE, MESSAGES).await
     };
     let (deliveries, ()) = tokio::join!(consuming, publish_in_order(&producer, QUEUE));
@@ -75,9 +79,9 @@ async fn what_also_goes_to_a_full_queue_goes_nowhere(cluster: &Cluster) {
         .queue("full")
         .holds(1, OverflowPolicy::RejectPublish);
     full.create().await;
-    cluster.queue("roomy").create().await;
+    cluster.queue("large").create().await;
     cluster.create_exchange("both", ExchangeType::Fanout).await;
-    let queues = ["roomy", "full"].map(|queue| (queue.to_owned(), String::new()));
+    let queues = ["large", "full"].map(|queue| (queue.to_owned(), String::new()));
     cluster.bind("both", queues).await;
     let mut node = cluster.on(2);
     let first = batch(vec![item("full", "first")]);
@@ -91,7 +95,7 @@ async fn what_also_goes_to_a_full_queue_goes_nowhere(cluster: &Cluster) {
         exchange: "both".to_owned(),
         ..item("", "copied")
     };
-    let together = vec![item("roomy", "one"), item("full", "two")];
+    let together = vec![item("large", "one"), item("full", "two")];
     for items in [together, vec![to_both.clone()]] {
         let call = within(secs(10), batch(items));
         let refused = Refused::from(&node.publisher.publish(call).await.unwrap_err());
@@ -101,20 +105,20 @@ async fn what_also_goes_to_a_full_queue_goes_nowhere(cluster: &Cluster) {
         );
         assert_eq!(refused.metadata["queue"], "full");
         assert!(refused.retry_after.is_some(), "it says when to come back");
-        assert_eq!(cluster.stats("roomy").await.published, 0);
+        assert_eq!(cluster.stats("large").await.published, 0);
     }
     take_all(&clients(cluster, 2), "full", 1).await;
     let call = within(secs(10), batch(vec![to_both]));
     let published = node.publisher.publish(call).await.unwrap().into_inner();
     assert_eq!(published.results[0].queues, 2);
-    for queue in ["roomy", "full"] {
+    for queue in ["large", "full"] {
         let stats = cluster.stats(queue).await;
         assert_eq!(stats.ready, 1, "{stats:?}");
         conserved(queue, &stats);
     }
 }
 
-async fn the_oldest_make_room_where_that_is_wanted(cluster: &Cluster) {
+async fn the_oldest_are_pushed_out_where_that_is_wanted(cluster: &Cluster) {
     let newest = cluster.queue("newest").holds(3, OverflowPolicy::DropHead);
     newest.create().await;
     let stats = overflow(cluster, "newest").await;
@@ -123,7 +127,7 @@ async fn the_oldest_make_room_where_that_is_wanted(cluster: &Cluster) {
     assert_eq!(numbers(&left), [7, 8, 9]);
 }
 
-async fn what_made_room_is_a_dead_letter_where_that_is_wanted(cluster: &Cluster) {
+async fn what_was_pushed_out_is_a_dead_letter_where_that_is_wanted(cluster: &Cluster) {
     cluster.queue("older").create().await;
     let newer = cluster.queue("newer").dead_letters_to("older");
     let newer = newer.holds(3, OverflowPolicy::DeadLetterHead);

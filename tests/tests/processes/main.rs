@@ -80,13 +80,13 @@ use std::io::{self, Write as _};
 /// Says that a test is skipped, on the standard error itself, which the test harness does not keep to itself.
 ///
 /// # Panics
-/// Where the gate runs: there it must not be skipped.
+/// In CI: there it must not be skipped.
 fn skipped(what: &str, why: &str) {
     assert!(env::var_os("CI").is_none(), "{what} cannot run: {why}");
     say_skipped(what, why);
 }
 
-/// The same for what the gate's machine need not have either.
+/// The same for what the machine of CI need not have either.
 fn say_skipped(what: &str, why: &str) {
     let _ = writeln!(io::stderr().lock(), "SKIPPED: {what}: {why}");
 }

@@ -195,7 +195,7 @@ async fn every_node_tells_how_near_its_bounds_are(watched: &Watched) {
 async fn a_real_prometheus_reads_rules_and_dashboard(watched: &Watched) -> Option<Prometheus> {
     let prometheus = match Prometheus::start(watched.addresses.values()).await {
         Ok(prometheus) => prometheus,
-        // Where the gate runs, a Prometheus that is not there is a failure.
+        // In CI, a Prometheus that is not there is a failure.
         Err(why) if std::env::var_os("CI").is_some() => panic!("no Prometheus: {why}"),
         Err(why) => {
             println!("SKIPPED, no Prometheus: {why}");

@@ -369,8 +369,8 @@ async fn produce(mut clients: Clients, counts: Arc<Counts>) {
     let (confirmed, counting) = (Arc::clone(&window), Arc::clone(&counts));
     let sender = tokio::spawn(async move {
         let mut first_sequence = 1;
-        while let Ok(room) = window.acquire_many(FRAME_MESSAGES as u32).await {
-            room.forget();
+        while let Ok(permits) = window.acquire_many(FRAME_MESSAGES as u32).await {
+            permits.forget();
             let items = vec![item("work", body()); FRAME_MESSAGES];
             let batch = PublishBatch {
                 first_sequence,

@@ -95,7 +95,7 @@ fn lasting(number: usize, ttl: Option<Duration>) -> PublishItem {
 }
 
 /// Sends all letters back as fast as it goes. The leader is killed when the job has just begun. The next one dies when it is in
-/// the middle: there it waits for room, which it gets a moment before.
+/// the middle: there it waits for capacity, which it gets a moment before.
 async fn redriven_over_two_deaths(cluster: &Cluster, count: usize) -> Job {
     let half = count as u64 / 2;
     // What comes back shall not expire again.

@@ -214,7 +214,7 @@ mod tests {
         }
     }
 
-    /// A port that is free, with room for the others behind it.
+    /// A port that is free, as are those behind it that the others need.
     fn free_port() -> u16 {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         listener.local_addr().unwrap().port().clamp(10_000, 60_000)

@@ -203,11 +203,15 @@ impl Records {
 
     /// Reads through the next `byte`, but never much beyond the longest record.
     fn until(&mut self, byte: u8, record: &mut Vec<u8>) -> io::Result<usize> {
-        let room = (RECORD_BYTES_MAX + 2).saturating_sub(record.len()) as u64;
-        if room == 0 {
+        let bytes_left = (RECORD_BYTES_MAX + 2).saturating_sub(record.len()) as u64;
+        if bytes_left == 0 {
             return Err(too_long());
         }
-        io::BufRead::read_until(&mut io::Read::take(&mut self.input, room), byte, record)
+        io::BufRead::read_until(
+            &mut io::Read::take(&mut self.input, bytes_left),
+            byte,
+            record,
+        )
     }
 }
 

@@ -4,7 +4,7 @@ use ticketrail_client::Labels;
 
 use super::name;
 
-/// So much of all labels has room in a column.
+/// So much of all labels fits into a column.
 const COLUMN_CHARACTERS: usize = 60;
 
 /// Each as `KEY=VALUE`.

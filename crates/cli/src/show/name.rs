@@ -23,11 +23,11 @@ pub(crate) fn name(name: &str) -> String {
     shown
 }
 
-/// Blanks other than the plain one, control characters, and what takes no room at all. Joiners do, too, but belong to words and signs.
+/// Blanks other than the plain one, control characters, and characters of no width. Joiners have none either, but belong to words and signs.
 fn is_unseen(character: char) -> bool {
-    let takes_no_room = ['\u{ad}', '\u{200b}', '\u{2060}', '\u{feff}'];
+    let zero_width = ['\u{ad}', '\u{200b}', '\u{2060}', '\u{feff}'];
     let is_blank = character.is_whitespace() && character != ' ';
-    is_blank || character.is_control() || takes_no_room.contains(&character)
+    is_blank || character.is_control() || zero_width.contains(&character)
 }
 
 #[cfg(test)]

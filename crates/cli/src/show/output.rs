@@ -67,20 +67,20 @@ impl Output {
         })
     }
 
-    /// Writes a message and what follows it, and returns when they have arrived. So long may pass in which a reader makes no room
-    /// for them.
+    /// Writes a message and what follows it, and returns when they have arrived. A reader may block the output
+    /// for `blocked_max`.
     ///
     /// After an error nobody knows how much of it was written: it has not arrived.
-    pub(crate) fn deliver(&mut self, message: &[u8], no_room_max: Duration) -> io::Result<()> {
+    pub(crate) fn deliver(&mut self, message: &[u8], blocked_max: Duration) -> io::Result<()> {
         let bytes = [message, self.end].concat();
         if self.kind == Kind::Other {
             return self.file.write_all(&bytes);
         }
-        self.write(&bytes, no_room_max)?;
+        self.write(&bytes, blocked_max)?;
         self.until_taken()
     }
 
-    fn write(&mut self, mut bytes: &[u8], no_room_max: Duration) -> io::Result<()> {
+    fn write(&mut self, mut bytes: &[u8], blocked_max: Duration) -> io::Result<()> {
         while !bytes.is_empty() {
             let error = match self.write_some(bytes) {
                 Ok(written) => {
@@ -90,7 +90,7 @@ impl Output {
                 Err(error) => error,
             };
             match error.kind() {
-                io::ErrorKind::WouldBlock => self.until_room(no_room_max)?,
+                io::ErrorKind::WouldBlock => self.until_writable(blocked_max)?,
                 io::ErrorKind::Interrupted => {}
                 // Of a socket whose reader went before it had read all.
                 io::ErrorKind::ConnectionReset => return Err(io::ErrorKind::BrokenPipe.into()),
@@ -100,7 +100,7 @@ impl Output {
         Ok(())
     }
 
-    /// Writes as much as there is room for, without waiting.
+    /// Writes as much as fits, without waiting.
     fn write_some(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.kind == Kind::Socket {
             let file = self.file.as_raw_fd();
@@ -117,7 +117,7 @@ impl Output {
     }
 
     /// Waits until something can be written, if only to hear that nobody is there.
-    fn until_room(&self, at_most: Duration) -> io::Result<()> {
+    fn until_writable(&self, at_most: Duration) -> io::Result<()> {
         let began = Instant::now();
         loop {
             let left = at_most.saturating_sub(began.elapsed());
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_room_is_not_waited_for_without_end() {
+    fn a_blocked_output_is_not_waited_for_without_end() {
         for (_reader, mut output) in connected() {
             let error = output.deliver(&[b'x'; 1 << 20], Duration::ZERO);
             assert_eq!(error.unwrap_err().kind(), io::ErrorKind::TimedOut);

@@ -18,7 +18,7 @@ use crate::show::output::{Output, too_slow};
 use crate::show::{self, message};
 use crate::units::{plural, show_count};
 
-/// The shortest time that whoever reads has to make room for a message, where its lease is shorter.
+/// The shortest time that the reader has to take a message, where its lease is shorter.
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
 /// How many messages are looked up at a time.
 const PEEK_PAGE: u32 = 200;

@@ -14,7 +14,7 @@ fn an_operator_works_on_messages() {
     dead_letters_are_listed_and_counted(&dev);
     they_are_told_apart_by_their_headers(&dev);
     they_are_sent_back_and_taken_back(&dev);
-    nobody_waits_for_ever_until_there_is_room(&dev);
+    nobody_waits_for_ever_for_a_full_queue(&dev);
     where_they_would_go_is_looked_at_before(&dev);
     one_is_sent_again_with_another_body(&dev);
     a_terminal_is_asked_before_they_are_deleted(&dev);
@@ -107,7 +107,7 @@ fn they_are_sent_back_and_taken_back(dev: &Dev) {
     assert!(code == 1 && text.contains("ticketrail dead jobs"), "{text}");
 }
 
-fn nobody_waits_for_ever_until_there_is_room(dev: &Dev) {
+fn nobody_waits_for_ever_for_a_full_queue(dev: &Dev) {
     parking(dev, "waiting", 1);
     dev.ok(&["queue", "create", "full", "--max-messages", "1"]);
     dev.ok(&["publish", "full", "1"]);

@@ -150,7 +150,7 @@ impl Drop for Dev {
     }
 }
 
-/// A base port with room for three nodes, another one for each call.
+/// A base port with free ports for three nodes, another one for each call.
 pub(crate) fn base_port() -> u16 {
     static CALLS: AtomicU16 = AtomicU16::new(0);
     let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();

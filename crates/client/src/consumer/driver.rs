@@ -210,7 +210,7 @@ impl Driver {
     /// Says all that is to be said on this stream.
     async fn say(&mut self, session: &mut Session, told_prefetch: &mut Option<u32>) -> Result<()> {
         if self.shared.lock().stopping {
-            // First: what is given back would otherwise make room for more.
+            // First: what is given back would otherwise free credit for more.
             session.stop(Stopped::Settles).await?;
             self.shared.lock().ledger.release_buffer();
         }

@@ -119,7 +119,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Consumers of a higher priority get messages first while they have room: -1,000..1,000; 0 where unset.
+    /// Consumers of a higher priority get messages first while they have credit: -1,000..1,000; 0 where unset.
     #[must_use]
     pub fn priority(mut self, priority: i32) -> Self {
         self.priority = Some(priority);

@@ -45,7 +45,7 @@ pub struct QueueRow {
     pub labels: crate::Labels,
 }
 
-/// Whether a queue refuses new messages, since it holds as much as it may: producers wait until there is room.
+/// Whether a queue is full and refuses new messages: producers wait.
 pub fn is_full(settings: &QueueSettings, stats: &QueueStats) -> bool {
     let messages = stats.ready + stats.delayed + stats.in_flight + stats.parked;
     let is_reached = |max: Option<u64>, there: u64| max.is_some_and(|max| there >= max);

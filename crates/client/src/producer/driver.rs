@@ -250,7 +250,7 @@ impl Driver {
         };
         outbound
             .try_send(first)
-            .expect("the channel is new and has room");
+            .expect("the channel is new and empty");
         let failed = |status: &tonic::Status| Error::from_status(status, &endpoint);
         let mut inbound = Client::publisher(channel)
             .publish_stream(ReceiverStream::new(frames))
@@ -308,7 +308,7 @@ impl Driver {
             }
             let now = Instant::now();
             let count = session.sendable(&self.window, now);
-            let room = self.window.len() < UNCONFIRMED_MAX;
+            let window_is_open = self.window.len() < UNCONFIRMED_MAX;
             let wake = session.wake(now);
             tokio::select! {
                 biased;
@@ -321,7 +321,7 @@ impl Driver {
                     Ok(None) => return End::Broken(session_ended(&session.endpoint)),
                     Err(status) => return End::Broken(Error::from_status(&status, &session.endpoint)),
                 },
-                command = self.commands.recv(), if room && !self.closing => {
+                command = self.commands.recv(), if window_is_open && !self.closing => {
                     self.take_commands(command);
                 }
                 permit = outbound.reserve(), if count > 0 => {

@@ -206,7 +206,7 @@ pub(crate) struct Command {
 /// sends again from the first unconfirmed message; the cluster recognizes what it has. At most 1,024 messages are
 /// unconfirmed: beyond that [`publish`](Producer::publish) waits.
 ///
-/// While a queue is full, it waits with its next message and all behind that, and goes on by itself when there is room.
+/// While a queue is full, it waits with its next message and all behind that, and goes on by itself when the queue takes messages again.
 ///
 /// A refused message (`UNROUTABLE`, say) fails alone; the others keep their order. That is told once an empty message, which
 /// no queue takes, has its place in the sequence: then nothing that is still on its way can store it. A fenced producer
@@ -231,7 +231,7 @@ impl Producer {
         self.setbacks.now()
     }
 
-    /// Sends a message to a queue; waits for room among the unconfirmed ones, but not for the confirm,
+    /// Sends a message to a queue; waits for a place among the unconfirmed ones, but not for the confirm,
     /// which is the future that it gives. Calls that are made one after the other keep their order.
     /// Cancelled, it sent nothing.
     ///

@@ -13,9 +13,9 @@ use crate::error::Error;
 pub struct Setbacks {
     /// The cluster had too much under way, and said when to come back (`RESOURCE_EXHAUSTED`).
     pub refused_for_load: u64,
-    /// A queue held as much as it may (`QUEUE_FULL`): the producer waits until consumers make room, and goes on.
+    /// A queue was full (`QUEUE_FULL`): the producer waits until consumers have removed messages, and goes on.
     pub queue_full: u64,
-    /// The node told the stream to pause, until it has room again.
+    /// The node told the stream to pause, until it can take messages again.
     pub told_to_pause: u64,
     /// A stream broke, could not be opened, or had no leader behind it.
     pub retried: u64,

@@ -60,14 +60,14 @@ where
         let shared = self.consumer.shared().clone();
         let mut consumer_ended = std::pin::pin!(shared.ended());
         loop {
-            let has_room = self.running.len() < self.handling.concurrency;
+            let takes_more = self.running.len() < self.handling.concurrency;
             tokio::select! {
                 biased;
                 () = &mut stopped => return Ok(()),
                 // Also while all are busy; `close` says why.
                 () = &mut consumer_ended => return Ok(()),
                 Some(_) = self.running.join_next() => {}
-                delivery = self.consumer.next(), if has_room => match delivery {
+                delivery = self.consumer.next(), if takes_more => match delivery {
                     Some(delivery) => self.begin(delivery?),
                     None => return Ok(()),
                 },

@@ -11,7 +11,7 @@ use crate::v1::Refusal;
 
 /// What a stub finds in the trailing metadata begins so: the reason, how long to wait, and what the reason is about.
 const PLAIN_PREFIX: &str = "ticketrail-";
-/// Longer values are in the details alone: headers have little room.
+/// Longer values are in the details alone: headers must be small.
 const PLAIN_BYTES_MAX: usize = 256;
 
 /// So many bytes of what is wrong with further fields are told: clients take only so much in the header that has all of it.
@@ -218,7 +218,7 @@ impl Problem {
         self
     }
 
-    /// Names the field of another problem, too, as far as there is room: a client can mend both at once.
+    /// Names the field of another problem, too, as far as it fits: a client can mend both at once.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.0.field = self.0.wrong();

@@ -102,7 +102,7 @@ reasons! {
     SessionMoved = "SESSION_MOVED" => Aborted,
     /// The queue was made for another consumer.
     QueueIsExclusive = "QUEUE_IS_EXCLUSIVE" => FailedPrecondition,
-    /// The queue is at its limit of messages or bytes; there is room again when consumers have made some.
+    /// The queue is at its limit of messages or bytes; it takes more when consumers have acknowledged some.
     QueueFull = "QUEUE_FULL" => ResourceExhausted,
     /// What was published at once is more than the queue may ever hold.
     QueueTooSmall = "QUEUE_TOO_SMALL" => FailedPrecondition,

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use ticketrail_core::Rejection;
 
-use super::{Problem, Reason, room, routing};
+use super::{Problem, Reason, capacity, routing};
 
 /// What there is too many of goes by somebody's deed, not by itself in a moment.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
@@ -45,9 +45,9 @@ impl From<&Rejection> for Problem {
                 format!("the queue is not empty (messages: {messages}); delete it with them, or empty it first: a purge leaves what is in flight or parked"),
             )
             .with("messages", messages),
-            Rejection::QueueFull { queue, never_fits } => room::queue_full(queue, *never_fits),
+            Rejection::QueueFull { queue, never_fits } => capacity::queue_full(queue, *never_fits),
             Rejection::LimitTooLow { field, there } => {
-                room::limit_too_low(public_field(field), *there)
+                capacity::limit_too_low(public_field(field), *there)
             }
             Rejection::DeadLetterNotFound => Problem::new(
                 Reason::DeadLetterNotFound,

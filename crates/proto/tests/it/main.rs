@@ -1,4 +1,4 @@
-//! Tests at the room's boundary: bytes that must never change, and conversions that must lose nothing.
+//! Tests at the crate's boundary: bytes that must never change, and conversions that must lose nothing.
 #![allow(clippy::unwrap_used)]
 
 mod arbitrary;

@@ -112,7 +112,7 @@ impl Fetcher {
         let fetched = self.fetch_opened::<R>(&opened, last_index_min).await;
         if let Err(error) = &fetched {
             self.discard_or_warn::<R>(None).await;
-            // What came of it is of use for the next, unless the disk has no room for it.
+            // What came of it is of use for the next, unless the disk has no space for it.
             if matches!(error, FetchError::Disk(_) | FetchError::Storage(_)) {
                 let log = self.log.clone();
                 let discarded = R::blocking(move || log.discard_snapshot_parts(u64::MAX)).await;

@@ -48,14 +48,14 @@ pub struct Bodies {
 
 impl Bodies {
     /// Takes those that fit; where to read on in this run, unless it is done.
-    fn take(&mut self, stored: Vec<(u64, Bytes)>, room: &mut usize) -> Option<u64> {
+    fn take(&mut self, stored: Vec<(u64, Bytes)>, bytes_left: &mut usize) -> Option<u64> {
         let mut next = None;
         for (index, body) in stored {
-            if body.len() > *room && !self.bodies.is_empty() {
-                *room = 0;
+            if body.len() > *bytes_left && !self.bodies.is_empty() {
+                *bytes_left = 0;
                 return next;
             }
-            *room = room.saturating_sub(body.len());
+            *bytes_left = bytes_left.saturating_sub(body.len());
             next = Some(index + 1);
             self.next_index = next;
             self.bodies.push((index, body));
@@ -134,20 +134,20 @@ impl Source {
         let runs = &self.export.bodies;
         let behind = runs.partition_point(|(_, last)| *last < from_index);
         let mut found = Bodies::default();
-        let mut room = bytes_max;
+        let mut bytes_left = bytes_max;
         for (first, last) in &runs[behind..] {
             let (first, last) = ((*first).max(from_index), (*last).min(self.last.index));
             if first > last {
                 continue;
             }
-            if room == 0 {
+            if bytes_left == 0 {
                 break;
             }
             // What does not fit is left for the next piece: within a run nothing is passed over.
             let mut next = first;
-            while next <= last && room > 0 {
-                let stored = self.log.read_bodies(next..=last, room)?;
-                let Some(run_on) = found.take(stored, &mut room) else {
+            while next <= last && bytes_left > 0 {
+                let stored = self.log.read_bodies(next..=last, bytes_left)?;
+                let Some(run_on) = found.take(stored, &mut bytes_left) else {
                     break;
                 };
                 next = run_on;

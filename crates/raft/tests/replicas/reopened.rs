@@ -1,4 +1,4 @@
-//! A checkpoint store that found no room and is opened anew.
+//! A checkpoint store that found no space and is opened anew.
 
 use std::io;
 use std::path::Path;
@@ -101,16 +101,16 @@ async fn written(replica: &Replica) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_that_comes_back_as_it_was_earlier_is_written_anew() {
-    finds_no_room_once(0).await;
+    finds_no_space_once(0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_that_never_closes_is_given_up_for_a_new_one() {
-    finds_no_room_once(u64::MAX).await;
+    finds_no_space_once(u64::MAX).await;
 }
 
 /// `locked`: so many opens after that find it held.
-async fn finds_no_room_once(locked: u64) {
+async fn finds_no_space_once(locked: u64) {
     let (root, disk, opener) = (TempDir::new().unwrap(), SimDisk::new(1), Opener::default());
     *opener.store.lock().unwrap() = MemoryCheckpoint::on(&disk);
     let (replica, folders) = start(root.path(), &opener, 1).await;

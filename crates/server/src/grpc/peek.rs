@@ -77,7 +77,7 @@ impl Consumer {
         Ok(AnswerShare::with(answer, Some(share)))
     }
 
-    /// Reads messages onto a page; the first one that it has no room for.
+    /// Reads messages onto a page; answers the first one that does not fit.
     async fn read(
         &self,
         queue: QueueId,
@@ -158,7 +158,7 @@ struct Page {
 }
 
 impl Page {
-    /// Adds a message if there is room for it, or nothing else.
+    /// Adds a message if it fits, or if the page is empty.
     fn add(&mut self, found: PeekedMessage, lease_now_ms: u64) -> Checked<bool> {
         let PeekedMessage {
             peeked,

@@ -74,7 +74,7 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.len() >= limits::FRAMES_WAITING_MAX
     }
 
-    /// Moves the first frame on, as soon as there is room; waits for ever where none waits. `Err`:
+    /// Moves the first frame on, as soon as the channel takes it; waits for ever where none waits. `Err`:
     /// the client is gone. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), Gone> {
         if self.waiting.is_empty() {
@@ -82,22 +82,22 @@ impl<T: Send + 'static> Outbox<T> {
             return Err(Gone);
         }
         let stuck_at = self.stuck_at();
-        let room = match self.sender.try_reserve() {
-            Ok(room) => room,
+        let permit = match self.sender.try_reserve() {
+            Ok(permit) => permit,
             Err(_) => {
-                let room = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
-                let Ok(room) = room else {
+                let permit = tokio::time::timeout_at(stuck_at, self.sender.reserve()).await;
+                let Ok(permit) = permit else {
                     tracing::info!("a client does not read what waits for it and is cut off");
                     // Nobody else sets it.
                     let _ = self.last_word.set(cut_off(self.patience).into_status());
                     return Err(Gone);
                 };
-                room.map_err(|_| Gone)?
+                permit.map_err(|_| Gone)?
             }
         };
         self.waiting_since = None;
         if let Some(frame) = self.waiting.pop_front() {
-            room.send(Ok(frame));
+            permit.send(Ok(frame));
         }
         Ok(())
     }

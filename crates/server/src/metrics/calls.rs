@@ -29,7 +29,7 @@ pub(crate) struct Calls {
     methods: Vec<Method>,
     /// In the order of [`Reason::ALL`].
     refusals: Vec<AtomicU64>,
-    /// Messages that found no room.
+    /// Messages that a full queue refused.
     pub(crate) full_queues: FullQueues,
 }
 

@@ -40,7 +40,7 @@ impl Exchanges {
 
     /// Counts the next exchanges, and tells the last of them unless these were all.
     fn page(&mut self, state: &State, after: Option<&Counted>) -> Option<Counted> {
-        let mut room = limits::QUEUES_PER_HOLD;
+        let mut places_left = limits::QUEUES_PER_HOLD;
         let begun = after.map(|(namespace, _)| namespace.as_str());
         let namespaces = state.namespaces();
         for namespace in namespaces.skip_while(|name| Some(*name) < begun) {
@@ -57,8 +57,8 @@ impl Exchanges {
                         unroutable: exchange.unroutable,
                     });
                 }
-                room -= 1;
-                if room == 0 {
+                places_left -= 1;
+                if places_left == 0 {
                     return Some((namespace.to_owned(), exchange.name.to_owned()));
                 }
             }

@@ -51,10 +51,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_found_no_room_is_counted_and_few_queues_have_series() {
+    fn only_refusals_of_full_queues_are_counted_and_few_queues_have_series() {
         let full = FullQueues::default();
         let refused = |rejection| [RefusedItem { item: 0, rejection }];
-        let no_room = |queue: &str| {
+        let queue_full = |queue: &str| {
             refused(Rejection::QueueFull {
                 queue: queue.to_owned(),
                 never_fits: false,
@@ -63,9 +63,9 @@ mod tests {
         full.count("", &refused(Rejection::BatchRefused));
         assert!(full.each().is_empty());
         for k in 0..limits::FULL_QUEUES_MAX + 2 {
-            full.count("", &no_room(&k.to_string()));
+            full.count("", &queue_full(&k.to_string()));
         }
-        full.count("default", &no_room("0"));
+        full.count("default", &queue_full("0"));
         let each = full.each();
         let of = |namespace: &str, queue: &str| each[&(namespace.to_owned(), queue.to_owned())];
         assert_eq!((of("default", "0"), of("", OTHERS)), (2, 2));

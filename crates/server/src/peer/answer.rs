@@ -29,7 +29,7 @@ impl PeerEndpoint {
         let disk = disk_of(&request.disk_id)?;
         if disk_from(&request.welcome_disk_id) == Some(self.peers.disk()) {
             self.learn(&request.members);
-            self.peers.gate().open();
+            self.peers.join_barrier().open();
         }
         let standing = match self.broker.standing(sender, disk) {
             Known::Unknown => Standing::Unknown,
@@ -98,7 +98,7 @@ impl PeerEndpoint {
     pub(super) async fn take_in(&self, request: AdmitRequest) -> Result<AdmitResponse, Problem> {
         let process = self.check(request.header.as_ref(), 0)?;
         let sender = process.node;
-        self.peers.gate().check()?;
+        self.peers.join_barrier().check()?;
         let disk = disk_of(&request.disk_id)?;
         members::check_version(&self.broker, process)?;
         let deadline = Instant::now() + limits::ADMIT_WAIT_MAX;

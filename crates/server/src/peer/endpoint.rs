@@ -61,7 +61,7 @@ impl PeerEndpoint {
 
     async fn ask(&self, request: PeerRequest) -> Result<PeerResponse, Status> {
         self.check(request.header(), 0)?;
-        self.peers.gate().check()?;
+        self.peers.join_barrier().check()?;
         let answer = self.broker.replica().handle(request).await;
         answer.map_err(|refusal| refused(&refusal).into_status())
     }
@@ -132,7 +132,7 @@ impl PeerEndpoint {
         let sender = self
             .check(request.header.as_ref(), request.wall_clock_ms)?
             .node;
-        self.peers.gate().check()?;
+        self.peers.join_barrier().check()?;
         let short = Some(NodeId(request.short_node_id)).filter(|node| node.0 > 0);
         self.peers.heard_pressure(sender, request.pressure, short);
         let replica = self.broker.replica().clone();
@@ -164,7 +164,7 @@ impl PeerEndpoint {
 
     fn take_forward(&self, request: ForwardRequest) -> Result<ForwardResponse, Problem> {
         let sender = self.check(request.header.as_ref(), 0)?.node;
-        self.peers.gate().check()?;
+        self.peers.join_barrier().check()?;
         // A node that was removed has no say, also where it does not know yet.
         let taken = if self.peers.knows(sender) {
             self.broker.accept_forward(Forward {

@@ -3,14 +3,14 @@
 //! [`Peers`] is this node's half that asks: it is the replica's [`ticketrail_raft::Transport`] and
 //! the broker's [`ticketrail_broker::Link`]. [`PeerEndpoint`] is the half that answers. What is
 //! ordered (entries, forwarded commands) goes through a [`pipeline`], a connection of its own; the rest is gRPC calls. What is
-//! asked besides Raft is in `ask` and `answer`; a node with an empty disk stands before the [`Gate`].
+//! asked besides Raft is in `ask` and `answer`; a node with an empty disk stays behind the [`JoinBarrier`].
 
 mod answer;
 mod ask;
 mod door;
 mod endpoint;
-mod gate;
 mod header;
+mod join_barrier;
 mod pause;
 mod peers;
 mod pipeline;

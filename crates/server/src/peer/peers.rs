@@ -19,8 +19,8 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-use super::gate::Gate;
 use super::header::Me;
+use super::join_barrier::JoinBarrier;
 use super::pause::Pause;
 use super::pipeline::{PeerPipeline, PipelineError, describe};
 use super::wire::Kind;
@@ -37,7 +37,7 @@ pub(crate) struct Peers(Arc<Shared>);
 struct Shared {
     me: Me,
     disk: DiskId,
-    gate: Gate,
+    join_barrier: JoinBarrier,
     wall_clock: WallClock,
     /// Is told of every peer that was heard of.
     broker: RwLock<Option<Broker>>,
@@ -79,7 +79,7 @@ impl Peers {
         Self(Arc::new(Shared {
             me,
             disk,
-            gate: Gate::new(),
+            join_barrier: JoinBarrier::new(),
             wall_clock,
             broker,
             links,
@@ -132,8 +132,8 @@ impl Peers {
     }
 
     /// What keeps this node out of Raft until it may take part.
-    pub(crate) fn gate(&self) -> &Gate {
-        &self.0.gate
+    pub(crate) fn join_barrier(&self) -> &JoinBarrier {
+        &self.0.join_barrier
     }
 
     /// Whether a node is a member, as far as this node knows.

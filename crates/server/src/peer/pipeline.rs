@@ -28,7 +28,7 @@ pub(crate) enum PipelineError {
 /// See the module.
 pub(crate) struct PeerPipeline<Q, A> {
     calls: mpsc::Sender<Call<Q, A>>,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
 }
 
 struct Call<Q, A> {
@@ -36,10 +36,10 @@ struct Call<Q, A> {
     waiting: Waiting<A>,
 }
 
-/// Who waits for an answer, and the room that the request takes until then.
+/// Who waits for an answer, and the share of the budget that the request takes until then.
 struct Waiting<A> {
     answer: oneshot::Sender<Result<A, PipelineError>>,
-    _room: OwnedSemaphorePermit,
+    _share: OwnedSemaphorePermit,
 }
 
 impl<A> Waiting<A> {
@@ -65,7 +65,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
         );
         Self {
             calls,
-            room: Arc::new(Semaphore::new(limits::PEER_BYTES_MAX)),
+            budget: Arc::new(Semaphore::new(limits::PEER_BYTES_MAX)),
         }
     }
 
@@ -88,11 +88,13 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
     fn send(&self, request: Q) -> Option<oneshot::Receiver<Result<A, PipelineError>>> {
         let bytes = request.encoded_len().clamp(1, limits::PEER_BYTES_MAX);
         let bytes = u32::try_from(bytes).ok()?;
-        let room = Arc::clone(&self.room).try_acquire_many_owned(bytes).ok()?;
+        let share = Arc::clone(&self.budget)
+            .try_acquire_many_owned(bytes)
+            .ok()?;
         let (answer, answered) = oneshot::channel();
         let waiting = Waiting {
             answer,
-            _room: room,
+            _share: share,
         };
         self.calls.try_send(Call { request, waiting }).ok()?;
         Some(answered)
@@ -165,7 +167,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
         let why = loop {
             if let Some(Call { request, waiting }) = next.take() {
                 unanswered.push_back(waiting);
-                // There is room: it only waits to be sent.
+                // The budget allows it: it only waits to be sent.
                 if let Err(error) = requests.feed(request).await {
                     break error.to_string();
                 }

@@ -2,7 +2,7 @@
 //!
 //! A node whose disk holds something goes on. One with an empty disk may be new, or may have lost its
 //! disk and with it what it voted for and acknowledged; it must not vote or acknowledge again under
-//! that id. So it stays before the gate (see `peer::Gate`) until one of these is sure:
+//! that id. So it stays behind the join barrier (see `peer::JoinBarrier`) until one of these is sure:
 //!
 //! * the cluster is there, and its log has taken this id for this disk: asked of a member, where this
 //!   node is one of the configured first members and comes late; by `AddNode`, where it joins;
@@ -42,7 +42,7 @@ pub(super) enum Way {
     },
 }
 
-/// Brings this node in and opens the gate. When it cannot be, the replica fails with the reason.
+/// Brings this node in and opens the join barrier. When it cannot be, the replica fails with the reason.
 pub(super) async fn enter(replica: Replica, peers: Peers, way: Way) {
     match way {
         Way::Founding(_) | Way::Waiting { .. } if replica.is_initialized() => {}
@@ -80,7 +80,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
                 Ok(greeting) if greeting.stage == Stage::Member => match peers.admit(node).await {
                     Ok(()) => {
                         tracing::info!(%node, "the cluster is there and takes this node in");
-                        return peers.gate().open();
+                        return peers.join_barrier().open();
                     }
                     Err(status) if reason_of(&status) == Some(Reason::InvalidField) => {
                         return replica.fail(&format!(
@@ -111,7 +111,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
             }
         }
         if founds {
-            peers.gate().open();
+            peers.join_barrier().open();
             match replica.bootstrap(members).await {
                 // Another member was quicker.
                 Ok(()) | Err(BootstrapError::AlreadyInitialized) => return,
@@ -135,7 +135,7 @@ async fn wait_to_be_added(peers: &Peers, address: &PeerAddress) {
     tracing::info!(
         "this disk is empty: waiting to be added: ticketrail cluster add {node} --peer {peer} --client {client}"
     );
-    peers.gate().opened().await;
+    peers.join_barrier().opened().await;
     tracing::info!("the cluster takes this node in");
 }
 

@@ -114,7 +114,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
         if !until_done(replica, &joining.endpoints, me, "join the cluster", add).await {
             return;
         }
-        peers.gate().open();
+        peers.join_barrier().open();
         if reaches_leader(replica, peers, &mut is_told).await {
             break;
         }

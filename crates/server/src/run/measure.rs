@@ -73,9 +73,9 @@ fn tell(node: &SharedNode, measured: Measured) {
         free_bytes,
         total_bytes,
     } = measured.space;
-    let room = free_bytes + replica.spare_log_bytes();
-    let room = room.saturating_sub(replica.log_wants().shared_bytes);
-    let short = admission.disk_measured(room, total_bytes);
+    let space = free_bytes + replica.spare_log_bytes();
+    let space = space.saturating_sub(replica.log_wants().shared_bytes);
+    let short = admission.disk_measured(space, total_bytes);
     replica.disk_measured(free_bytes, short);
     if measured.data.is_some() {
         *node.data.lock().unwrap_or_else(PoisonError::into_inner) = measured.data;

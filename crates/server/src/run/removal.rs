@@ -37,7 +37,7 @@ pub(super) async fn watch(
         let silence = status.leader_contact_ms_ago.map(Duration::from_millis);
         let is_led = silence.is_some_and(|silence| silence < limits::LEADER_SILENCE_MAX);
         // Before it has a part in the cluster, `enter` looks after it.
-        if leads || is_led || !peers.gate().is_open() {
+        if leads || is_led || !peers.join_barrier().is_open() {
             continue;
         }
         let others = peers.others();

@@ -184,7 +184,7 @@ impl Running {
         let watched = Arc::new(watched);
         // Whoever has a part in the cluster has it from the first message on.
         if running.node.broker.replica().is_initialized() {
-            running.peers.gate().open();
+            running.peers.join_barrier().open();
         }
         running
             .listen(listeners, config.reflection, &config.overload, &watched)

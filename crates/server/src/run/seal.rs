@@ -41,7 +41,7 @@ pub(super) fn make(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     fingerprint(folder, record)
 }
 
-/// No fingerprint fits any more. It takes no room on the disk.
+/// No fingerprint fits any more. It takes no space on the disk.
 pub(super) fn remove(folder: &Path) -> io::Result<()> {
     match fs::remove_file(folder.join(SEAL)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -1,5 +1,5 @@
 //! What is bounded by number: one too many is refused by name and told when to come back, and one that
-//! ends makes room.
+//! ends frees its slot.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -102,7 +102,7 @@ async fn again<T>(attempt: impl AsyncFn() -> Result<T, Status>, bound: &str) -> 
     };
     timeout(PATIENCE, attempts)
         .await
-        .expect("there is room again")
+        .expect("a slot is free again")
 }
 
 /// Opens as many as there may be, then one more; ends one, and opens another.
@@ -289,7 +289,7 @@ async fn connections_are_bounded() {
         };
         timeout(PATIENCE, attempts)
             .await
-            .expect("there is room again")
+            .expect("a slot is free again")
     };
     // Those that saw the node start are on their way out.
     let mut all = vec![again().await, again().await];

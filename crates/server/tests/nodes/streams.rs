@@ -14,7 +14,7 @@ use tonic::Streaming;
 pub(crate) struct Consume {
     pub(crate) frames: mpsc::Sender<v1::ConsumeRequest>,
     pub(crate) answers: Streaming<v1::ConsumeResponse>,
-    /// Came before the answer of the settlement that made room for them, as they may.
+    /// Came before the answer of the settlement that freed the credit for them, as they may.
     early: Vec<v1::Delivery>,
 }
 

@@ -81,7 +81,7 @@ pub enum BackupError {
 }
 
 impl BackupError {
-    /// Whether it is for want of room on the disk.
+    /// Whether it is for want of space on the disk.
     pub fn is_disk_full(&self) -> bool {
         matches!(self, Self::Io { source, .. } if crate::disk::is_full(source))
     }

@@ -27,8 +27,8 @@ impl Changes {
         assert!(value.is_none() || value_length < REMOVED);
         let value = value.unwrap_or_default();
         let needed = LENGTHS_BYTES + key.len() + value.len();
-        let has_room = |piece: &Vec<u8>| piece.capacity() - piece.len() >= needed;
-        if !self.pieces.last().is_some_and(has_room) {
+        let has_space = |piece: &Vec<u8>| piece.capacity() - piece.len() >= needed;
+        if !self.pieces.last().is_some_and(has_space) {
             self.pieces
                 .push(Vec::with_capacity(needed.max(PIECE_BYTES)));
         }

@@ -91,7 +91,7 @@ pub fn set_aside(folder: &Path) -> io::Result<PathBuf> {
     Ok(target)
 }
 
-/// Removes a checkpoint folder, and frees its room also where a store still has its files open.
+/// Removes a checkpoint folder, and frees its space also where a store still has its files open.
 pub fn discard(folder: &Path) -> io::Result<()> {
     // Under another name first: no start finds half of it.
     let discarded = folder.with_extension("discarded");

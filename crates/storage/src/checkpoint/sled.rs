@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_set_aside_leaves_room_for_a_new_one() {
+    fn a_folder_set_aside_makes_way_for_a_new_one() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("checkpoint");
         for _ in 0..6 {

@@ -1,4 +1,4 @@
-//! Which parts of a file it shares with a snapshot or a copy (`cp` makes such copies on XFS and btrfs). Writing over them takes fresh room.
+//! Which parts of a file it shares with a snapshot or a copy (`cp` makes such copies on XFS and btrfs). Writing over them takes fresh space.
 
 use std::fs::File;
 use std::ops::Range;
@@ -46,7 +46,7 @@ pub(super) fn shared(file: &File, mut from: u64) -> Vec<Range<u64>> {
             extent_count: AT_ONCE as u32,
             ..Map::default()
         };
-        // SAFETY: the descriptor is open, and `map` has room for as many extents as it says.
+        // SAFETY: the descriptor is open, and `map` has space for as many extents as it says.
         if unsafe { libc::ioctl(file.as_raw_fd(), FS_IOC_FIEMAP as _, &raw mut map) } != 0 {
             return shared;
         }

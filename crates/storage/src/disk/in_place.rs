@@ -1,4 +1,4 @@
-//! File systems that copy on write: there, room that a file has taken does not hold. What is written over goes to another place first, and
+//! File systems that copy on write: there, space that a file has taken does not hold. What is written over goes to another place first, and
 //! where the disk is full that fails, though the log's segments were written ahead for just this. Btrfs leaves files alone that it is asked
 //! to; others do not.
 
@@ -44,7 +44,7 @@ pub(super) fn is_written_in_place(file: &File) -> io::Result<bool> {
     Ok(kind_of(file)? != BTRFS || flags_of(file).is_ok_and(|flags| flags & FS_NOCOW_FL != 0))
 }
 
-/// Whether a file that is written in place may come to share its room with a snapshot or a copy.
+/// Whether a file that is written in place may come to share its space with a snapshot or a copy.
 pub(super) fn may_be_shared(file: &File) -> bool {
     matches!(kind_of(file), Ok(BTRFS | XFS))
 }

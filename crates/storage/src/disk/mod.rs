@@ -65,11 +65,11 @@ pub trait DiskFile: Send + Sync {
         self.write_at(bytes, offset)?;
         self.sync_data()
     }
-    /// Whether what is written over needs no fresh room.
+    /// Whether what is written over needs no fresh space.
     fn is_written_in_place(&self) -> io::Result<bool> {
         Ok(true)
     }
-    /// What it shares with a snapshot or a copy, from an offset on: writing over that takes fresh room, once.
+    /// What it shares with a snapshot or a copy, from an offset on: writing over that takes fresh space, once.
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }

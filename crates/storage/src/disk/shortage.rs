@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::io;
 
-/// Whether an error, however it is wrapped, is for want of room or of open files.
+/// Whether an error, however it is wrapped, is for want of space or of open files.
 pub fn is_shortage(error: &impl Display) -> bool {
     let text = error.to_string();
     text.contains(&io::ErrorKind::StorageFull.to_string())

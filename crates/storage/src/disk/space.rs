@@ -1,4 +1,4 @@
-//! How much room a disk has.
+//! How much space a disk has.
 
 use std::ffi::CString;
 use std::io;
@@ -6,7 +6,7 @@ use std::mem::MaybeUninit;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-/// The room of a file system.
+/// The space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DiskSpace {
     /// Bytes that this process may still write.
@@ -15,7 +15,7 @@ pub struct DiskSpace {
     pub total_bytes: u64,
 }
 
-/// The room of the file system that a folder is on. May block for as long as the disk does.
+/// The space of the file system that a folder is on. May block for as long as the disk does.
 pub fn disk_space(folder: &Path) -> io::Result<DiskSpace> {
     let path = CString::new(folder.as_os_str().as_bytes())?;
     let mut found = MaybeUninit::<libc::statvfs>::uninit();
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_has_room_and_a_missing_one_is_an_error() {
+    fn a_folder_has_space_and_a_missing_one_is_an_error() {
         let folder = tempfile::tempdir().unwrap();
         let space = disk_space(folder.path()).unwrap();
         assert!(space.free_bytes > 0 && space.free_bytes <= space.total_bytes);

@@ -275,7 +275,7 @@ impl Log {
         reader::locate_range(&self.shared.lock(), range, max_bytes)
     }
 
-    /// Longest payload that a segment has room for.
+    /// Longest payload that a segment has space for.
     pub fn payload_bytes_max(&self) -> usize {
         self.shared.payload_bytes_max()
     }
@@ -435,7 +435,7 @@ impl Log {
         &self.shared.counts
     }
 
-    /// Bytes of the unused segment files: room for entries that a full disk does not take away.
+    /// Bytes of the unused segment files: space for entries that a full disk does not take away.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_segments() as u64 * self.shared.segment_bytes()
     }

@@ -34,7 +34,7 @@ pub(crate) fn locate_range(
 ) -> Result<Located, StorageError> {
     let mut found = Found {
         records: Vec::new(),
-        room: max_bytes,
+        bytes_left: max_bytes,
     };
     let mut next = range.start;
     found.take_cached(state, &mut next, range.end);
@@ -53,7 +53,7 @@ pub(crate) fn read_range(
 ) -> Result<Vec<Record>, StorageError> {
     let mut found = Found {
         records: Vec::new(),
-        room: max_bytes,
+        bytes_left: max_bytes,
     };
     let mut next = range.start;
     while next < range.end && !found.is_full() {
@@ -66,7 +66,7 @@ pub(crate) fn read_range(
             if next >= range.end || found.is_full() || !state.holds(next) {
                 break;
             }
-            Stretch::plan(&state, next, range.end, found.room)
+            Stretch::plan(&state, next, range.end, found.bytes_left)
                 .ok_or(StorageError::NoSuchEntry { index: next })?
         };
         for record in stretch.read()? {
@@ -92,12 +92,12 @@ pub(crate) fn read_body(shared: &Shared, index: u64) -> Result<Bytes, StorageErr
 
 struct Found {
     records: Vec<Record>,
-    room: usize,
+    bytes_left: usize,
 }
 
 impl Found {
     fn is_full(&self) -> bool {
-        self.room == 0 && !self.records.is_empty()
+        self.bytes_left == 0 && !self.records.is_empty()
     }
 
     /// Adds the entry if it fits; the first one always does.
@@ -105,11 +105,11 @@ impl Found {
         if self.is_full() {
             return;
         }
-        if record.payload.len() > self.room && !self.records.is_empty() {
-            self.room = 0;
+        if record.payload.len() > self.bytes_left && !self.records.is_empty() {
+            self.bytes_left = 0;
             return;
         }
-        self.room = self.room.saturating_sub(record.payload.len());
+        self.bytes_left = self.bytes_left.saturating_sub(record.payload.len());
         self.records.push(record);
     }
 
@@ -202,13 +202,13 @@ impl Stretch {
         Some(stretch)
     }
 
-    fn plan(state: &State, first: u64, end: u64, room: usize) -> Option<Self> {
+    fn plan(state: &State, first: u64, end: u64, bytes_left: usize) -> Option<Self> {
         let place = state.table.locate(first)?;
         let start = u64::from(place.offset);
         let mut payload = u64::from(place.length);
         let mut stretch = Self::of(first, place);
         // A record's header must not make an entry that fits look too large.
-        let payload_max = (room as u64).saturating_add(RECORD_HEADER_BYTES as u64 * 4096);
+        let payload_max = (bytes_left as u64).saturating_add(RECORD_HEADER_BYTES as u64 * 4096);
         let end = end.min(state.cache.first_index().unwrap_or(u64::MAX));
         for index in first + 1..end {
             let Some(next) = state

@@ -151,7 +151,7 @@ impl SegmentMaker {
 
     /// From now on a file is made anew only where as much again stays free. For whoever tries again and
     /// again on a full disk: what it writes and removes is missed by others meanwhile.
-    pub(crate) fn leave_room(&mut self) {
+    pub(crate) fn leave_space(&mut self) {
         self.leaves_bytes = self.segment_bytes;
     }
 
@@ -177,7 +177,7 @@ impl SegmentMaker {
         ))
     }
 
-    /// Removes the spares that hold no room of their own any more.
+    /// Removes the spares that hold no space of their own any more.
     pub(crate) fn sort_out_spares(&self) -> io::Result<()> {
         let epochs = self.spares.lock().clone();
         for epoch in epochs {
@@ -190,7 +190,7 @@ impl SegmentMaker {
         Ok(())
     }
 
-    /// Whether a whole segment can be written to this file without fresh room.
+    /// Whether a whole segment can be written to this file without fresh space.
     fn is_fit(&self, file: &dyn DiskFile) -> io::Result<bool> {
         Ok(file.len()? == self.segment_bytes
             && file.is_written_in_place()?
@@ -272,7 +272,7 @@ impl Spares {
         self.lock().len()
     }
 
-    /// Turns freed segments into spares, or removes them where there are enough, somebody still reads, or a copy shares their room.
+    /// Turns freed segments into spares, or removes them where there are enough, somebody still reads, or a copy shares their space.
     pub(crate) fn retire(
         &self,
         disk: &dyn Disk,

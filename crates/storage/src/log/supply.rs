@@ -49,7 +49,7 @@ pub(super) struct Shelf {
 struct ShelfState {
     ready: VecDeque<Arc<SegmentFile>>,
     failure: Option<io::Error>,
-    /// Why the next one cannot be made now, for want of room or of open files; it is tried again and again.
+    /// Why the next one cannot be made now, for want of space or of open files; it is tried again and again.
     shortage: Option<String>,
     /// A snapshot or a copy was made since the spares were looked at.
     spares_in_doubt: bool,
@@ -151,7 +151,7 @@ impl Supply {
         let Self::Inline { ready, mut maker } = std::mem::replace(self, Self::Moving) else {
             return Err(io::Error::other("the log's writer runs already"));
         };
-        maker.leave_room();
+        maker.leave_space();
         let state = ShelfState {
             ready,
             failure: None,
@@ -170,7 +170,7 @@ impl Supply {
             .spawn(move || shelf.keep_one_ready(maker))
     }
 
-    /// The next segment. Waits while there is no room or no open file for it, until the log is closed.
+    /// The next segment. Waits while there is no space or no open file for it, until the log is closed.
     pub(super) fn take(&mut self, shared: &Shared) -> io::Result<Arc<SegmentFile>> {
         match self {
             Self::Inline { ready, maker } => match ready.pop_front() {
@@ -182,10 +182,10 @@ impl Supply {
         }
     }
 
-    /// Does a write into room that was written ahead. Where the file system wants fresh room for it all the same and has none, it
+    /// Does a write into space that was written ahead. Where the file system wants fresh space for it all the same and has none, it
     /// is done again until there is some, or the log is closed. So `write` must write all its bytes each time: a sync alone that is
     /// repeated writes nothing. A writer without a thread of its own cannot wait.
-    pub(super) fn with_room(
+    pub(super) fn with_space(
         &self,
         shared: &Shared,
         mut write: impl FnMut() -> io::Result<()>,
@@ -214,7 +214,7 @@ impl Supply {
         }
     }
 
-    /// Has the spares looked at, which may share their room with a snapshot or a copy.
+    /// Has the spares looked at, which may share their space with a snapshot or a copy.
     pub(super) fn doubt_spares(&self) {
         if let Self::Background(shelf) = self {
             shelf.lock().spares_in_doubt = true;
@@ -248,7 +248,7 @@ mod tests {
     const SEGMENT_BYTES: u64 = 64 << 10;
 
     #[test]
-    fn a_segment_is_not_begun_where_it_would_take_the_last_room() {
+    fn a_segment_is_not_begun_where_it_would_take_the_last_space() {
         let disk = SimDisk::new(1);
         let owner = Identity {
             cluster_id: 7,
@@ -257,7 +257,7 @@ mod tests {
         let spares = Spares::new(Vec::new(), 1);
         let shared = Arc::new(disk.clone());
         let mut maker = SegmentMaker::new(shared, owner, SEGMENT_BYTES, 1, spares);
-        maker.leave_room();
+        maker.leave_space();
         disk.set_capacity(Some(2 * SEGMENT_BYTES - 1));
         assert!(
             maker

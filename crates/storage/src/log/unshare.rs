@@ -1,6 +1,6 @@
-//! Takes back the room that was written ahead, after a snapshot or a copy has come to share it.
+//! Takes back the space that was written ahead, after a snapshot or a copy has come to share it.
 //!
-//! What is shared is written once more as it is, while the disk has room. The writer does that itself, a piece between two
+//! What is shared is written once more as it is, while the disk has space. The writer does that itself, a piece between two
 //! batches, so nobody else writes to these files meanwhile.
 
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ use crate::disk::{DURABLE_BYTES, DiskFile, is_full, read_up_to};
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// File systems share whole blocks.
 const BLOCK_BYTES: u64 = 4096;
-/// The last room of a disk is left to checkpoints, and to the entries themselves.
+/// The last space of a disk is left to checkpoints, and to the entries themselves.
 const LEFT_FREE_BYTES: u64 = 32 << 20;
 
 /// See the module.
@@ -71,7 +71,7 @@ impl Unsharer {
         });
     }
 
-    /// Writes one piece. What finds no room is left to the next look.
+    /// Writes one piece. What finds no space is left to the next look.
     pub(super) fn step(&mut self, shared: &Shared) -> io::Result<()> {
         let Some((file, piece)) = self.pieces.pop_front() else {
             return Ok(());

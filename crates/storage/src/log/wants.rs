@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// What the log lacks at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogWants {
-    /// Why it writes nothing now: there is no room, or it may open no file. It goes on by itself.
+    /// Why it writes nothing now: there is no space, or it may open no file. It goes on by itself.
     pub waits_for: Option<String>,
-    /// Bytes that it is going to write over, and shares with a snapshot or a copy: it needs as much fresh room.
+    /// Bytes that it is going to write over, and shares with a snapshot or a copy: it needs as much fresh space.
     pub shared_bytes: u64,
     /// How often it has found such bytes where it had none.
     pub times_shared: u64,

@@ -21,7 +21,7 @@ use crate::vote::VoteFile;
 /// After so long without work a marker is written: from then on, damage to the last batch is told from a torn write.
 const IDLE_MARK_AFTER: Duration = Duration::from_millis(20);
 
-/// Room that every batch leaves for the marker after it.
+/// Space that every batch leaves for the marker after it.
 const MARKER_BYTES: u64 = format::ALIGN_BYTES;
 
 /// Largest payload that fits a segment which holds nothing else.
@@ -72,15 +72,15 @@ pub(crate) struct Active {
 
 impl Active {
     fn fits(&self, body_bytes: u64, more_entries: usize) -> bool {
-        self.has_room(format::batch_bytes(body_bytes) + MARKER_BYTES, more_entries)
+        self.has_space(format::batch_bytes(body_bytes) + MARKER_BYTES, more_entries)
     }
 
     fn fits_marker(&self) -> bool {
-        self.has_room(MARKER_BYTES, 0)
+        self.has_space(MARKER_BYTES, 0)
     }
 
     /// With what completes the segment.
-    fn has_room(&self, bytes: u64, more_entries: usize) -> bool {
+    fn has_space(&self, bytes: u64, more_entries: usize) -> bool {
         let seal = format::seal_bytes(self.footer.encoded_bytes(more_entries));
         self.end + bytes + seal + TRAILER_BYTES <= self.segment.bytes
     }
@@ -152,7 +152,7 @@ impl LogWriter {
         }
     }
 
-    /// Takes back a piece of the room that a snapshot or a copy shares.
+    /// Takes back a piece of the space that a snapshot or a copy shares.
     fn unshare(&mut self) -> io::Result<()> {
         if self.unsharer.is_time_to_look() {
             let mut files = vec![(Arc::clone(self.vote.file()), 0)];
@@ -234,7 +234,7 @@ impl LogWriter {
             self.write_op(op, &mut settled)?;
         }
         if dirty {
-            self.make_room(0, 0, &mut settled)?;
+            self.make_space(0, 0, &mut settled)?;
             // Only with the last of the operations: where a segment ends among them, a crash would leave a header that calls
             // committed what a truncation behind it removes.
             self.standing.committed = committed.max(self.standing.committed);
@@ -263,7 +263,7 @@ impl LogWriter {
             }
             Op::Vote(vote) => {
                 self.supply
-                    .with_room(&self.shared, || self.vote.save(&vote))?;
+                    .with_space(&self.shared, || self.vote.save(&vote))?;
                 self.standing.vote_sequence = self.vote.sequence();
             }
             Op::Nothing => {}
@@ -282,7 +282,7 @@ impl LogWriter {
             // A segment holds one run of indexes; after a purge beyond the end of the log a new run begins.
             self.roll(settled)?;
         }
-        let active = self.make_room(RECORD_HEADER_BYTES + record.payload.len(), 1, settled)?;
+        let active = self.make_space(RECORD_HEADER_BYTES + record.payload.len(), 1, settled)?;
         let (seed, epoch, end) = (active.segment.crc_seed, active.segment.epoch, active.end);
         let at = self.batch.push(seed, epoch, RecordKind::Entry, record);
         let entry = FooterEntry {
@@ -306,7 +306,7 @@ impl LogWriter {
     }
 
     fn write_truncate(&mut self, from: u64, settled: &mut Settled) -> io::Result<()> {
-        let active = self.make_room(RECORD_HEADER_BYTES, 0, settled)?;
+        let active = self.make_space(RECORD_HEADER_BYTES, 0, settled)?;
         let (seed, epoch) = (active.segment.crc_seed, active.segment.epoch);
         let record = Record {
             group: 0,
@@ -329,8 +329,8 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Makes sure that the active segment has room for so much more in the batch, rolling over where it has not.
-    fn make_room(
+    /// Makes sure that the active segment has space for so much more in the batch, rolling over where it has not.
+    fn make_space(
         &mut self,
         record_bytes: usize,
         entries: usize,
@@ -387,7 +387,7 @@ impl LogWriter {
         let trailer = footer::encode_trailer(segment.crc_seed, segment.epoch, seal_at);
         self.shared.counts.note_write(TRAILER_BYTES);
         self.supply
-            .with_room(&self.shared, || segment.file.write_at(&trailer, at))
+            .with_space(&self.shared, || segment.file.write_at(&trailer, at))
     }
 
     fn activate(&mut self, settled: &mut Settled) -> io::Result<()> {
@@ -443,7 +443,7 @@ impl LogWriter {
         self.batch
             .finish(active.segment.crc_seed, header, |bytes| {
                 let once = || write(&*active.segment.file, bytes, active.end);
-                self.supply.with_room(&self.shared, once)
+                self.supply.with_space(&self.shared, once)
             })?;
         active.end += bytes;
         self.supply.keep_up_with(active.end);

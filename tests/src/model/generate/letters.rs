@@ -76,7 +76,7 @@ impl Generator {
         })
     }
 
-    /// Where letters are sent to: to an exchange, to a queue that has no room, or to any.
+    /// Where letters are sent to: to an exchange, to a queue that is full, or to any.
     fn target(&mut self, model: &Model, namespace: &str) -> DeadLetter {
         if self.wrong() {
             return DeadLetter {

@@ -101,7 +101,7 @@ fn publish(exchange: &str, counts: Vec<u32>) -> Command {
     })
 }
 
-/// How many messages had no room left; all others were accepted.
+/// How many messages had no hops left; all others were accepted.
 fn refused(outcome: Outcome) -> usize {
     let Outcome::Published { refused, .. } = outcome else {
         panic!("not published: {outcome:?}");

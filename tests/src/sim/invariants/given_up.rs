@@ -1,5 +1,5 @@
 //! Nothing that a queue gives up is gone, but for what its owner wants gone: what a consumer rejected, what expired, what a limit
-//! has no room for.
+//! has no capacity for.
 
 use ticketrail_core::{DeathReason, Event, GivenUp};
 

@@ -111,7 +111,7 @@ impl Replay {
     }
 
     /// What is gone since this was last asked: a queue was purged or deleted, letters were deleted, delayed messages cancelled,
-    /// something expired, or a limit had no room for it. What a client settled meanwhile is among it.
+    /// something expired, or a full queue pushed it out. What a client settled meanwhile is among it.
     pub fn take_gone(&mut self) -> Gone {
         std::mem::take(&mut self.gone)
     }

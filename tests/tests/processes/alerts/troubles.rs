@@ -191,7 +191,7 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
     .await;
     watch.trouble(&fires, publish).await;
 
-    // Its log ends where the leader's does not begin any more, and it has no room for a snapshot.
+    // Its log ends where the leader's does not begin any more, and it has no space for a snapshot.
     let last = number(
         watch,
         cluster.leader().await,
@@ -359,10 +359,10 @@ async fn of_full_disks(watch: &mut Watch) {
         .await;
     let blocked = "ticketrail_publishes_blocked{bound=\"disk\"}";
     let address = watch.addresses[&1].clone();
-    // Again and again, since the node makes room by itself: it removes old snapshot files, and uses segments again.
+    // Again and again, since the node makes space by itself: it removes old snapshot files, and uses segments again.
     let fill = async || {
         until("a full disk to refuse publishes", secs(60), async || {
-            // What the log has put by is room, too, until it is used.
+            // What the log has put by is space, too, until it is used.
             disk.leave(20 << 20).unwrap();
             let large = || item("idle", vec![7; MIB - 100]);
             send(&cluster, vec![large(), large(), large()]).await;

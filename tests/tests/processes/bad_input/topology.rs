@@ -121,7 +121,7 @@ async fn settings(watched: &Watched<'_>, node: &mut Clients) {
         ("a time to live of two years", QueueSettings { message_ttl: years, ..none() }, invalid("settings.message_ttl")),
         ("no messages", QueueSettings { max_messages: Some(0), ..none() }, invalid("settings.max_messages")),
         ("no bytes", QueueSettings { max_bytes: Some(0), ..none() }, invalid("settings.max_bytes")),
-        ("room by dead letters that go nowhere", QueueSettings { max_messages: Some(5), overflow: to_dead_letters, ..none() }, invalid("settings.overflow")),
+        ("overflow into dead letters that go nowhere", QueueSettings { max_messages: Some(5), overflow: to_dead_letters, ..none() }, invalid("settings.overflow")),
         ("an end after two years", QueueSettings { idle_expiry: years, ..none() }, invalid("settings.idle_expiry")),
         ("backoff without base", QueueSettings { retry_backoff: Some(RetryBackoff::default()), ..none() }, invalid("settings.retry_backoff.base")),
         ("dead letters to nowhere", QueueSettings { dead_letter: target("", None), ..none() }, invalid("settings.dead_letter.routing_key")),

@@ -209,9 +209,12 @@ fn every_ending_of_a_node_is_in_the_table() {
         endings.extend(literals(part, "#[error("));
         endings.extend(literals(part, "format!("));
     }
-    for room in ["broker", "raft", "server"] {
+    for folder in ["broker", "raft", "server"] {
         let mut sources = String::new();
-        read_all(&root().join("crates").join(room).join("src"), &mut sources);
+        read_all(
+            &root().join("crates").join(folder).join("src"),
+            &mut sources,
+        );
         endings.extend(literals(&sources, ".fail("));
     }
     for ending in &endings {

@@ -1,4 +1,4 @@
-//! Room that a node had counted on is not there: a copy shares it, or it went in the middle of a checkpoint.
+//! Space that a node had counted on is not there: a copy shares it, or it went in the middle of a checkpoint.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -21,12 +21,12 @@ fn run(cluster: &Cluster, script: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_on_btrfs_takes_no_room_from_the_log() {
+async fn a_snapshot_on_btrfs_takes_no_space_from_the_log() {
     shared_by(FileSystem::Btrfs, "btrfs -q subvolume snapshot .").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_on_xfs_takes_no_room_from_the_log() {
+async fn a_copy_on_xfs_takes_no_space_from_the_log() {
     shared_by(FileSystem::Xfs, "cp -r --reflink=always log").await;
 }
 
@@ -57,7 +57,7 @@ async fn shared_by(kind: FileSystem, copy: &str) {
         () = ask => {}
     }
 
-    // It has a moment with room: then a full disk stops nothing but publishes.
+    // It has a moment with space: then a full disk stops nothing but publishes.
     cluster.disk(1).relieve().unwrap();
     cluster.says(1, "the log has its own room again").await;
     for _ in 0..10 {
@@ -70,7 +70,7 @@ async fn shared_by(kind: FileSystem, copy: &str) {
     everything_is_there(&cluster, &sets).await;
 }
 
-/// The rows lie on a disk of their own here, so the node sees room when it begins and finds none when it writes.
+/// The rows lie on a disk of their own here, so the node sees space when it begins and finds none when it writes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_was_full_during_a_checkpoint_is_no_broken_one() {
     if !is_possible(FileSystem::Ext4) {

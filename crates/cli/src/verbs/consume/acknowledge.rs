@@ -22,8 +22,8 @@ use crate::show::remark;
 
 /// The most messages that are held, unless said otherwise.
 pub(super) const PREFETCH: u32 = 200;
-/// How long whoever reads may make no room for a message: as long as a command may take, unless said otherwise.
-const NO_ROOM_MAX: Duration = Duration::from_secs(60 * 60);
+/// How long the reader may block the output of a message: as long as a command may take, unless said otherwise.
+const BLOCKED_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long the message that is being printed may take at the end: longer than it may be left by a reader that is there.
 const LAST_MAX: Duration = LEFT_MAX.saturating_mul(2);
 
@@ -108,11 +108,11 @@ impl Messages<'_> {
             }
             let takes = wants_more && !self.is_stuck;
             self.hold_at_most(if takes { self.prefetch } else { 1 }, consumer);
-            let has_room = printer.texts.capacity() > 0;
+            let can_print = printer.texts.capacity() > 0;
             let idle = self.args.idle.filter(|_| is_done);
             let stuck_at = self.stuck_at();
             tokio::select! {
-                delivery = consumer.next(), if has_room || !takes => match delivery {
+                delivery = consumer.next(), if can_print || !takes => match delivery {
                     Some(delivery) if takes => self.print(delivery?, printer),
                     // It was on its way.
                     Some(delivery) => drop(delivery?.release()),
@@ -172,7 +172,7 @@ impl Messages<'_> {
         self.lease = self.lease.max(delivery.lease_remaining());
         let text = printed(self.context, self.args, &delivery);
         self.held.push_back(delivery);
-        // There is room, as nobody else sends. If the printer has ended, this is given back with the others.
+        // The channel is not full, as nobody else sends. If the printer has ended, this is given back with the others.
         let _ = printer.texts.try_send(text);
     }
 
@@ -268,7 +268,7 @@ fn print(
     while let Some(text) = next(texts)
         && !until.is_cancelled()
     {
-        output.deliver(&text, NO_ROOM_MAX)?;
+        output.deliver(&text, BLOCKED_MAX)?;
         arrived.send_modify(|arrived| *arrived += 1);
     }
     Ok(())

@@ -75,7 +75,7 @@ impl Before<'_> {
     }
 }
 
-/// A name that leaves room for an ending.
+/// A name that leaves space for an ending.
 pub(super) fn shortened(name: &str) -> &str {
     let mut ends = (0..=name.len().min(NAME_BYTES_MAX)).rev();
     &name[..ends.find(|end| name.is_char_boundary(*end)).unwrap_or(0)]

@@ -152,7 +152,7 @@ async fn count(
                 Some((place, Ok(published))) => {
                     tally.stored += 1;
                     tally.dropped += u64::from(published.queues == 0 && !published.duplicate);
-                    // Beside other publishers hardly two ids are neighbours, and each takes room.
+                    // Beside other publishers hardly two ids are neighbours, and each takes space.
                     if are_delayed {
                         tally.ids.add(&published);
                     }

@@ -91,7 +91,7 @@ impl Driver {
         };
         outbound
             .try_send(first)
-            .expect("the channel is new and has room");
+            .expect("the channel is new and empty");
         let mut inbound = Client::consumer_service(pick.channel.clone())
             .consume(ReceiverStream::new(frames))
             .await

@@ -315,7 +315,7 @@ fn a_message_is_not_refused_for_what_others_of_its_frame_reach() {
     assert_eq!(got, [refused, (2, Ok(80))]);
 }
 
-/// A queue that had room for the messages before `sequence`, and none for that one.
+/// A queue that had capacity for the messages before `sequence`, and none for that one.
 fn full_at(sequence: u64, through_sequence: u64) -> v1::PublishConfirm {
     let taken = u32::try_from(sequence - 1).unwrap();
     let behind = (sequence + 1..=through_sequence)
@@ -446,7 +446,7 @@ struct Log {
     stored: Vec<Bytes>,
     /// The queue is not there.
     unroutable: bool,
-    /// It has no room.
+    /// It is full.
     full: bool,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A gRPC message begins with five bytes, the last four of which are its length. When they have
 //! come, the share of the budgets is taken; only then do they, and what follows them, reach the
-//! decoder. A unary call that finds no room is refused at once; a stream waits, unread, so that
+//! decoder. A unary call that finds the budget used up is refused at once; a stream waits, unread, so that
 //! HTTP/2's flow control holds its client back. What is unread is bounded by the streams' windows
 //! ([`crate::limits::STREAM_WINDOW_BYTES`]). A message whose rest does not come holds its share for
 //! [`crate::limits::CALL_TIME_MAX`] at most: then its stream ends, as a call would.
@@ -37,7 +37,7 @@ pub(crate) struct MessageShares(Arc<Ledger>);
 #[derive(Debug)]
 struct Ledger {
     taken: Mutex<VecDeque<MessageShare>>,
-    /// Since when a message waits for room.
+    /// Since when a message waits for its share.
     waiting: watch::Sender<Option<Instant>>,
 }
 
@@ -60,7 +60,7 @@ impl MessageShares {
         self.taken().pop_front()
     }
 
-    /// Since when a message waits for room, and each change of it.
+    /// Since when a message waits for its share, and each change of it.
     pub(crate) fn waiting(&self) -> watch::Receiver<Option<Instant>> {
         self.0.waiting.subscribe()
     }
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_waits_for_room_and_loses_nothing() {
+    fn a_stream_waits_for_its_share_and_loses_nothing() {
         let sent: Vec<u8> = [60, 60, 30].into_iter().flat_map(message).collect();
         for cut in [1, 7, 64, 1_000] {
             let admission = admission(120);
@@ -394,7 +394,7 @@ mod tests {
         assert_eq!(admission.refusals().of(Bound::PublishBytes), 1);
         drop(call_shares.next());
         let (mut again, _again) = body(CallKind::Publish, &admission, chunks());
-        assert_eq!(at_once(&mut again).len(), 65, "there is room again");
+        assert_eq!(at_once(&mut again).len(), 65, "the budget is free again");
         // Settles have a budget of their own.
         let (mut settle, _settle) = body(CallKind::Settle, &admission, chunks());
         assert_eq!(at_once(&mut settle).len(), 65);

@@ -52,7 +52,7 @@ mod tests {
                 "/ticketrail.v1.PublisherService/OpenProducer",
                 CallKind::Topology,
             ),
-            // What makes room goes on while publishes are refused.
+            // Calls that free space go on while publishes are refused.
             (
                 "/ticketrail.v1.DeadLetterService/DeleteDeadLetters",
                 CallKind::Topology,

@@ -20,10 +20,10 @@ pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
         .with_state(|state| consumers_of(node, state));
     let client_count = u32::try_from(open.len()).unwrap_or(u32::MAX);
     let clients = open.into_iter().take(limits::CLIENTS_TOLD_MAX);
-    let mut room = limits::DESTINATIONS_TOLD_MAX;
+    let mut places_left = limits::DESTINATIONS_TOLD_MAX;
     let mut destinations = |mut all: Vec<Destination>| {
-        all.truncate(room);
-        room -= all.len();
+        all.truncate(places_left);
+        places_left -= all.len();
         all.into_iter().map(destination).collect()
     };
     let clients = clients.map(|client| v1::Client {

@@ -154,15 +154,15 @@ pub(super) async fn list(
 /// As many jobs as are asked for and any client accepts.
 fn page(jobs: impl Iterator<Item = v1::Job>, size: usize) -> v1::ListJobsResponse {
     let mut page = v1::ListJobsResponse::default();
-    let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
+    let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
     for job in jobs {
-        let left = room.checked_sub(job.encoded_len() + limits::FIELD_BYTES);
+        let left = bytes_left.checked_sub(job.encoded_len() + limits::FIELD_BYTES);
         let is_full = page.jobs.len() == size || left.is_none();
         if let Some(last) = page.jobs.last().filter(|_| is_full) {
             page.next_page_token = format!("{BEFORE}{}", last.id);
             break;
         }
-        room = left.unwrap_or_default();
+        bytes_left = left.unwrap_or_default();
         page.jobs.push(job);
     }
     page

@@ -14,14 +14,14 @@ use crate::grpc::call::MessageShares;
 use crate::grpc::convert::duration_to_proto;
 use crate::limits;
 
-/// Other publishes take all the room that there is for those under way.
+/// Other publishes take the whole budget for those under way.
 const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
 
 /// What a stream may do, and what its client was told.
 pub(super) struct Flow {
     admission: Arc<Admission>,
     blocked: watch::Receiver<Option<Blocked>>,
-    /// Since when the stream's next message waits for room.
+    /// Since when the stream's next message waits for its share.
     waiting: watch::Receiver<Option<Instant>>,
     source: BudgetSource,
     /// When the client is told again, while it is told to pause.

@@ -15,8 +15,8 @@ use super::Topology;
 use crate::grpc::convert::{self, Checked};
 use crate::limits;
 
-/// What an explained route has room for beside its steps: 1,000 names, and a binding with all the headers that it may have.
-const BESIDE_STEPS_BYTES: usize = 512 << 10;
+/// Bytes that an explained route needs beside its hops: 1,000 names, and a binding with all the headers that it may have.
+const BESIDE_HOPS_BYTES: usize = 512 << 10;
 
 pub(super) async fn create(
     topology: &Topology,
@@ -82,19 +82,19 @@ pub(super) async fn list(
         .list_bindings(&request.namespace, filter, from, size + 1, deadline)
         .await?;
     let mut page = v1::ListBindingsResponse::default();
-    let mut room = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
+    let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
     for (place, binding, labels) in found {
         let binding = v1::Binding {
             labels: convert::labels_to_proto(&labels, ""),
             ..convert::binding_to_proto(&binding)
         };
-        let left = room.checked_sub(binding.encoded_len() + limits::FIELD_BYTES);
+        let left = bytes_left.checked_sub(binding.encoded_len() + limits::FIELD_BYTES);
         let is_full = page.bindings.len() == size || left.is_none();
         if is_full && !page.bindings.is_empty() {
             page.next_page_token = page_token(&request, place);
             break;
         }
-        room = left.unwrap_or_default();
+        bytes_left = left.unwrap_or_default();
         page.bindings.push(binding);
     }
     Ok(page)
@@ -174,11 +174,11 @@ pub(super) async fn explain_route(
         .await?;
     let route = explained.route;
     let mut steps = Vec::with_capacity(route.steps.len());
-    let mut room = ANSWER_BYTES_MAX - BESIDE_STEPS_BYTES;
+    let mut bytes_left = ANSWER_BYTES_MAX - BESIDE_HOPS_BYTES;
     for step in &route.steps {
         let step = convert::route_step(step);
-        match room.checked_sub(step.encoded_len() + limits::FIELD_BYTES) {
-            Some(left) => room = left,
+        match bytes_left.checked_sub(step.encoded_len() + limits::FIELD_BYTES) {
+            Some(left) => bytes_left = left,
             None => break,
         }
         steps.push(step);

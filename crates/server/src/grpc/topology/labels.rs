@@ -12,7 +12,7 @@ use super::{Topology, bindings};
 use crate::grpc::convert::{self, Checked, WireLabels};
 use crate::limits;
 
-/// What a page has room for beside its items: a token with the longest name.
+/// Bytes that a page needs beside its items: a token with the longest name.
 const BESIDE_ITEMS_BYTES: usize = 512;
 
 pub(super) async fn update(
@@ -101,10 +101,10 @@ pub(super) fn page<T: Item>(
     label_prefix: &str,
 ) -> (Vec<T>, String) {
     let count = found.len();
-    let mut room = ANSWER_BYTES_MAX - BESIDE_ITEMS_BYTES;
+    let mut bytes_left = ANSWER_BYTES_MAX - BESIDE_ITEMS_BYTES;
     let fitting = found.into_iter().take(size).map_while(|found| {
         let item = found.with(label_prefix);
-        room = room.checked_sub(item.encoded_len() + limits::FIELD_BYTES)?;
+        bytes_left = bytes_left.checked_sub(item.encoded_len() + limits::FIELD_BYTES)?;
         Some(item)
     });
     let mut page: Vec<T> = fitting.collect();

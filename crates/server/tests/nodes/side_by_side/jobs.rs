@@ -113,7 +113,7 @@ async fn jobs_on_one_queue_keep_their_own_filters_rates_and_targets() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jobs_that_wait_for_room_hold_up_no_other_and_all_go_on_after_a_restart() {
+async fn jobs_that_wait_for_a_full_queue_hold_up_no_other_and_all_go_on_after_a_restart() {
     let mut cluster = Cluster::start(1).await;
     let mut waiting = Vec::new();
     for (side, text) in Side::both(&cluster).await.into_iter().zip(["a", "b"]) {

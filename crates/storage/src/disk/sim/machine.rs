@@ -153,7 +153,7 @@ impl Inner {
             .unwrap_or_default()
     }
 
-    pub(super) fn check_room(&self, file: u64, end: u64) -> io::Result<()> {
+    pub(super) fn check_space(&self, file: u64, end: u64) -> io::Result<()> {
         let Some(capacity) = self.capacity_bytes else {
             return Ok(());
         };

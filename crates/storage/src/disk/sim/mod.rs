@@ -397,7 +397,7 @@ impl DiskFile for SimFile {
             .get(&self.file)
             .is_some_and(|state| (state.memory.len() as u64) < end);
         if grows {
-            inner.check_room(self.file, end)?;
+            inner.check_space(self.file, end)?;
         }
         let state = inner
             .files
@@ -424,7 +424,7 @@ impl DiskFile for SimFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let (mut inner, charge) = self.begin(OpKind::Write)?;
-        inner.check_room(self.file, len)?;
+        inner.check_space(self.file, len)?;
         let state = inner
             .files
             .get_mut(&self.file)

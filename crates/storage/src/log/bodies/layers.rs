@@ -14,7 +14,7 @@ pub(super) struct Layers(Vec<Layer>);
 pub(super) struct Layer(Vec<Arc<BodySegment>>);
 
 impl Layers {
-    /// Into the first layer that has room for its range.
+    /// Into the first layer in which its range is free.
     pub(super) fn add(&mut self, segment: Arc<BodySegment>) {
         for layer in &mut self.0 {
             let at = layer.before(segment.first_index());

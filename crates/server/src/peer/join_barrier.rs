@@ -4,9 +4,9 @@ use tokio::sync::watch;
 /// Keeps a node with an empty disk out of Raft until it is known that it may be who it says: a node
 /// that lost its disk has forgotten what it voted for and what it acknowledged.
 #[derive(Debug)]
-pub(crate) struct Gate(watch::Sender<bool>);
+pub(crate) struct JoinBarrier(watch::Sender<bool>);
 
-impl Gate {
+impl JoinBarrier {
     pub(crate) fn new() -> Self {
         Self(watch::Sender::new(false))
     }

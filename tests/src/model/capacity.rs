@@ -54,17 +54,17 @@ impl Queue {
         over(self.settings.max_messages, load.messages) || over(self.settings.max_bytes, load.bytes)
     }
 
-    /// Whether a message finds room behind others that come with it.
-    fn has_room(&self, others: Load, message: Load) -> bool {
+    /// Whether a message fits behind others that come with it.
+    fn has_capacity(&self, others: Load, message: Load) -> bool {
         let held = self.held();
         let coming = others.and(message);
-        // What waits for its time lets others make room, but never all of them.
+        // What waits for its time pushes others out, but never all of them.
         let may_push = message.ready > 0 || coming.messages < held.ready;
-        !self.is_too_much(held.and(coming)) || may_push && self.makes_room()
+        !self.is_too_much(held.and(coming)) || may_push && self.pushes_out()
     }
 
     /// Whether something that is ready goes for what comes.
-    fn makes_room(&self) -> bool {
+    fn pushes_out(&self) -> bool {
         let parked = self.load(|m| m.is_parked());
         match self.settings.overflow {
             Overflow::RejectPublish => false,
@@ -73,10 +73,10 @@ impl Queue {
         }
     }
 
-    /// Whether it takes a message that a queue gave up, or that somebody sends: any one, while there is any room. Parked ones take none here.
+    /// Whether it takes a message that a queue gave up, or that somebody sends: any one, while it is not full. Parked ones take none here.
     pub(super) fn takes_letter(&self) -> bool {
         let there = self.load(|m| !m.is_parked());
-        !self.is_too_much(there.and(Load::one(1, true))) || self.makes_room()
+        !self.is_too_much(there.and(Load::one(1, true))) || self.pushes_out()
     }
 
     /// Whether a parked message can be ready again without being the first one to be given up for it.
@@ -86,25 +86,25 @@ impl Queue {
             || !self.is_too_much(there.and(Load::one(parked.bytes, true)))
     }
 
-    /// Whether one more message of any size finds no room.
+    /// Whether one more message of any size does not fit.
     pub(super) fn is_full(&self) -> bool {
-        !self.has_room(Load::default(), Load::one(0, true))
+        !self.has_capacity(Load::default(), Load::one(0, true))
     }
 
-    /// Refuses a message of a publish that finds no room. `least` is what must find room at once, as far as that is known.
+    /// Refuses a message of a publish that does not fit. `least` is what must fit at once, as far as that is known.
     pub(super) fn refuse_full(
         &self,
         others: Load,
         message: Load,
         least: Option<Load>,
     ) -> Result<(), Rejection> {
-        if self.has_room(others, message) {
+        if self.has_capacity(others, message) {
             return Ok(());
         }
-        let makes_room = self.settings.overflow != Overflow::RejectPublish && message.ready > 0;
+        let pushes_out = self.settings.overflow != Overflow::RejectPublish && message.ready > 0;
         Err(Rejection::QueueFull {
             queue: self.name.clone(),
-            never_fits: !makes_room && least.is_some_and(|least| self.is_too_much(least)),
+            never_fits: !pushes_out && least.is_some_and(|least| self.is_too_much(least)),
         })
     }
 
@@ -120,7 +120,7 @@ impl Queue {
         (!ready.is_empty()).then_some(first.offset)
     }
 
-    /// A limit that it gets must have room for what it holds.
+    /// A limit that it gets must not be below what it contains.
     pub(super) fn check_limits(
         &self,
         max_messages: Option<u64>,
@@ -170,7 +170,7 @@ impl Model {
                     break;
                 }
                 self.shed += 1;
-                self.reached("given up to make room");
+                self.reached("given up by a full queue");
                 self.give_up(id, offset, DeathReason::MaxLength, None);
             }
         }

@@ -1,8 +1,8 @@
-//! Room on the disk: what waits for it, and what hurries because of it.
+//! Space on the disk: what waits for it, and what hurries because of it.
 //!
 //! The log is the durable state, and its segments are written ahead, so a full disk harms nothing as
-//! long as checkpoint and snapshot files, which take fresh room, wait until there is some. And a disk
-//! that is short gets room back the sooner the more often the log is purged.
+//! long as checkpoint and snapshot files, which take fresh space, wait until there is some. And a disk
+//! that is short gets space back the sooner the more often the log is purged.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use ticketrail_storage::disk::is_shortage;
 
 use crate::config::ReplicaConfig;
 
-/// What found no room is tried again after so long.
+/// What found no space is tried again after so long.
 pub(crate) const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// What a checkpoint may take beside its rows: sled writes whole leaves, and twice.
-const CHECKPOINT_ROOM_BYTES: u64 = 16 << 20;
+const CHECKPOINT_SPACE_BYTES: u64 = 16 << 20;
 /// On a disk that is short, a snapshot file is written this often while something changes...
 const SHORT_SNAPSHOT_EVERY: Duration = Duration::from_secs(10);
 /// ...or when entries of so many bytes were applied since the last...
@@ -24,15 +24,15 @@ const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// ...and so much is kept for peers which lag.
 const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 
-/// What is known of the disk. Without anybody who measures it, there is always room.
+/// What is known of the disk. Without anybody who measures it, there is always space.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct DiskSpace {
     free_bytes: AtomicU64,
     is_short: AtomicBool,
     waits: AtomicBool,
 }
 
-impl Default for Room {
+impl Default for DiskSpace {
     fn default() -> Self {
         Self {
             free_bytes: AtomicU64::new(u64::MAX),
@@ -42,7 +42,7 @@ impl Default for Room {
     }
 }
 
-impl Room {
+impl DiskSpace {
     /// The disk was measured.
     pub(crate) fn measured(&self, free_bytes: u64, is_short: bool) {
         self.set_free(free_bytes);
@@ -59,10 +59,10 @@ impl Room {
         let free = self.free_bytes.load(Ordering::Relaxed);
         free >= row_bytes
             .saturating_mul(4)
-            .saturating_add(CHECKPOINT_ROOM_BYTES)
+            .saturating_add(CHECKPOINT_SPACE_BYTES)
     }
 
-    /// Whether a checkpoint or a snapshot file waits for room.
+    /// Whether a checkpoint or a snapshot file waits for space.
     pub(crate) fn waits(&self) -> bool {
         self.waits.load(Ordering::Relaxed)
     }
@@ -101,7 +101,7 @@ pub(crate) struct Pace {
 #[derive(Debug)]
 pub(crate) enum StepError {
     /// The disk is full, or no file may be opened; nothing is broken.
-    NoRoom(String),
+    NoSpace(String),
     /// The node must stop.
     Broken(String),
 }
@@ -127,7 +127,7 @@ impl From<std::io::Error> for StepError {
 impl StepError {
     fn of(reason: String) -> Self {
         match is_shortage(&reason) {
-            true => Self::NoRoom(reason),
+            true => Self::NoSpace(reason),
             false => Self::Broken(reason),
         }
     }
@@ -143,12 +143,15 @@ mod tests {
 
     #[test]
     fn a_short_disk_is_purged_sooner() {
-        let (room, config) = (Room::default(), ReplicaConfig::new(1, NodeId(1), BootId(1)));
-        assert_eq!(room.pace(&config).log_bytes_kept, config.log_bytes_kept);
-        assert!(room.is_enough_for(u64::MAX / 8));
-        room.measured(20 << 20, true);
-        assert_eq!(room.pace(&config).log_bytes_kept, SHORT_LOG_BYTES_KEPT);
-        assert!(room.is_enough_for(1 << 20) && !room.is_enough_for(2 << 20));
+        let (space, config) = (
+            DiskSpace::default(),
+            ReplicaConfig::new(1, NodeId(1), BootId(1)),
+        );
+        assert_eq!(space.pace(&config).log_bytes_kept, config.log_bytes_kept);
+        assert!(space.is_enough_for(u64::MAX / 8));
+        space.measured(20 << 20, true);
+        assert_eq!(space.pace(&config).log_bytes_kept, SHORT_LOG_BYTES_KEPT);
+        assert!(space.is_enough_for(1 << 20) && !space.is_enough_for(2 << 20));
     }
 
     #[test]
@@ -160,11 +163,11 @@ mod tests {
             source,
         };
         let wrapped = io::Error::other(stored(full()));
-        assert!(matches!(StepError::from(wrapped), StepError::NoRoom(_)));
-        assert!(matches!(StepError::from(full()), StepError::NoRoom(_)));
+        assert!(matches!(StepError::from(wrapped), StepError::NoSpace(_)));
+        assert!(matches!(StepError::from(full()), StepError::NoSpace(_)));
         assert!(matches!(
             StepError::from(stored(full())),
-            StepError::NoRoom(_)
+            StepError::NoSpace(_)
         ));
         let broken = || io::Error::from(io::ErrorKind::PermissionDenied);
         assert!(matches!(
@@ -176,6 +179,6 @@ mod tests {
             operation: "write",
             source,
         };
-        assert!(matches!(StepError::from(error), StepError::NoRoom(_)));
+        assert!(matches!(StepError::from(error), StepError::NoSpace(_)));
     }
 }

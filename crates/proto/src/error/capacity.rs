@@ -1,13 +1,13 @@
-//! What is refused because a queue holds as much as it may, in a client's words.
+//! Refusals of a full queue, in a client's words.
 
 use std::time::Duration;
 
 use super::{Problem, Reason};
 
-/// Consumers make room all the time, so a producer looks again soon. If that is in vain, its own pauses grow.
+/// Consumers remove messages all the time, so a producer looks again soon. If that is in vain, its own pauses grow.
 const FULL_RETRY: Duration = Duration::from_millis(100);
 
-/// A queue has no room for a message. Where it `never_fits`, no pause helps.
+/// A queue has no capacity for a message. Where it `never_fits`, no pause helps.
 pub(super) fn queue_full(queue: &str, never_fits: bool) -> Problem {
     if never_fits {
         let message = format!(
