@@ -30,20 +30,20 @@ fn number(name: &str, otherwise: u64) -> u64 {
     given.map_or(otherwise, |text| text.replace('_', "").parse().unwrap())
 }
 
-/// One step; a panic in it is a difference like any other.
-fn step<T>(step: impl FnOnce() -> Result<T, Difference>) -> Result<T, Difference> {
-    catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|panic| Err(words(&*panic)))
+/// Runs `work`; a panic in it is a difference like any other.
+fn caught<T>(work: impl FnOnce() -> Result<T, Difference>) -> Result<T, Difference> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| Err(words(&*panic)))
 }
 
 fn fail(seed: u64, life: Life, script: Script, difference: &str) -> ! {
-    let steps = script.len();
-    eprintln!("seed {seed}, step {steps}: {difference}\nshrinking ...");
+    let played = script.len();
+    eprintln!("seed {seed}, entry {played}: {difference}\nshrinking ...");
     let (short, now) = shrink(script, life);
     for (index, entry) in &short {
         eprintln!("{index}: {entry:?}");
     }
     let entries = short.len();
-    panic!("seed {seed}, step {steps}: shrunk to {entries} entries: {now}");
+    panic!("seed {seed}, entry {played}: shrunk to {entries} entries: {now}");
 }
 
 /// Plays one episode; answers what it reached, and its entries.
@@ -53,12 +53,12 @@ fn episode(seed: u64, life: Life) -> (Coverage, Script) {
     let mut script = Script::new();
     let (mut index, mut commands) = (0, 0);
     while commands < generator.length() {
-        index += generator.index_step();
+        index += generator.index_gap();
         let entry = generator.entry(&pair.model);
         commands += entry.commands.len() as u64;
         script.push((index, entry));
         let (_, entry) = script.last().unwrap();
-        match step(|| pair.step(index, entry)) {
+        match caught(|| pair.apply(index, entry)) {
             Ok((outcomes, events)) => generator.observe(&outcomes, &events),
             Err(difference) => fail(seed, life, script, &difference),
         }
@@ -136,7 +136,7 @@ fn no_field_values_make_the_core_panic_or_differ() {
             };
             script.push((index, wild::entry(&mut dice, pair.model.version)));
             let (_, entry) = script.last().unwrap();
-            if let Err(difference) = step(|| pair.step(index, entry)) {
+            if let Err(difference) = caught(|| pair.apply(index, entry)) {
                 fail(seed, Life::Steady, script, &difference);
             }
         }
@@ -146,7 +146,7 @@ fn no_field_values_make_the_core_panic_or_differ() {
 /// So many are played until a lie is found. For some there is seldom an occasion.
 const EPISODES: u64 = 200;
 
-/// Plays an episode and lies when it can after some steps: `None` if there was no occasion, else
+/// Plays an episode and lies when it can after some entries: `None` if there was no occasion, else
 /// whether the lie was found.
 fn lie_is_found(seed: u64, lie: Lie) -> Option<bool> {
     let mut generator = Generator::new(seed);
@@ -154,7 +154,7 @@ fn lie_is_found(seed: u64, lie: Lie) -> Option<bool> {
     let mut told = false;
     for index in 1..1_500 {
         let entry = generator.entry(&pair.model);
-        match step(|| pair.step(index, &entry)) {
+        match caught(|| pair.apply(index, &entry)) {
             Ok((outcomes, events)) => generator.observe(&outcomes, &events),
             Err(difference) => {
                 assert!(told, "seed {seed} differs before any lie: {difference}");

@@ -109,15 +109,15 @@ pub(crate) fn show_size(bytes: u64) -> String {
 pub(crate) fn show_bytes(bytes: u64) -> String {
     const NAMES: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut size = bytes as f64;
-    let mut step = 0;
-    while size >= 1024.0 && step + 1 < NAMES.len() {
+    let mut unit = 0;
+    while size >= 1024.0 && unit + 1 < NAMES.len() {
         size /= 1024.0;
-        step += 1;
+        unit += 1;
     }
-    if step == 0 {
+    if unit == 0 {
         format!("{bytes} B")
     } else {
-        format!("{size:.1} {}", NAMES[step])
+        format!("{size:.1} {}", NAMES[unit])
     }
 }
 

@@ -173,7 +173,7 @@ impl Client {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Publishes a message in the place of a dead letter, which is gone then, in one step: to send it again with another body, headers or
+    /// Publishes a message in the place of a dead letter, which is gone then, in the same command: to send it again with another body, headers or
     /// key. [`Publication::to_queue`] with an empty name sends it to the queue that gave the dead letter up last.
     ///
     /// # Errors

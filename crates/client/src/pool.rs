@@ -100,7 +100,7 @@ impl Pool {
     pub(crate) fn pick(&self, now: Instant) -> Pick {
         let nodes = self.nodes();
         let start = self.turn.fetch_add(1, Ordering::Relaxed);
-        let order = (0..nodes.len()).map(|step| start.wrapping_add(step) % nodes.len());
+        let order = (0..nodes.len()).map(|offset| start.wrapping_add(offset) % nodes.len());
         let index = order
             .min_by_key(|index| {
                 nodes[*index]

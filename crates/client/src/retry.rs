@@ -20,7 +20,7 @@ const BUDGET_PER_SUCCESS: f64 = 0.1;
 const BUDGET_PER_SECOND: f64 = 10.0;
 
 /// Waits of which the bound doubles from 50 ms to 2 s, each drawn from all below it ("full jitter"), so that many
-/// clients that lost the same node do not come back in step.
+/// clients that lost the same node do not all reconnect at the same moment.
 #[derive(Debug, Default)]
 pub(crate) struct Backoff {
     failures: u32,

@@ -47,9 +47,9 @@ export function about(seconds) {
 export function bytes(value) {
   if (value === null || value === undefined) return "–";
   const names = ["B", "KiB", "MiB", "GiB", "TiB"];
-  let [size, step] = [value, 0];
-  while (size >= 1024 && step + 1 < names.length) [size, step] = [size / 1024, step + 1];
-  return step === 0 ? `${value} B` : `${size.toFixed(1)} ${names[step]}`;
+  let [size, unit] = [value, 0];
+  while (size >= 1024 && unit + 1 < names.length) [size, unit] = [size / 1024, unit + 1];
+  return unit === 0 ? `${value} B` : `${size.toFixed(1)} ${names[unit]}`;
 }
 
 /** A time of the cluster in the zone of this browser, with its date unless that is today by the cluster's clock. @param {string | number | null | undefined} time */

@@ -246,12 +246,12 @@ function controls(settings, turned) {
     } }, values.map(([value, words]) => h("option", { selected: settings[name] === value }, words)));
     return field(label, select);
   };
-  /** A slider over steps that are far apart. */
-  const slider = (/** @type {string} */ label, /** @type {number[]} */ steps, /** @type {number} */ value, /** @type {(value: number) => void} */ set, /** @type {(value: number) => string} */ told) => {
-    const at = steps.reduce((best, step, place) => (Math.abs(step - value) < Math.abs(steps[best] - value) ? place : best), 0);
+  /** A slider over stops that are far apart. */
+  const slider = (/** @type {string} */ label, /** @type {number[]} */ stops, /** @type {number} */ value, /** @type {(value: number) => void} */ set, /** @type {(value: number) => string} */ told) => {
+    const at = stops.reduce((best, stop, place) => (Math.abs(stop - value) < Math.abs(stops[best] - value) ? place : best), 0);
     const shown = h("output", {}, told(value));
-    const input = h("input", { type: "range", min: 0, max: steps.length - 1, value: at, "aria-valuetext": told(value), oninput: () => {
-      const chosen = steps[Number(input.value)];
+    const input = h("input", { type: "range", min: 0, max: stops.length - 1, value: at, "aria-valuetext": told(value), oninput: () => {
+      const chosen = stops[Number(input.value)];
       set(chosen);
       fill(shown, told(chosen));
       input.setAttribute("aria-valuetext", told(chosen));

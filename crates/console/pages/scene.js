@@ -41,7 +41,7 @@ export class Scene {
     this.scheme = matchMedia("(prefers-color-scheme: dark)");
     this.scheme.onchange = () => this.paint();
     this.paint();
-    this.frame = requestAnimationFrame((now) => this.step(now));
+    this.frame = requestAnimationFrame((now) => this.animate(now));
   }
 
   close() {
@@ -199,7 +199,7 @@ export class Scene {
   }
 
   /** @param {number} now */
-  step(now) {
+  animate(now) {
     const passed = Math.min(now - this.last, 100);
     this.last = now;
     this.frames += 1;
@@ -222,6 +222,6 @@ export class Scene {
       pen.fillStyle = dot.urgent ? this.colors.urgent : this.colors[dot.color];
       pen.fill();
     }
-    this.frame = requestAnimationFrame((next) => this.step(next));
+    this.frame = requestAnimationFrame((next) => this.animate(next));
   }
 }

@@ -27,7 +27,7 @@ use crate::applied::{AppliedState, ReplicaState};
 use crate::codec;
 use crate::compaction::{Around, CompactionCounts, Compactor};
 use crate::config::ReplicaConfig;
-use crate::disk_space::{self, StepError};
+use crate::disk_space::{self, WriteError};
 use crate::export::{Export, ExportError, Exported, Exports};
 use crate::gathering::Gathering;
 use crate::hold::{Hold, Holds};
@@ -179,7 +179,7 @@ impl Checkpointer {
     }
 
     /// Does what is due. `last`: the replica stops, so a checkpoint is due whenever it was.
-    pub(crate) fn step(&mut self, last: bool) {
+    pub(crate) fn run_once(&mut self, last: bool) {
         if last {
             self.readers.exports.close();
         }
@@ -191,14 +191,14 @@ impl Checkpointer {
         if self.no_space_until.is_some_and(|until| now < until) && !last {
             return;
         }
-        match self.try_step(last) {
+        match self.try_once(last) {
             Ok(()) if self.no_space_until.is_some() && self.drained.is_none() => {
                 tracing::info!("checkpoints have room again");
                 self.no_space_until = None;
                 self.shared.disk_space.set_waits(false);
             }
             Ok(()) => {}
-            Err(StepError::NoSpace(reason)) => {
+            Err(WriteError::NoSpace(reason)) => {
                 if self.no_space_until.is_none() {
                     tracing::warn!(reason, "no room for a checkpoint; it is tried again");
                 }
@@ -206,13 +206,13 @@ impl Checkpointer {
                 self.no_space_until = Some((self.shared.now)() + disk_space::AGAIN_AFTER * times);
                 self.shared.disk_space.set_waits(true);
             }
-            Err(StepError::Broken(reason)) => self
+            Err(WriteError::Broken(reason)) => self
                 .shared
                 .fail(&format!("the checkpoint cannot be written: {reason}")),
         }
     }
 
-    fn try_step(&mut self, last: bool) -> Result<(), StepError> {
+    fn try_once(&mut self, last: bool) -> Result<(), WriteError> {
         let applied_bytes = {
             let applied = self.shared.lock();
             if applied.replaced {
@@ -232,11 +232,11 @@ impl Checkpointer {
         if let Err(error) = self.log.discard_snapshot_parts(applied) {
             tracing::warn!(%error, "what came of a snapshot could not be removed");
         }
-        let compacted = self.compactor.step(Around {
+        let compacted = self.compactor.run_once(Around {
             checkpoint_index: self.checkpoint.index,
             is_held: self.readers.holds.any(),
         });
-        compacted.map_err(StepError::Broken)?;
+        compacted.map_err(WriteError::Broken)?;
         self.check_segment();
         Ok(())
     }
@@ -265,7 +265,7 @@ impl Checkpointer {
         }
     }
 
-    fn checkpoint(&mut self, last: bool) -> Result<(), StepError> {
+    fn checkpoint(&mut self, last: bool) -> Result<(), WriteError> {
         if self.drained.is_none() {
             self.drained = self.drain(last);
         }
@@ -304,7 +304,7 @@ impl Checkpointer {
 
     /// The same rows may be written twice: what a store that found no space has kept of them does not
     /// matter.
-    fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), StepError> {
+    fn write_checkpoint(&mut self, drained: &Drained) -> Result<(), WriteError> {
         // What was measured a moment ago may be gone.
         if let Some(free) = self.opener.free_bytes() {
             self.shared.disk_space.set_free(free);
@@ -312,7 +312,7 @@ impl Checkpointer {
         let bytes = drained.changes.bytes();
         if !self.shared.disk_space.is_enough_for(bytes) {
             let reason = format!("{bytes} bytes of rows might not fit the disk");
-            return Err(StepError::NoSpace(reason));
+            return Err(WriteError::NoSpace(reason));
         }
         let mut store = match self.store.take() {
             Some(store) => store,
@@ -330,7 +330,7 @@ impl Checkpointer {
 
     /// Opens the store anew after it found no space. The changes go onto what it held before or already
     /// hold these; onto anything else the whole state is written.
-    fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, StepError> {
+    fn reopen(&mut self, drained: &Drained) -> Result<Box<dyn CheckpointStore>, WriteError> {
         let mut store = match self.opener.open() {
             // Mostly it is locked by the one that failed, which never closes. Snapshot file and log have all that it holds.
             Err(error) if !is_shortage(&error) => {
@@ -353,7 +353,7 @@ impl Checkpointer {
             (self.store, self.checkpoint.index) = (Some(store), held);
             self.shared.lock().replaced = true;
             let reason = "the whole state is to be written first".to_owned();
-            return Err(StepError::NoSpace(reason));
+            return Err(WriteError::NoSpace(reason));
         }
         if held.is_none() {
             // A first write that ended in the middle may have left rows without a meta.
@@ -453,7 +453,7 @@ impl Checkpointer {
     }
 
     /// The state is the durable checkpoint's: what is dead in it may go.
-    fn recycle_at_rest(&mut self) -> Result<(), StepError> {
+    fn recycle_at_rest(&mut self) -> Result<(), WriteError> {
         if !self.recycle_is_due() {
             return Ok(());
         }
@@ -471,7 +471,7 @@ impl Checkpointer {
         elapsed >= self.config.recycle_every && !self.readers.holds.any()
     }
 
-    fn recycle(&mut self, dead: &Dead) -> Result<(), StepError> {
+    fn recycle(&mut self, dead: &Dead) -> Result<(), WriteError> {
         // One may have been taken since: then it stays due.
         if self.readers.holds.any() {
             return Ok(());
@@ -481,7 +481,7 @@ impl Checkpointer {
             let is_live = |first, last| !dead.segments.contains(&(first, last));
             // The log has stopped if this fails, whatever the reason.
             let recycled = self.log.recycle(is_live);
-            recycled.map_err(|error| StepError::Broken(error.to_string()))?;
+            recycled.map_err(|error| WriteError::Broken(error.to_string()))?;
         }
         if let Err(error) = self.log.remove_body_segments(&dead.bodies) {
             // They are not read any more, and removed after the next start.
@@ -519,7 +519,7 @@ impl Checkpointer {
                 || newest.at.saturating_sub(done.at) >= pace.snapshot_every)
     }
 
-    fn write_snapshot(&mut self, drained: &Drained) -> Result<(), StepError> {
+    fn write_snapshot(&mut self, drained: &Drained) -> Result<(), WriteError> {
         let newest = self
             .snapshot_files
             .newest()

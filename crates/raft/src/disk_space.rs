@@ -97,34 +97,34 @@ pub(crate) struct Pace {
     pub(crate) log_bytes_kept: u64,
 }
 
-/// Why a step of the checkpoint did not come through.
+/// Why a checkpoint or a snapshot file was not written.
 #[derive(Debug)]
-pub(crate) enum StepError {
+pub(crate) enum WriteError {
     /// The disk is full, or no file may be opened; nothing is broken.
     NoSpace(String),
     /// The node must stop.
     Broken(String),
 }
 
-impl From<CheckpointError> for StepError {
+impl From<CheckpointError> for WriteError {
     fn from(error: CheckpointError) -> Self {
         Self::of(error.to_string())
     }
 }
 
-impl From<StorageError> for StepError {
+impl From<StorageError> for WriteError {
     fn from(error: StorageError) -> Self {
         Self::of(error.to_string())
     }
 }
 
-impl From<std::io::Error> for StepError {
+impl From<std::io::Error> for WriteError {
     fn from(error: std::io::Error) -> Self {
         Self::of(error.to_string())
     }
 }
 
-impl StepError {
+impl WriteError {
     fn of(reason: String) -> Self {
         match is_shortage(&reason) {
             true => Self::NoSpace(reason),
@@ -163,22 +163,22 @@ mod tests {
             source,
         };
         let wrapped = io::Error::other(stored(full()));
-        assert!(matches!(StepError::from(wrapped), StepError::NoSpace(_)));
-        assert!(matches!(StepError::from(full()), StepError::NoSpace(_)));
+        assert!(matches!(WriteError::from(wrapped), WriteError::NoSpace(_)));
+        assert!(matches!(WriteError::from(full()), WriteError::NoSpace(_)));
         assert!(matches!(
-            StepError::from(stored(full())),
-            StepError::NoSpace(_)
+            WriteError::from(stored(full())),
+            WriteError::NoSpace(_)
         ));
         let broken = || io::Error::from(io::ErrorKind::PermissionDenied);
         assert!(matches!(
-            StepError::from(stored(broken())),
-            StepError::Broken(_)
+            WriteError::from(stored(broken())),
+            WriteError::Broken(_)
         ));
         let source = full();
         let error = CheckpointError::Io {
             operation: "write",
             source,
         };
-        assert!(matches!(StepError::from(error), StepError::NoSpace(_)));
+        assert!(matches!(WriteError::from(error), WriteError::NoSpace(_)));
     }
 }

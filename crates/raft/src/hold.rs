@@ -2,7 +2,7 @@
 //!
 //! While a hold lives, the log is not purged beyond its checkpoint, and no body is recycled or
 //! compacted away. So that one slow reader does not fill the disk, a hold is broken when entries of
-//! too many bytes were applied since it was taken; its reader is told at its next step.
+//! too many bytes were applied since it was taken; its reader is told at its next read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,5 @@
 //! Changes of who belongs to the cluster. Who may be changed, and when, is decided above; here is
-//! what openraft is asked for, one step at a time, and what its answers mean.
+//! what openraft is asked for, one change at a time, and what its answers mean.
 //!
 //! Voters change in two entries (joint consensus). A leader that dies between them leaves both
 //! sets in force together; [`MemberChange::Finish`] is what the next one does about it.
@@ -14,7 +14,7 @@ use crate::node::Node;
 use crate::runtime_traits::Runtime;
 use crate::types::{PeerAddress, Types};
 
-/// One step.
+/// One change of the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
     /// A node follows from now on and does not vote.
@@ -41,7 +41,7 @@ pub enum MemberChange {
     Finish,
 }
 
-/// Why a step was not made.
+/// Why a change was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// It was not made and never will be.
@@ -64,7 +64,7 @@ pub enum ChangeError {
     Stopped,
 }
 
-/// Makes one step; resolves when it is committed and applied here.
+/// Makes one change; resolves when it is committed and applied here.
 pub(crate) async fn change<R: Runtime>(
     raft: &crate::node::Openraft<R>,
     change: MemberChange,

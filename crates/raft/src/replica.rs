@@ -225,7 +225,7 @@ impl Replica {
             LOOK_EVERY,
             Box::new(move |last| {
                 idle.serving.look();
-                checkpointer.step(last);
+                checkpointer.run_once(last);
             }),
         );
         drop(R::spawn(Node::<R>::watch_leadership(
@@ -431,7 +431,7 @@ impl Replica {
         self.engine.transfer_leadership(to).await;
     }
 
-    /// Changes the members by one step, while this node leads. Resolves when the step is committed
+    /// Makes one change of the members, while this node leads. Resolves when the change is committed
     /// and applied here.
     ///
     /// # Errors

@@ -313,7 +313,7 @@ mod tests {
         if let Some(upto) = purged {
             log.purge(upto, 1, Box::new(|done| done.unwrap()));
         }
-        while writer.step() {}
+        while writer.run_once() {}
         let files = Arc::new(SimDisk::new(2));
         let snapshot_files = SnapshotFiles::open(files.clone(), owner).unwrap();
         Disks {

@@ -13,9 +13,9 @@ use crate::runtime::NodeRuntime;
 /// What this crate needs of a runtime besides openraft's tasks. Production: [`NodeRuntime`]. The
 /// simulator brings one that runs everything on one thread from a seed.
 pub trait Runtime: AsyncRuntime {
-    /// Runs `step` again and again with pauses of `every`, where blocking on a disk holds up no
-    /// task, until the worker is stopped or dropped; `step(true)` is its last run.
-    fn worker(name: &str, every: Duration, step: Box<dyn FnMut(bool) + Send>) -> Worker;
+    /// Runs `work` again and again with pauses of `every`, where blocking on a disk holds up no
+    /// task, until the worker is stopped or dropped; `work(true)` is its last run.
+    fn worker(name: &str, every: Duration, work: Box<dyn FnMut(bool) + Send>) -> Worker;
 
     /// Runs a job that blocks on a disk for longer than a task may. An error: the runtime ends.
     /// Where everything is one thread, it runs where it is.
@@ -94,7 +94,7 @@ impl Drop for Worker {
 }
 
 impl Runtime for NodeRuntime {
-    fn worker(name: &str, every: Duration, mut step: Box<dyn FnMut(bool) + Send>) -> Worker {
+    fn worker(name: &str, every: Duration, mut work: Box<dyn FnMut(bool) + Send>) -> Worker {
         let stop = Arc::new(Stop::default());
         let (done, ended) = oneshot::channel::<()>();
         let asked = stop.clone();
@@ -104,7 +104,7 @@ impl Runtime for NodeRuntime {
                 let _done = done;
                 loop {
                     let last = asked.wait_blocking(every);
-                    step(last);
+                    work(last);
                     if last {
                         return;
                     }

@@ -74,7 +74,7 @@ pub(crate) const CONFIRMS_TOGETHER_MAX: usize = 64;
 /// Exchanges that have a series for the messages that reached no queue.
 pub(crate) const LOSING_EXCHANGES_SHOWN_MAX: usize = 1_000;
 /// Messages that a `Peek` looks up at a time.
-pub(crate) const PEEK_STEP: usize = 16;
+pub(crate) const PEEK_AT_ONCE: usize = 16;
 /// After a client went away, its last settlements are still waited for so long.
 pub(crate) const FAREWELL_MAX: Duration = Duration::from_secs(2);
 

@@ -39,13 +39,13 @@ fn append(log: &Log, writer: &mut LogWriter, indexes: std::ops::RangeInclusive<u
             payload: body(index),
         };
         log.append(vec![record], Box::new(|_| {}));
-        while writer.step() {}
+        while writer.run_once() {}
     }
 }
 
 fn purge(log: &Log, writer: &mut LogWriter, upto: u64, term: u64) {
     log.purge(upto, term, Box::new(|_| {}));
-    while writer.step() {}
+    while writer.run_once() {}
 }
 
 fn store(log: &Log, indexes: impl IntoIterator<Item = u64>) -> Result<Vec<u64>, StorageError> {

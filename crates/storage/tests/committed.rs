@@ -44,12 +44,12 @@ fn a_crash_before_a_truncation_does_not_commit_what_it_removes() {
             let (log, mut writer, _) = Log::open(Arc::new(disk.clone()), config()).unwrap();
             append(&log, 1, 1..=10, bytes);
             log.save_committed(5);
-            while writer.step() {}
+            while writer.run_once() {}
             log.truncate_after(Some(5), Box::new(|_| {}));
             append(&log, 2, 6..=8, bytes);
             log.save_committed(8);
             disk.stop_at(StopPoint::After(disk.ops() + stop));
-            while writer.step() {}
+            while writer.run_once() {}
             disk.crash(stop);
             drop((log, writer));
             let (log, _, _) = Log::open(Arc::new(disk.clone()), config()).unwrap();

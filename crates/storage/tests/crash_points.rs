@@ -164,7 +164,7 @@ impl Machine {
             }
         }
         self.promised.in_flight = changes;
-        while self.writer.step() {}
+        while self.writer.run_once() {}
         if failed.load(Ordering::SeqCst) {
             assert!(self.disk.stopped());
             return Err(Stopped);

@@ -44,7 +44,7 @@ fn append(log: &Log, writer: &mut LogWriter, record: Record) -> bool {
         vec![record],
         Box::new(move |result| told.send(result.is_ok()).unwrap()),
     );
-    assert!(writer.step());
+    assert!(writer.run_once());
     answer.recv().unwrap()
 }
 
@@ -54,7 +54,7 @@ fn save_vote(log: &Log, writer: &mut LogWriter, vote: &'static [u8]) -> bool {
         Bytes::from_static(vote),
         Box::new(move |result| told.send(result.is_ok()).unwrap()),
     );
-    assert!(writer.step());
+    assert!(writer.run_once());
     answer.recv().unwrap()
 }
 

@@ -58,7 +58,7 @@ fn filled(count: u64) -> SimDisk {
     let (log, mut writer) = open(&disk);
     for index in 0..count {
         append(&log, vec![record(index, 1000)], &Answers::default());
-        assert!(writer.step());
+        assert!(writer.run_once());
     }
     writer.mark_idle();
     disk.kill();
@@ -97,9 +97,9 @@ fn a_refused_write_or_sync_stops_the_log_for_good() {
         });
         let answers = Answers::default();
         append(&log, vec![record(3, 10)], &answers);
-        assert!(writer.step());
+        assert!(writer.run_once());
         append(&log, vec![record(4, 10)], &answers);
-        writer.step();
+        writer.run_once();
         writer.mark_idle();
         log.save_vote(
             Bytes::from_static(b"vote"),
@@ -137,7 +137,7 @@ fn a_full_disk_stops_the_log_when_it_needs_a_segment() {
     let answers = Answers::default();
     for index in 3..20 {
         append(&log, vec![record(index, 1000)], &answers);
-        writer.step();
+        writer.run_once();
     }
     let answers = answers.lock().unwrap();
     let acknowledged = answers.iter().take_while(|answer| answer.is_ok()).count();
@@ -168,7 +168,7 @@ fn a_refused_read_is_told_and_nothing_more() {
     assert_eq!(log.read(1).unwrap().unwrap(), record(1, 1000));
     let answers = Answers::default();
     append(&log, vec![record(3, 10)], &answers);
-    writer.step();
+    writer.run_once();
     assert_eq!(*answers.lock().unwrap(), [Ok(())]);
 }
 
@@ -286,13 +286,13 @@ fn an_older_vote_file_does_not_come_back_unnoticed() {
             Bytes::from_static(text.as_bytes()),
             Box::new(|result| result.unwrap()),
         );
-        assert!(writer.step());
+        assert!(writer.run_once());
     };
     vote("first", &mut writer);
     let old = disk.bytes_of("vote").unwrap();
     vote("second", &mut writer);
     append(&log, vec![record(0, 10)], &Answers::default());
-    writer.step();
+    writer.run_once();
     disk.kill();
     disk.open("vote").unwrap().write_at(&old, 0).unwrap();
     let error = refusal(&disk);
@@ -319,7 +319,7 @@ fn a_torn_tail_is_cut_kept_aside_and_told() {
                 (3..6).map(|index| record(index, 1000)).collect(),
                 &Answers::default(),
             );
-            writer.step();
+            writer.run_once();
             disk.crash(seed);
             let (_log, _writer, report) = Log::open(Arc::new(disk.clone()), config()).unwrap();
             for cut in &report.cut {
@@ -361,10 +361,10 @@ fn bodies_that_an_installed_snapshot_makes_doubtful_are_never_served() {
         };
         log.purge(upto, term, Box::new(|result| result.unwrap()));
         assert!(refused(&log), "served before the purge was written");
-        assert!(writer.step());
+        assert!(writer.run_once());
         assert!(refused(&log));
         append(&log, vec![record(upto + 1, 10)], &Answers::default());
-        writer.step();
+        writer.run_once();
         disk.crash(1);
         let (log, _writer) = open(&disk);
         assert!(refused(&log), "served after a restart");
@@ -378,6 +378,6 @@ fn bodies_that_an_installed_snapshot_makes_doubtful_are_never_served() {
     let disk = filled(4);
     let (log, mut writer) = open(&disk);
     log.purge(3, 1, Box::new(|result| result.unwrap()));
-    writer.step();
+    writer.run_once();
     assert_eq!(log.read_body(1).unwrap(), record(1, 1000).payload);
 }

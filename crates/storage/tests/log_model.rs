@@ -82,7 +82,7 @@ struct Run {
 
 fn open(disk: &SimDisk) -> (Log, LogWriter) {
     let (log, writer, report) = Log::open(Arc::new(disk.clone()), config()).unwrap();
-    // These tests crash between whole steps only: whatever was cut had not been torn.
+    // These tests crash between whole runs of the writer only: whatever was cut had not been torn.
     assert_eq!(report.cut, []);
     assert_eq!(log.segments(), scanned(disk, &log));
     while log.check_next_segment().unwrap() {}
@@ -234,12 +234,12 @@ impl Run {
     }
 
     /// Lets the writer do a part of what waits.
-    fn step_once(&mut self) {
-        self.is_partly_written |= self.writer.step();
+    fn write_once(&mut self) {
+        self.is_partly_written |= self.writer.run_once();
     }
 
     fn settle(&mut self) {
-        while self.writer.step() {}
+        while self.writer.run_once() {}
         self.is_partly_written = false;
         self.durable = self.model.clone();
         assert_eq!(self.log.queued_bytes(), 0);
@@ -250,7 +250,7 @@ impl Run {
     }
 
     fn reopen(&mut self, crash: bool) {
-        // What is durable between two steps of one settling, `crash_points` looks at.
+        // What is durable between two writes of one settling, `crash_points` looks at.
         let crash = crash && !self.is_partly_written;
         if crash {
             self.disk.crash(self.rng.next());
@@ -260,14 +260,14 @@ impl Run {
         }
         (self.log, self.writer) = open(&self.disk);
         if crash {
-            // Whole steps only in this test: nothing was in flight, so exactly the settled state is back.
+            // Whole runs of the writer only in this test: nothing was in flight, so exactly the settled state is back.
             self.model = self.durable.clone();
             self.term += 1;
         }
     }
 
-    fn go(&mut self, steps: usize) {
-        for _ in 0..steps {
+    fn go(&mut self, actions: usize) {
+        for _ in 0..actions {
             match self.rng.below(100) {
                 0..50 => self.append(),
                 50..60 => self.truncate(),
@@ -276,7 +276,7 @@ impl Run {
                 69..72 => self.vote(),
                 72..77 => self.recycle(),
                 77..84 => self.settle(),
-                84..90 => self.step_once(),
+                84..90 => self.write_once(),
                 90..93 => self.writer.mark_idle(),
                 93..96 => self.reopen(false),
                 _ => self.reopen(true),
@@ -318,7 +318,7 @@ fn what_is_not_durable_stays_readable_however_small_the_cache() {
     log.append(records.clone(), Box::new(|result| result.unwrap()));
     assert_eq!(log.read_range(0..50, usize::MAX).unwrap(), records);
     assert_eq!(log.state().durable_index, None);
-    while writer.step() {}
+    while writer.run_once() {}
     assert!(log.cached_bytes() <= 4 << 10);
     assert_eq!(log.read_range(0..50, usize::MAX).unwrap(), records);
     assert_eq!(log.read_range(10..50, 2500).unwrap(), records[10..12]);
@@ -350,7 +350,7 @@ fn holes_and_giants_are_refused() {
     assert!(!refused(vec![record(1, largest), record(2, largest)]));
     assert!(refused(vec![record(4, 1)]));
     assert!(refused(vec![record(3, 1), record(5, 1)]));
-    while writer.step() {}
+    while writer.run_once() {}
     assert_eq!(log.state().durable_index, Some(2));
     let (again, _writer) = open(&disk);
     assert_eq!(again.read_range(0..9, usize::MAX).unwrap().len(), 3);
@@ -370,7 +370,7 @@ fn another_nodes_segments_are_refused() {
         }],
         Box::new(|result| result.unwrap()),
     );
-    writer.step();
+    writer.run_once();
     let other = LogConfig {
         node_id: 2,
         ..config()

@@ -1,5 +1,5 @@
 //! One node on a machine that fails: the server as it is shipped, on a disk that loses at a kill what
-//! was not synced. The folder that `TICKETRAIL_FAULTS` names is looked into at each step:
+//! was not synced. The folder that `TICKETRAIL_FAULTS` names is looked into at each operation:
 //!
 //! * a file `fsync-fails` in it: every sync of a file or folder fails with EIO;
 //! * a file `fsync-hangs`: every sync waits until the file is gone;

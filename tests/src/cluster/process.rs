@@ -78,7 +78,7 @@ impl Process {
             .ok_or_else(|| io::Error::other(format!("no {name} in /proc/PID/status")))
     }
 
-    /// CPU time since it started, user and system, in steps of 10 ms.
+    /// CPU time since it started, user and system, in units of 10 ms.
     pub(super) fn cpu_time(&self) -> io::Result<Duration> {
         cpu_time(self.pid())
     }

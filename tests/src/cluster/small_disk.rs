@@ -86,15 +86,15 @@ impl SmallDisk {
             return file.set_len(wanted);
         }
         // The last pieces: what is free is counted in blocks that the file system needs itself.
-        let mut step = wanted - has;
+        let mut piece = wanted - has;
         let mut at = file.metadata()?.len();
-        while step >= 4_096 {
-            match allocate(&file, at, step) {
-                Ok(()) => at += step,
+        while piece >= 4_096 {
+            match allocate(&file, at, piece) {
+                Ok(()) => at += piece,
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {}
                 Err(error) => return Err(error),
             }
-            step = (step / 2).min(self.free()?.saturating_sub(free));
+            piece = (piece / 2).min(self.free()?.saturating_sub(free));
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The core and the model side by side.
 //!
-//! [`Pair::step`] gives one entry to the model, to the core, and to a second core that was
+//! [`Pair::apply`] gives one entry to the model, to the core, and to a second core that was
 //! restored from rows a while ago, and wants them to agree on everything that can be asked.
 //! [`shrink`] makes a failing script short.
 
@@ -47,7 +47,7 @@ pub struct Pair {
     core: State,
     restored: State,
     rows: BTreeMap<RowKey, Row>,
-    steps: usize,
+    entries: usize,
     /// Entries without commands after which the core wanted to be asked again at once, one after the other.
     restless: usize,
     /// Everything slow to compare is compared after so many entries.
@@ -70,7 +70,7 @@ impl Pair {
             core: State::new(),
             restored: State::new(),
             rows: BTreeMap::new(),
-            steps: 0,
+            entries: 0,
             restless: 0,
             look_every: LOOK_EVERY,
         }
@@ -80,7 +80,7 @@ impl Pair {
     ///
     /// # Errors
     /// The first difference found, in words.
-    pub fn step(
+    pub fn apply(
         &mut self,
         index: u64,
         entry: &Entry,
@@ -108,8 +108,8 @@ impl Pair {
         self.compare_events(&events, &applied.events)?;
         self.compare_often()?;
         self.compare_deadline(entry.commands.is_empty())?;
-        self.steps += 1;
-        if self.steps.is_multiple_of(self.look_every) {
+        self.entries += 1;
+        if self.entries.is_multiple_of(self.look_every) {
             self.compare_rarely()?;
         }
         self.live_on()?;
@@ -140,8 +140,8 @@ fn play(script: &Script, life: Life, look_every: usize) -> Option<(usize, Differ
         ..Pair::living(life)
     };
     for (place, (index, entry)) in script.iter().enumerate() {
-        let step = catch_unwind(AssertUnwindSafe(|| pair.step(*index, entry)));
-        match step {
+        let applied = catch_unwind(AssertUnwindSafe(|| pair.apply(*index, entry)));
+        match applied {
             Ok(Ok(_)) => {}
             Ok(Err(difference)) => return Some((place, difference)),
             Err(panic) => return Some((place, format!("panicked: {}", words(&*panic)))),

@@ -170,7 +170,7 @@ const PLACES: [&str; 78] = [
     "time has come",
     "unused queue deleted",
     "unused queue in which something is still to come",
-    "unused queue that goes in steps",
+    "unused queue that is deleted in parts",
     "unused queue that somebody has messages of",
 ];
 

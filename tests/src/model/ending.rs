@@ -84,7 +84,7 @@ impl Model {
             });
         }
         if first.len() < queue.messages.len() {
-            self.reached("unused queue that goes in steps");
+            self.reached("unused queue that is deleted in parts");
             let queue = self.queue_mut(id);
             queue.messages.retain(|m| !first.contains(&m.offset));
             queue.tally.purged += first.len() as u64;

@@ -51,7 +51,7 @@ struct Habits {
     backlog: usize,
     /// Most commands of an entry.
     commands: u64,
-    /// How time goes: 0 slow, 1 from deadline to deadline, 2 in full steps.
+    /// How time goes: 0 slow, 1 from deadline to deadline, 2 as fast as an entry allows.
     pace: u64,
     /// Sessions, producers and names to choose from.
     names: u64,
@@ -166,7 +166,7 @@ impl Generator {
     }
 
     /// How far the log's index moves to the next entry.
-    pub fn index_step(&mut self) -> u64 {
+    pub fn index_gap(&mut self) -> u64 {
         if self.dice.one_in(10) {
             self.dice.between(1, 200)
         } else {

@@ -1,6 +1,6 @@
 //! Scripted scenes: what random commands reach too seldom, because it takes thousands of one kind.
 //!
-//! Each scene is compared step by step like everything else; its coverage counts.
+//! Each scene is compared entry by entry like everything else; its coverage counts.
 
 mod fanout;
 mod letters;
@@ -33,7 +33,7 @@ pub const SCENES: [(&str, Scene); 25] = [
         "a producer that goes far, and rests",
         programs::long_producer,
     ),
-    ("queues that end in steps", programs::long_ends),
+    ("queues that end in parts", programs::long_ends),
     ("a goodbye with many leases", programs::long_goodbye),
     (
         "a long answer to a request that comes again",

@@ -45,7 +45,7 @@ pub enum Fault {
     DiskFull,
     /// A process stands still.
     Paused,
-    /// A wall clock steps by an hour.
+    /// A wall clock jumps by an hour.
     WallClock,
     /// The leader is asked to hand over.
     Transfer,
@@ -206,7 +206,7 @@ impl World {
                 } else {
                     -HOUR_MS
                 };
-                self.node(node).wall.step_to(hour);
+                self.node(node).wall.jump_to(hour);
                 self.lasts(Trouble::WallClock(node), 500, 8_000);
             }
             Fault::Transfer => self.transfer(node),

@@ -1,5 +1,5 @@
 //! Who runs the cluster: members come, vote, step down, go, and lose their disks, while everything
-//! else goes wrong. Each step is repeated until it is known what became of it.
+//! else goes wrong. Each change is repeated until it is known what became of it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,21 +19,21 @@ use super::world::{Trouble, World};
 
 /// Nodes at a time, those that are about to leave included.
 const NODES_MAX: usize = 6;
-/// What the leader may take for one step.
-const STEP_WAIT: Duration = Duration::from_secs(4);
+/// What the leader may take for one change.
+const CHANGE_WAIT: Duration = Duration::from_secs(4);
 /// What the operator waits beyond that for the answer.
 const ANSWER_WAIT: Duration = Duration::from_millis(200);
-/// Pause before a step is tried again.
+/// Pause before a change is tried again.
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// Longest virtual time for a change to come to its end once nothing is wrong any more.
 const END_WAIT: Duration = Duration::from_secs(30);
 
 /// A change of the members that is under way.
 pub(crate) struct Operation {
-    steps: Vec<MembersRequest>,
-    /// Who is a member no more when all steps are made.
+    changes: Vec<MembersRequest>,
+    /// Who is a member no more when all changes are made.
     leaver: Option<u64>,
-    /// Whether all steps were made.
+    /// Whether all changes were made.
     task: JoinHandle<bool>,
 }
 
@@ -65,7 +65,7 @@ impl World {
             .filter(|node| !voters.contains(node))
             .collect();
         let mut leaver = None;
-        let steps = match self.dice.below(10) {
+        let changes = match self.dice.below(10) {
             0..=2 if self.ids().len() < NODES_MAX => {
                 let node = self.new_node().await;
                 let votes = self.dice.percent(70);
@@ -101,7 +101,7 @@ impl World {
                 )]
             }
         };
-        self.operate(steps, leaver, false);
+        self.operate(changes, leaver, false);
     }
 
     /// A disk is lost with all that is on it: another node takes the place, under an id of its own.
@@ -121,12 +121,12 @@ impl World {
         self.take_away(victim);
         self.history.count(|counts| counts.disks_lost += 1);
         let node = self.new_node().await;
-        let mut steps = vec![self.add(node)];
+        let mut changes = vec![self.add(node)];
         if voters.contains(&victim) {
-            steps.push(MembersRequest::Promote(NodeId(node)));
+            changes.push(MembersRequest::Promote(NodeId(node)));
         }
-        steps.push(MembersRequest::Remove(NodeId(victim)));
-        self.operate(steps, None, true);
+        changes.push(MembersRequest::Remove(NodeId(victim)));
+        self.operate(changes, None, true);
     }
 
     /// What the leader says, if there is one and nobody changes the members just now.
@@ -155,8 +155,8 @@ impl World {
         }
     }
 
-    fn operate(&mut self, steps: Vec<MembersRequest>, leaver: Option<u64>, insists: bool) {
-        self.history.note(format_args!("members: {steps:?}"));
+    fn operate(&mut self, changes: Vec<MembersRequest>, leaver: Option<u64>, insists: bool) {
+        self.history.note(format_args!("members: {changes:?}"));
         if let Some(leaver) = leaver {
             self.node(leaver).leaving = true;
         }
@@ -165,9 +165,9 @@ impl World {
             history: self.history.clone(),
             insists,
         };
-        let task = tokio::spawn(operator.carry_out(steps.clone()));
+        let task = tokio::spawn(operator.carry_out(changes.clone()));
         self.operation = Some(Operation {
-            steps,
+            changes,
             leaver,
             task,
         });
@@ -186,8 +186,10 @@ impl World {
                     .violation(format!("the operator panicked: {error}"));
             }
         };
-        self.history
-            .note(format_args!("members: {:?}, done: {done}", operation.steps));
+        self.history.note(format_args!(
+            "members: {:?}, done: {done}",
+            operation.changes
+        ));
         match operation.leaver {
             // For a while it runs on, and may not know.
             Some(leaver) if done => self.lasts(Trouble::Leaves(leaver), 100, 3_000),
@@ -202,8 +204,8 @@ impl World {
         let until = Instant::now() + END_WAIT;
         while self.operation.is_some() {
             if Instant::now() > until {
-                let steps = self.operation.take().map(|operation| operation.steps);
-                let what = format!("a change of the members does not come to its end: {steps:?}");
+                let changes = self.operation.take().map(|operation| operation.changes);
+                let what = format!("a change of the members does not come to its end: {changes:?}");
                 return self.history.violation(what);
             }
             tokio::time::sleep(AGAIN_AFTER).await;
@@ -256,7 +258,7 @@ struct Operator {
     insists: bool,
 }
 
-/// What became of a step.
+/// What became of a change.
 enum Made {
     Yes,
     No,
@@ -265,10 +267,10 @@ enum Made {
 }
 
 impl Operator {
-    async fn carry_out(self, steps: Vec<MembersRequest>) -> bool {
-        for step in steps {
+    async fn carry_out(self, changes: Vec<MembersRequest>) -> bool {
+        for change in changes {
             loop {
-                match self.attempt(&step).await {
+                match self.attempt(&change).await {
                     Made::Yes => break,
                     Made::No => return false,
                     Made::Again => tokio::time::sleep(AGAIN_AFTER).await,
@@ -278,21 +280,21 @@ impl Operator {
         true
     }
 
-    async fn attempt(&self, step: &MembersRequest) -> Made {
+    async fn attempt(&self, change: &MembersRequest) -> Made {
         let Some(leader) = leading(&self.network) else {
             return Made::Again;
         };
-        let deadline = Instant::now() + STEP_WAIT;
-        let (broker, request) = (leader.broker.clone(), step.clone());
+        let deadline = Instant::now() + CHANGE_WAIT;
+        let (broker, request) = (leader.broker.clone(), change.clone());
         let asked =
             (leader.life).spawn(async move { broker.change_members(request, deadline).await });
         match tokio::time::timeout_at(deadline + ANSWER_WAIT, asked).await {
-            Ok(Ok(answer)) => self.told(step, answer),
+            Ok(Ok(answer)) => self.told(change, answer),
             _ => Made::Again,
         }
     }
 
-    fn told(&self, step: &MembersRequest, answer: Result<MembersAnswer, Problem>) -> Made {
+    fn told(&self, change: &MembersRequest, answer: Result<MembersAnswer, Problem>) -> Made {
         let problem = match answer {
             Ok(answer) => {
                 let changed = u64::from(!answer.unchanged);
@@ -303,7 +305,7 @@ impl Operator {
             Err(problem) => problem,
         };
         self.history
-            .note(format_args!("members: {step:?}: {problem}"));
+            .note(format_args!("members: {change:?}: {problem}"));
         match problem.reason() {
             Reason::NotLeader
             | Reason::NoLeader
@@ -320,7 +322,7 @@ impl Operator {
                 if self.insists { Made::Again } else { Made::No }
             }
             _ => {
-                let what = format!("{step:?} was refused: {problem}");
+                let what = format!("{change:?} was refused: {problem}");
                 self.history.violation(what);
                 Made::No
             }

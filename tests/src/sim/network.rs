@@ -59,7 +59,7 @@ impl Wall {
         }
     }
 
-    pub(crate) fn step_to(&self, offset_ms: i64) {
+    pub(crate) fn jump_to(&self, offset_ms: i64) {
         self.offset_ms.store(offset_ms, Ordering::Relaxed);
     }
 

@@ -569,7 +569,7 @@ async fn write_log(
         }
         // A real writer waits on its thread for the next segment, which is a hung disk here.
         let was_out = disk.set_out_of_files(false);
-        writer.step();
+        writer.run_once();
         disk.set_out_of_files(was_out);
     }
 }

@@ -105,7 +105,7 @@ impl Life {
         }
     }
 
-    /// Ends it between two steps of its tasks, as a crash of the process does.
+    /// Ends it between two polls of its tasks, as a crash of the process does.
     pub(crate) fn kill(&self) {
         self.dead.store(true, Ordering::Relaxed);
         let tasks = std::mem::take(&mut *self.tasks.lock().expect("no panic under this lock"));
@@ -275,12 +275,12 @@ impl AsyncRuntime for SimRuntime {
     }
 
     /// At once: a second thread would not follow the seed.
-    async fn spawn_blocking<F, T>(step: F) -> Result<T, io::Error>
+    async fn spawn_blocking<F, T>(work: F) -> Result<T, io::Error>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        Ok(step())
+        Ok(work())
     }
 }
 
@@ -299,7 +299,7 @@ impl Runtime for SimRuntime {
         Ok(done)
     }
 
-    fn worker(_: &str, every: Duration, mut step: Box<dyn FnMut(bool) + Send>) -> Worker {
+    fn worker(_: &str, every: Duration, mut work: Box<dyn FnMut(bool) + Send>) -> Worker {
         let stop = Arc::new(Stop::default());
         let (done, ended) = oneshot::channel::<()>();
         let asked = stop.clone();
@@ -308,7 +308,7 @@ impl Runtime for SimRuntime {
             loop {
                 // An error is the end of the pause.
                 let _ = tokio::time::timeout(every, asked.wait()).await;
-                step(asked.asked());
+                work(asked.asked());
                 if asked.asked() {
                     return;
                 }

@@ -14,9 +14,9 @@ const OUTGROW_MAX: Duration = Duration::from_secs(20);
 const STRIKE_WAIT: Duration = Duration::from_secs(5);
 /// Strikes at the transfers to one node.
 const STRIKES_MAX: u64 = 6;
-/// Steps of waiting for the moment of a strike.
+/// How often the moment of a strike is looked for.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
-/// How long a disk that is about to stop is waited for, in such steps.
+/// How long a disk that is about to stop is waited for, in such looks.
 const STOP_LOOKS: u32 = 30;
 
 /// Who is struck.

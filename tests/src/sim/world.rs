@@ -137,7 +137,7 @@ impl World {
                 }
             }
             Trouble::Off(_) => {}
-            Trouble::WallClock(id) => self.node(*id).wall.step_to(0),
+            Trouble::WallClock(id) => self.node(*id).wall.jump_to(0),
             Trouble::Leaves(id) => self.take_away(*id),
         }
     }

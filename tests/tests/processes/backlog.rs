@@ -141,7 +141,7 @@ async fn backlog_of_which_every_second_was_acked() {
     }
 }
 
-/// One step of a run.
+/// One phase of a run.
 #[derive(Clone, Copy)]
 struct Line {
     per_second: f64,

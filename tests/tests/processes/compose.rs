@@ -43,7 +43,7 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     let images = images.unwrap();
     let _alone = turn(true).await;
     let mut project = Project::new(compose, &name, images.tag(0));
-    let mut step = Steps::begin();
+    let mut stopwatch = Stopwatch::begin();
     project.up().await;
     for id in project.ids() {
         project.ready(id).await;
@@ -51,21 +51,21 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     for id in project.ids() {
         project.healthy(id).await;
     }
-    step.done("up and healthy");
+    stopwatch.done("up and healthy");
     watchers_find_all_nodes(&project).await;
     a_node_keeps_to_the_memory_of_its_container(images.tag(0)).await;
-    step.done("watched from outside, and bounded");
+    stopwatch.done("watched from outside, and bounded");
     outlive_the_leader(&project).await;
-    step.done("the leader killed, everything consumed, caught up");
+    stopwatch.done("the leader killed, everything consumed, caught up");
 
     project.set_image(images.tag(1));
     upgrade(&project).await;
-    step.done("upgraded under traffic");
+    stopwatch.done("upgraded under traffic");
     a_client_of_the_node_that_stops_goes_on(&project).await;
-    step.done("a client of one node only, which stopped");
+    stopwatch.done("a client of one node only, which stopped");
     same_state(&project).await;
     project.down().await;
-    step.done("down");
+    stopwatch.done("down");
 }
 
 async fn watchers_find_all_nodes(project: &Project) {
@@ -263,9 +263,9 @@ async fn same_state(project: &Project) {
 }
 
 /// How long each part took.
-struct Steps(Instant);
+struct Stopwatch(Instant);
 
-impl Steps {
+impl Stopwatch {
     fn begin() -> Self {
         Self(Instant::now())
     }

@@ -1,4 +1,4 @@
-//! What a queue gives up on goes to its dead-letter queue in one step, or waits, parked; and what an
+//! What a queue gives up on goes to its dead-letter queue in the same entry, or waits, parked; and what an
 //! operator does to a queue: peek, purge, pause, send back and elsewhere what is parked, end leases.
 
 mod exchanges;

@@ -65,7 +65,7 @@ enum Target<'a> {
 struct Tree<'a> {
     /// Those that are not drawn yet, by the exchange that they begin at.
     arrows: BTreeMap<&'a str, Vec<Arrow<'a>>>,
-    /// All steps were told: an exchange without arrows has none.
+    /// All hops were told: an exchange without arrows has none.
     is_whole: bool,
     /// Exchanges that were drawn: several ways may lead to one.
     drawn: BTreeSet<&'a str>,
@@ -122,9 +122,9 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// A step, by the exchange that it begins at.
-fn arrow(step: &RouteStep) -> Option<(&str, Arrow<'_>)> {
-    Some(match step.step.as_ref()? {
+/// A hop, by the exchange that it begins at.
+fn arrow(hop: &RouteStep) -> Option<(&str, Arrow<'_>)> {
+    Some(match hop.step.as_ref()? {
         Step::Binding(binding) => {
             let to = match binding.destination.as_ref()? {
                 Destination::Queue(queue) => Target::Queue(queue),
@@ -152,10 +152,10 @@ mod tests {
     use ticketrail_client::Binding;
     use ticketrail_client::proto::AlternateStep;
 
-    fn route(steps: Vec<Step>, queues: &[&str]) -> ExplainRouteResponse {
-        let steps: Vec<_> = steps
+    fn route(hops: Vec<Step>, queues: &[&str]) -> ExplainRouteResponse {
+        let steps: Vec<_> = hops
             .into_iter()
-            .map(|step| RouteStep { step: Some(step) })
+            .map(|hop| RouteStep { step: Some(hop) })
             .collect();
         ExplainRouteResponse {
             step_count: steps.len() as u64,
@@ -178,8 +178,8 @@ mod tests {
     }
 
     #[test]
-    fn each_step_stands_below_its_exchange() {
-        let steps = vec![
+    fn each_hop_stands_below_its_exchange() {
+        let hops = vec![
             taken(Binding::to_queue("logs", "errors").key("*.error")),
             taken(Binding::to_exchange("logs", "audit").key("#")),
             taken(Binding::to_queue("logs", "kernel").key("kern.#")),
@@ -187,7 +187,7 @@ mod tests {
             taken(Binding::to_queue("rest", "archive")),
             taken(Binding::to_queue("rest", "errors")),
         ];
-        let route = route(steps, &["archive", "errors", "kernel"]);
+        let route = route(hops, &["archive", "errors", "kernel"]);
         let expected = "\
 exchange logs
 ├─ *.error ─▶ queue errors
@@ -203,13 +203,13 @@ exchange logs
 
     #[test]
     fn the_default_exchange_needs_no_binding() {
-        let step = Step::DefaultToQueue("jobs".to_owned());
+        let hop = Step::DefaultToQueue("jobs".to_owned());
         let expected = "\
 the default exchange
 └─ jobs ─▶ queue jobs
 
 1 queue gets it: jobs";
-        assert_eq!(picture("", &route(vec![step], &["jobs"])), expected);
+        assert_eq!(picture("", &route(vec![hop], &["jobs"])), expected);
     }
 
     #[test]
@@ -225,7 +225,7 @@ exchange logs
 
     #[test]
     fn an_exchange_that_two_ways_lead_to_is_drawn_once() {
-        let steps = vec![
+        let hops = vec![
             taken(Binding::to_exchange("news", "left")),
             taken(Binding::to_exchange("news", "right")),
             taken(Binding::to_exchange("left", "all")),
@@ -241,13 +241,13 @@ exchange news
    └─▶ exchange all (as above)
 
 1 queue gets it: inbox";
-        assert_eq!(picture("news", &route(steps, &["inbox"])), expected);
+        assert_eq!(picture("news", &route(hops, &["inbox"])), expected);
     }
 
     #[test]
     fn what_is_not_told_is_counted() {
-        let steps = vec![taken(Binding::to_exchange("news", "all"))];
-        let mut route = route(steps, &["inbox"]);
+        let hops = vec![taken(Binding::to_exchange("news", "all"))];
+        let mut route = route(hops, &["inbox"]);
         (route.step_count, route.queue_count) = (1_201, 1_200);
         let expected = "\
 exchange news

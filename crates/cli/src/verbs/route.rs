@@ -49,7 +49,7 @@ pub(super) async fn leads_nowhere(context: &Context, exchange: &str, key: &str) 
     if found.queue_count > 0 {
         return Ok(false);
     }
-    let reached = steps(&found).into_iter().map(|(_, to)| to);
+    let reached = hops(&found).into_iter().map(|(_, to)| to);
     for exchange in reached.chain([exchange]) {
         // Headers lead on from there, as far as can be told.
         let kind = kind_of(context, exchange).await;
@@ -109,24 +109,24 @@ async fn kind_of(context: &Context, exchange: &str) -> ExchangeType {
 
 /// The exchange at which the way of a message ends that no queue gets: the first one that nothing leads on from.
 fn end_of_way<'a>(first: &'a str, found: &'a ExplainRouteResponse) -> &'a str {
-    let steps = steps(found);
-    let leads_on = |exchange: &str| steps.iter().any(|(from, _)| *from == exchange);
-    let mut reached = steps.iter().map(|(_, to)| *to);
+    let hops = hops(found);
+    let leads_on = |exchange: &str| hops.iter().any(|(from, _)| *from == exchange);
+    let mut reached = hops.iter().map(|(_, to)| *to);
     reached.find(|to| !leads_on(to)).unwrap_or(first)
 }
 
-/// The steps from exchange to exchange.
-fn steps(found: &ExplainRouteResponse) -> Vec<(&str, &str)> {
-    let steps = found.steps.iter().filter_map(|step| step.step.as_ref());
-    let steps = steps.filter_map(|step| match step {
+/// The hops from exchange to exchange.
+fn hops(found: &ExplainRouteResponse) -> Vec<(&str, &str)> {
+    let hops = found.steps.iter().filter_map(|hop| hop.step.as_ref());
+    let hops = hops.filter_map(|hop| match hop {
         Step::Binding(binding) => match binding.destination.as_ref()? {
             Destination::ToExchange(to) => Some((binding.exchange.as_str(), to.as_str())),
             Destination::Queue(_) => None,
         },
-        Step::Alternate(step) => Some((step.exchange.as_str(), step.alternate_exchange.as_str())),
+        Step::Alternate(hop) => Some((hop.exchange.as_str(), hop.alternate_exchange.as_str())),
         Step::DefaultToQueue(_) => None,
     });
-    steps.collect()
+    hops.collect()
 }
 
 /// What the binding that comes nearest tells.
@@ -168,8 +168,8 @@ async fn no_alternate(
     exchange: &str,
     found: &ExplainRouteResponse,
 ) -> Option<String> {
-    let mut steps = found.steps.iter().filter_map(|step| step.step.as_ref());
-    steps.find(|step| matches!(step, Step::Binding(binding) if binding.exchange == exchange))?;
+    let mut hops = found.steps.iter().filter_map(|hop| hop.step.as_ref());
+    hops.find(|hop| matches!(hop, Step::Binding(binding) if binding.exchange == exchange))?;
     let settings = context.client.get_exchange(exchange).await.ok()?.settings?;
     let alternate = settings.alternate_exchange;
     (!alternate.is_empty()).then(|| {
@@ -341,10 +341,10 @@ mod tests {
 
     #[test]
     fn the_way_ends_where_nothing_leads_on() {
-        let route = |steps: Vec<Step>| {
-            let steps = steps.into_iter().map(|step| RouteStep { step: Some(step) });
+        let route = |hops: Vec<Step>| {
+            let hops = hops.into_iter().map(|hop| RouteStep { step: Some(hop) });
             ExplainRouteResponse {
-                steps: steps.collect(),
+                steps: hops.collect(),
                 ..Default::default()
             }
         };

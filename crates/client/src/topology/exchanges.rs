@@ -41,7 +41,7 @@ impl Client {
             .await
     }
 
-    /// The same, and sets these labels in the same step, also on an exchange that exists. Its other labels stay.
+    /// The same, and sets these labels in the same command, also on an exchange that exists. Its other labels stay.
     ///
     /// # Errors
     ///

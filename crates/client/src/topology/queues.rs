@@ -24,7 +24,7 @@ impl Client {
             .await
     }
 
-    /// The same, and sets these labels in the same step, also on a queue that exists. Its other labels stay.
+    /// The same, and sets these labels in the same command, also on a queue that exists. Its other labels stay.
     ///
     /// # Errors
     ///

@@ -6,14 +6,14 @@ use ticketrail_client::proto::route_step::Step;
 
 use super::binding;
 
-/// The way of a message: the queues that get it, and each step.
+/// The way of a message: the queues that get it, and each hop.
 pub fn json(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
-    let steps = route.steps.iter().filter_map(|step| step.step.as_ref());
-    let steps = steps.map(|step| match step {
+    let hops = route.steps.iter().filter_map(|hop| hop.step.as_ref());
+    let hops = hops.map(|hop| match hop {
         Step::Binding(binding) => json!({ "binding": binding::json(binding) }),
-        Step::Alternate(step) => json!({
-            "exchange": step.exchange,
-            "alternate_exchange": step.alternate_exchange,
+        Step::Alternate(hop) => json!({
+            "exchange": hop.exchange,
+            "alternate_exchange": hop.alternate_exchange,
         }),
         Step::DefaultToQueue(queue) => json!({ "default_to_queue": queue }),
     });
@@ -22,7 +22,7 @@ pub fn json(exchange: &str, key: &str, route: &ExplainRouteResponse) -> Value {
         "routing_key": key,
         "queues": route.queues,
         "queue_count": route.queue_count,
-        "steps": steps.collect::<Vec<_>>(),
+        "steps": hops.collect::<Vec<_>>(),
         "step_count": route.step_count,
         "nearest": route.nearest.as_ref().map(binding::json),
     })

@@ -6,8 +6,8 @@ use super::look::{Look, NodeEvent, Queue};
 
 const HOUR_MS: u64 = 3_600_000;
 /// Between two samples; longer where there are many queues, so that all hours together stay small.
-const STEP_MS: u64 = 10_000;
-const QUEUES_PER_STEP: u64 = 2_000;
+const INTERVAL_MS: u64 = 10_000;
+const QUEUES_PER_INTERVAL: u64 = 2_000;
 /// So many events are kept.
 const EVENTS_MAX: usize = 500;
 
@@ -34,8 +34,8 @@ impl History {
         if look.at < self.next_at || look.cluster.nodes.is_empty() {
             return;
         }
-        let steps = 1 + look.queues.len() as u64 / QUEUES_PER_STEP;
-        self.next_at = look.at + STEP_MS * steps;
+        let intervals = 1 + look.queues.len() as u64 / QUEUES_PER_INTERVAL;
+        self.next_at = look.at + INTERVAL_MS * intervals;
         let mut before = std::mem::take(&mut self.samples);
         let counted = std::mem::take(&mut self.counted);
         let seconds = look.at.saturating_sub(self.counted_at) as f32 / 1_000.0;

@@ -34,7 +34,7 @@ pub(super) fn exchange_in_use(by: &[String], bindings: u64) -> Problem {
         .with("bindings", bindings)
 }
 
-/// `through` begins where the refused step leads to, and ends where it begins.
+/// `through` begins where the refused binding or alternate exchange leads to, and ends where it begins.
 pub(super) fn routing_cycle(through: &[String]) -> Problem {
     let names = quoted(through);
     let last = names.last().cloned();

@@ -11,8 +11,8 @@ use super::RestoreError;
 use crate::compaction::normalise;
 use crate::rows::Reading;
 
-/// Steps of a survey at a time; nobody waits for it here.
-const SURVEY_STEPS: usize = 1 << 16;
+/// Runs that a survey looks at in one call; nobody waits for it here.
+const SURVEY_RUNS: usize = 1 << 16;
 
 /// What is in a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -166,7 +166,7 @@ fn survey(state: &mut State, contents: &mut BackupContents) -> Vec<(u64, Items)>
     };
     let mut at = Some(state.begin_survey());
     while let Some(from) = at {
-        at = state.survey(from, SURVEY_STEPS, &mut tell);
+        at = state.survey(from, SURVEY_RUNS, &mut tell);
     }
     wanted.sort_unstable();
     wanted

@@ -7,13 +7,13 @@ use ticketrail_core::{BodyRef, LiveRun, SurveyCursor};
 use ticketrail_proto::stored::{Items, keep_bodies};
 use ticketrail_storage::{BodyWriter, Holder, Holders, Log, StorageError};
 
-use super::{Around, SURVEY_STEPS, SURVEYS_PER_STEP};
+use super::{Around, SURVEY_RUNS, SURVEYS_PER_ROUND};
 use crate::applied::ReplicaState;
 
-/// Bytes that are read or written in one step of the worker; with one every 50 ms, 40 MiB each second.
-const BYTES_PER_STEP: u64 = 2 << 20;
+/// Bytes that are read or written in one round of the worker; with one every 50 ms, 40 MiB each second.
+const BYTES_PER_ROUND: u64 = 2 << 20;
 
-/// What became of a step.
+/// What became of a round.
 pub(super) enum Progress {
     /// There is more to do.
     Goes,
@@ -82,7 +82,7 @@ impl Job {
         }
     }
 
-    pub(super) fn step(
+    pub(super) fn run_once(
         &mut self,
         shared: &ReplicaState,
         log: &Log,
@@ -120,10 +120,10 @@ impl Job {
                 });
             }
         };
-        for _ in 0..SURVEYS_PER_STEP {
+        for _ in 0..SURVEYS_PER_ROUND {
             let mut applied = shared.lock();
             let mut tell = |run: LiveRun| want(run.body, run.count);
-            if let Some(next) = applied.state.survey(at, SURVEY_STEPS, &mut tell) {
+            if let Some(next) = applied.state.survey(at, SURVEY_RUNS, &mut tell) {
                 at = next;
                 continue;
             }
@@ -149,7 +149,7 @@ impl Job {
             return Ok(Progress::Goes);
         };
         let mut bytes = 0;
-        while bytes < BYTES_PER_STEP {
+        while bytes < BYTES_PER_ROUND {
             let Some((index, items)) = self.wanted.pop_first() else {
                 return Ok(self.moved_all());
             };

@@ -1,7 +1,7 @@
 //! Compaction: the few bodies that stay are moved together, so that the many dead ones around them
 //! free the disk.
 //!
-//! When the dead bytes in what Raft no longer needs pass a budget, one job runs, in small steps between
+//! When the dead bytes in what Raft no longer needs pass a budget, one job runs, in small rounds between
 //! checkpoints:
 //!
 //! 1. A survey of the state tells how much of each file is live; the emptiest are chosen (`choose`).
@@ -33,9 +33,9 @@ use self::job::{Job, Progress};
 use crate::applied::ReplicaState;
 
 /// Runs of live messages that are looked at while apply waits.
-const SURVEY_STEPS: usize = 256;
-/// How often that is done in one step of the worker.
-const SURVEYS_PER_STEP: usize = 32;
+const SURVEY_RUNS: usize = 256;
+/// How often that is done in one round of the worker.
+const SURVEYS_PER_ROUND: usize = 32;
 /// Buckets of live bodies that are counted while apply waits: some ten microseconds.
 const BUCKETS_PER_HOLD: usize = 1_024;
 /// What a small message costs beside its bytes, for the estimate that starts a job.
@@ -112,7 +112,7 @@ impl Compactor {
     ///
     /// # Errors
     /// Only when the log has stopped. What else goes wrong ends the job: the old files are still there.
-    pub(crate) fn step(&mut self, around: Around) -> Result<(), String> {
+    pub(crate) fn run_once(&mut self, around: Around) -> Result<(), String> {
         // After `is_held`: who installs a snapshot holds what is here until it is counted.
         let installs = self.shared.lock().installs;
         if std::mem::replace(&mut self.installs, installs) != installs {
@@ -150,11 +150,11 @@ impl Compactor {
     }
 
     fn weigh(&mut self, mut at: SurveyCursor, mut files: Files) {
-        for _ in 0..SURVEYS_PER_STEP {
+        for _ in 0..SURVEYS_PER_ROUND {
             let applied = self.shared.lock();
             let next = applied
                 .state
-                .survey(at, SURVEY_STEPS, &mut |run| files.add(run));
+                .survey(at, SURVEY_RUNS, &mut |run| files.add(run));
             drop(applied);
             let Some(next) = next else {
                 return self.choose(&files);
@@ -178,7 +178,7 @@ impl Compactor {
     }
 
     fn work(&mut self, mut job: Box<Job>, around: Around) -> Result<(), String> {
-        match job.step(&self.shared, &self.log, around) {
+        match job.run_once(&self.shared, &self.log, around) {
             Ok(Progress::Goes) => self.phase = Phase::Working(job),
             Ok(Progress::Overtaken) => self.count(&self.counts.failures, 1),
             Ok(Progress::Done { moved, freed, left }) => {

@@ -126,7 +126,7 @@ impl Transfers {
         };
     }
 
-    /// Ends what is under way, at its next step.
+    /// Ends what is under way, before its next piece.
     pub(crate) fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
         self.receiving.stop();

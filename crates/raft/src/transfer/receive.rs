@@ -52,7 +52,7 @@ impl Receiving {
         running.then(|| self.fetcher.progress.get())
     }
 
-    /// Ends the present fetch, at its next step.
+    /// Ends the present fetch, before its next piece.
     pub(crate) fn stop(&self) {
         self.fetcher.stop.store(true, Ordering::Release);
     }

@@ -101,7 +101,7 @@ async fn from_one_to_three_and_on_without_the_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn steps_that_make_no_sense_are_refused() {
+async fn changes_that_make_no_sense_are_refused() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let follower = NodeId(leader.0 % 3 + 1);

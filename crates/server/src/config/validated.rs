@@ -13,7 +13,7 @@ use super::snapshots::Snapshots;
 use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics, WrittenStop};
 use crate::limits;
 
-/// What is logged unless said otherwise: what happens to the node, and not each step of a vote.
+/// What is logged unless said otherwise: what happens to the node, and not each detail of a vote.
 /// The library logs errors whenever a node stops; what matters of them is logged here, with what to do.
 const LOG_DEFAULT: &str = "info,openraft=off";
 

@@ -46,12 +46,12 @@ impl Consumer {
             without_bodies: request.without_bodies,
         };
         let next = loop {
-            let step = limits::PEEK_STEP.min(size - page.messages.len());
-            if step == 0 {
+            let count = limits::PEEK_AT_ONCE.min(size - page.messages.len());
+            if count == 0 {
                 break Some(from);
             }
             let (namespace, queue) = (&request.namespace, &request.queue);
-            let part = broker.peek(namespace, queue, filter, from, step, deadline);
+            let part = broker.peek(namespace, queue, filter, from, count, deadline);
             let PeekedPart {
                 queue,
                 messages,

@@ -93,7 +93,7 @@ impl Drop for Removal {
     }
 }
 
-/// Whether all or a part may be done in spite of this refusal. `made` counts the steps of a topology that are done.
+/// Whether all or a part may be done in spite of this refusal. `made` counts the changes of a topology that are done.
 fn may_be_done(problem: &Problem) -> bool {
     let is_unknown = matches!(
         problem.reason(),

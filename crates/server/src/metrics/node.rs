@@ -172,7 +172,7 @@ fn clients(watched: &Watched, text: &mut Text) {
     for (method, open, _) in calls.methods() {
         text.sample(&n::CALLS_IN_FLIGHT, &[method], open);
     }
-    // All of them from the start: a first refusal must be seen as a step from 0.
+    // All of them from the start: a first refusal must be seen as a rise from 0.
     text.begin(&n::REFUSALS);
     for (reason, count) in calls.refusals() {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);

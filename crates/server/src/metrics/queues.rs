@@ -204,9 +204,9 @@ impl Growing {
     pub(super) fn grow(&mut self, sum: &mut Numbers) {
         let now = sum.counters;
         let last = &mut { self.last };
-        let steps = each(&mut { now }).map(|now| *now);
+        let current = each(&mut { now }).map(|now| *now);
         let totals = each(&mut self.total).into_iter().zip(each(last));
-        for ((total, last), now) in totals.zip(steps) {
+        for ((total, last), now) in totals.zip(current) {
             *total = total.saturating_add(now.saturating_sub(*last));
         }
         self.last = now;

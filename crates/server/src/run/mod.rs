@@ -190,7 +190,7 @@ pub async fn run_with(
     }
 }
 
-/// Whichever step of the start met the limit of open files, the way out is the same.
+/// Whichever part of the start met the limit of open files, the way out is the same.
 fn with_its_cause(error: RunError) -> RunError {
     match is_out_of_files(&error) {
         true => RunError::TooFewFiles {

@@ -63,7 +63,7 @@ impl PastKeeper {
             has_failed: false,
         };
         // Before the node serves: a process that is killed at once leaves a sealed folder, too.
-        writer.step();
+        writer.run_once();
         let (stop, stopped) = mpsc::sync_channel(1);
         let thread = thread::Builder::new()
             .name("past".to_owned())
@@ -71,9 +71,9 @@ impl PastKeeper {
                 while stopped.recv_timeout(limits::PAST_WRITE_EVERY)
                     == Err(RecvTimeoutError::Timeout)
                 {
-                    writer.step();
+                    writer.run_once();
                 }
-                writer.step();
+                writer.run_once();
             })?;
         Ok(Self {
             stop,
@@ -100,7 +100,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn step(&mut self) {
+    fn run_once(&mut self) {
         let written = self.write();
         if let (Err(error), false) = (&written, self.has_failed) {
             tracing::warn!(%error, "the file `{FILE}` cannot be written; it is tried again");

@@ -246,7 +246,7 @@ async fn a_message_goes_by_its_key_and_its_headers_to_each_queue_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_route_is_explained_step_by_step_and_a_miss_with_the_nearest_binding() {
+async fn a_route_is_explained_hop_by_hop_and_a_miss_with_the_nearest_binding() {
     let cluster = Cluster::with_queues().await;
     let mut topology = cluster.topology(0);
     cluster.exchange("rest", ExchangeType::Fanout).await;
@@ -274,9 +274,9 @@ async fn a_route_is_explained_step_by_step_and_a_miss_with_the_nearest_binding()
     assert_eq!(missed.steps[0].step, Some(alternate));
     assert_eq!((missed.queue_count, missed.nearest), (0, Some(errors)));
     let by_default = topology.explain_route(explain("", "orders")).await;
-    let step = by_default.unwrap().into_inner().steps.remove(0).step;
+    let hop = by_default.unwrap().into_inner().steps.remove(0).step;
     let to_orders = route_step::Step::DefaultToQueue("orders".to_owned());
-    assert_eq!(step, Some(to_orders));
+    assert_eq!(hop, Some(to_orders));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

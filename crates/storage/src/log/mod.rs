@@ -455,7 +455,7 @@ impl Log {
         self.shared.on_failure(hook);
     }
 
-    /// Sets what is called when something waits for the writer. For a simulator, which then calls [`LogWriter::step`] when it likes.
+    /// Sets what is called when something waits for the writer. For a simulator, which then calls [`LogWriter::run_once`] when it likes.
     pub fn on_work(&self, hook: Box<dyn Fn() + Send + Sync>) {
         self.shared.on_work(Arc::from(hook));
     }

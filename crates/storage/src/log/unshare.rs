@@ -72,7 +72,7 @@ impl Unsharer {
     }
 
     /// Writes one piece. What finds no space is left to the next look.
-    pub(super) fn step(&mut self, shared: &Shared) -> io::Result<()> {
+    pub(super) fn write_piece(&mut self, shared: &Shared) -> io::Result<()> {
         let Some((file, piece)) = self.pieces.pop_front() else {
             return Ok(());
         };

@@ -31,7 +31,7 @@ pub(crate) fn payload_bytes_max(segment_bytes: u64) -> usize {
     (segment_bytes - DATA_START - MARKER_BYTES - seal - TRAILER_BYTES - overhead) as usize
 }
 
-/// Writes the log. Lives on one thread: [`LogWriter::run`] in production, [`LogWriter::step`] where a simulator decides when.
+/// Writes the log. Lives on one thread: [`LogWriter::run`] in production, [`LogWriter::run_once`] where a simulator decides when.
 pub struct LogWriter {
     shared: Arc<Shared>,
     config: LogConfig,
@@ -139,7 +139,7 @@ impl LogWriter {
                 false => self.unsharer.pause(),
             };
             match self.shared.wait(idle_after) {
-                Waited::Work => _ = self.step(),
+                Waited::Work => _ = self.run_once(),
                 Waited::Idle => self.mark_idle(),
                 Waited::Closed => {
                     self.mark_idle();
@@ -167,11 +167,11 @@ impl LogWriter {
         if let Some(active) = &self.active {
             self.unsharer.pass(&active.segment.file, active.end);
         }
-        self.unsharer.step(&self.shared)
+        self.unsharer.write_piece(&self.shared)
     }
 
     /// Writes and syncs what is waiting, as far as it fits one batch, then answers. Returns false when nothing was waiting.
-    pub fn step(&mut self) -> bool {
+    pub fn run_once(&mut self) -> bool {
         let (taken, committed) = self.shared.drain(self.config.drain_bytes_max);
         if taken.is_empty() {
             return false;

@@ -43,10 +43,10 @@ impl Pair {
         let letters = self.model.dead_letters(queue);
         let is_one = |m: &&Peeked| letters.iter().any(|letter| letter.offset == m.offset);
         let model: Vec<Peeked> = all.iter().filter(is_one).cloned().collect();
-        for (limit, steps) in [(PAGE, usize::MAX), (usize::MAX, PAGE)] {
+        for (limit, looked_at) in [(PAGE, usize::MAX), (usize::MAX, PAGE)] {
             let (mut core, mut next) = (Vec::<Peeked>::new(), Some(Offset(0)));
             while let Some(from) = next {
-                let (some, rest) = self.core.dead_letters(queue.id, from, limit, steps);
+                let (some, rest) = self.core.dead_letters(queue.id, from, limit, looked_at);
                 core.extend(some);
                 next = rest;
             }

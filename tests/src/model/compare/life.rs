@@ -77,12 +77,12 @@ impl Pair {
                 std::mem::swap(&mut self.core, &mut self.restored);
                 Ok(())
             }
-            Life::Scene if self.steps <= SCENE_ENTRIES => self.restore(),
-            _ if self.steps.is_multiple_of(RESTORE_EVERY) => self.restore(),
+            Life::Scene if self.entries <= SCENE_ENTRIES => self.restore(),
+            _ if self.entries.is_multiple_of(RESTORE_EVERY) => self.restore(),
             _ => {
                 // A checkpoint may be taken in parts, with entries between them.
-                if (self.steps / RESTORE_EVERY).is_multiple_of(2) {
-                    self.store(self.steps % 8);
+                if (self.entries / RESTORE_EVERY).is_multiple_of(2) {
+                    self.store(self.entries % 8);
                 }
                 Ok(())
             }

@@ -88,7 +88,7 @@ pub(super) fn long_ends() -> Played {
         release: true,
         in_order: false,
     }))?;
-    assert_eq!(left(&stage, own), Some(3_000), "the first step");
+    assert_eq!(left(&stage, own), Some(3_000), "the first part");
     let back = AttachConsumer {
         exclusive: false,
         ..exclusive
@@ -101,9 +101,9 @@ pub(super) fn long_ends() -> Played {
         )
     };
     assert!(is_refused(refused), "its session has ended");
-    assert_eq!(left(&stage, own), None, "the last step");
+    assert_eq!(left(&stage, own), None, "the last part");
     stage.sleep(1_000)?;
-    assert_eq!(left(&stage, unused), Some(3_000), "the first step");
+    assert_eq!(left(&stage, unused), Some(3_000), "the first part");
     stage.receive("orders", 10, 1)?;
     assert_eq!(left(&stage, unused), Some(3_000), "somebody came");
     stage.sleep(limits::LEASE_MS_DEFAULT + 1_000)?;

@@ -53,7 +53,7 @@ impl Stage {
             wall_now: WallTime(self.now + self.holidays + 1_000_000),
         };
         let entry = Entry { stamps, commands };
-        let (outcomes, _) = self.pair.step(index, &entry)?;
+        let (outcomes, _) = self.pair.apply(index, &entry)?;
         self.script.push((index, entry));
         Ok(outcomes)
     }
@@ -67,7 +67,7 @@ impl Stage {
         Ok(outcomes.remove(0))
     }
 
-    /// Time passes, in steps as large as one entry may take.
+    /// Time passes, in each entry as much as one may take.
     pub(super) fn sleep(&mut self, ms: u64) -> Result<(), Difference> {
         let end = self.now + ms;
         while self.now < end {

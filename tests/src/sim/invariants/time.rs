@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leaps_and_steps_back_are_told() {
+    fn leaps_forth_and_back_are_told() {
         let mut time = ReplicatedTime::default();
         time.after(1, LeaseTime(1_000), WallTime(5)).unwrap();
         time.after(2, LeaseTime(1_000), WallTime(5)).unwrap();

@@ -110,13 +110,13 @@ fn line(text: &mut String, node: u64, series: &str, values: &str) {
 fn ups(phases: &[Phase], node: u64) -> String {
     let up = phases.iter().map(|phase| {
         let is_up = phase.looks[1].nodes[&node].is_some();
-        steps(f64::from(u8::from(is_up)), 0.0, phase.minutes)
+        ramp(f64::from(u8::from(is_up)), 0.0, phase.minutes)
     });
     up.collect::<Vec<_>>().join(" ")
 }
 
 /// So many minutes, from a value on.
-fn steps(from: f64, each: f64, minutes: u32) -> String {
+fn ramp(from: f64, each: f64, minutes: u32) -> String {
     let sign = if each < 0.0 { '-' } else { '+' };
     format!("{from}{sign}{}x{}", each.abs(), minutes - 1)
 }
@@ -179,7 +179,7 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
             }
             () => (last, 0.0),
         };
-        all.push(steps(from, each, phase.minutes));
+        all.push(ramp(from, each, phase.minutes));
         before = Some((last, from + each * f64::from(phase.minutes - 1)));
         minute += phase.minutes;
     }

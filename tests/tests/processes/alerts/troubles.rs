@@ -442,7 +442,7 @@ pub(super) async fn of_states(watch: &mut Watch) {
     })
     .await;
     cluster.restart(differs).await;
-    // A step that is over after a quarter of an hour.
+    // A jump that is over after a quarter of an hour.
     watch
         .lasts(
             10,

@@ -10,7 +10,7 @@ use tokio::process::Command;
 use super::engine::{SHORT, deploy, docker, run};
 
 /// For what waits for containers to start or to stop: above the grace period of a stop.
-const STEP: Duration = secs(120);
+const CONTAINERS_WAIT: Duration = secs(120);
 
 const NODES: [NodeId; 3] = [1, 2, 3];
 
@@ -77,7 +77,7 @@ impl Project {
         command
             .env_remove("TICKETRAIL_HOST")
             .env_remove("TICKETRAIL_BIND");
-        run(&mut command, STEP).await.unwrap()
+        run(&mut command, CONTAINERS_WAIT).await.unwrap()
     }
 
     /// All but the program's name and the verb.

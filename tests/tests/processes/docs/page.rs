@@ -46,7 +46,7 @@ pub(super) enum Before {
 
 /// A command of a block, and what the page says that it prints.
 #[derive(Debug, PartialEq)]
-pub(super) struct Step {
+pub(super) struct Prompt {
     pub(super) command: String,
     pub(super) output: Vec<String>,
 }
@@ -122,26 +122,26 @@ impl Notes {
 
 impl Block {
     /// The commands of a `console` block; a line that ends with a backslash goes on in the next one.
-    pub(super) fn steps(&self) -> Result<Vec<Step>, String> {
-        let mut steps: Vec<Step> = Vec::new();
+    pub(super) fn prompts(&self) -> Result<Vec<Prompt>, String> {
+        let mut prompts: Vec<Prompt> = Vec::new();
         let mut goes_on = false;
         for line in self.text.lines() {
-            if let Some(step) = steps.last_mut().filter(|_| goes_on) {
-                step.command.push('\n');
-                step.command.push_str(line);
+            if let Some(prompt) = prompts.last_mut().filter(|_| goes_on) {
+                prompt.command.push('\n');
+                prompt.command.push_str(line);
                 goes_on = line.ends_with('\\');
             } else if let Some(command) = line.strip_prefix("$ ") {
                 goes_on = command.ends_with('\\');
-                steps.push(Step {
+                prompts.push(Prompt {
                     command: command.to_owned(),
                     output: Vec::new(),
                 });
             } else {
-                let step = steps.last_mut().ok_or("it begins without a command")?;
-                step.output.push(line.to_owned());
+                let prompt = prompts.last_mut().ok_or("it begins without a command")?;
+                prompt.output.push(line.to_owned());
             }
         }
-        Ok(steps)
+        Ok(prompts)
     }
 }
 
@@ -155,10 +155,10 @@ fn a_page_is_read() {
         (blocks[0].line, blocks[0].language.as_str()),
         (5, "console")
     );
-    let steps = blocks[0].steps().unwrap();
-    assert_eq!(steps[0].command, "a \\\n  b");
-    assert_eq!(steps[0].output, ["out"]);
-    assert_eq!(steps[1].output, [""; 0]);
+    let prompts = blocks[0].prompts().unwrap();
+    assert_eq!(prompts[0].command, "a \\\n  b");
+    assert_eq!(prompts[0].output, ["out"]);
+    assert_eq!(prompts[1].output, [""; 0]);
     let notes = &blocks[1].notes;
     assert!(notes.numbers_vary && notes.roles_vary && notes.skip.is_none());
     let before = [

@@ -9,7 +9,7 @@ use ticketrail_server::WrittenConfig;
 use ticketrail_tests::cluster::{Program, Turn, turn};
 
 use super::dev::Dev;
-use super::page::{Before, Block, Step};
+use super::page::{Before, Block, Prompt};
 use super::root;
 use super::shape::{Varies, alike};
 use super::shell::Shell;
@@ -104,8 +104,8 @@ impl Session {
         let lines = || block.text.lines().map(str::to_owned).collect::<Vec<_>>();
         match block.language.as_str() {
             "console" | "sh" => {
-                for step in block.steps()? {
-                    self.step(&step, block, varies).await?;
+                for prompt in block.prompts()? {
+                    self.enter(&prompt, block, varies).await?;
                 }
                 Ok(())
             }
@@ -121,24 +121,29 @@ impl Session {
         }
     }
 
-    async fn step(&mut self, step: &Step, block: &Block, varies: Varies) -> Result<(), String> {
-        let (endless, command) = self.command(&step.command, block);
+    async fn enter(
+        &mut self,
+        prompt: &Prompt,
+        block: &Block,
+        varies: Varies,
+    ) -> Result<(), String> {
+        let (endless, command) = self.command(&prompt.command, block);
         if command.contains(".venv/") && self.python.is_none() {
             return Ok(());
         }
         let (code, said) = self.shell.run(&command).await?;
         let said = self.as_shown(&said);
-        let fails = step
+        let fails = prompt
             .output
             .first()
             .is_some_and(|line| line.starts_with("error:"));
         if !endless && fails != (code != 0) {
             return Err(format!("`{command}` ended with {code}: {said:#?}"));
         }
-        if step.output.is_empty() {
+        if prompt.output.is_empty() {
             return Ok(());
         }
-        alike(&step.output, &said, varies).map_err(|why| format!("`{}`: {why}", step.command))
+        alike(&prompt.output, &said, varies).map_err(|why| format!("`{}`: {why}", prompt.command))
     }
 
     /// As it is run, and whether it only ends when it is interrupted.

@@ -9,7 +9,7 @@ use crate::units::show_count;
 
 /// How often it is drawn.
 const DRAW_EVERY: Duration = Duration::from_millis(250);
-const STEPS: u64 = 1_000;
+const BAR_LENGTH: u64 = 1_000;
 
 #[derive(Debug)]
 pub(super) struct Progress {
@@ -24,7 +24,7 @@ impl Progress {
         let style = ProgressStyle::with_template("{prefix:>10} [{bar:30}] {msg}");
         let bar = match style {
             Ok(style) if show::stderr_is_terminal() => {
-                Some(ProgressBar::new(STEPS).with_style(style.progress_chars("=> ")))
+                Some(ProgressBar::new(BAR_LENGTH).with_style(style.progress_chars("=> ")))
             }
             _ => None,
         };
@@ -57,7 +57,7 @@ impl Progress {
             show_count(count),
             show_count(rate.round() as u64)
         ));
-        bar.set_position((share.clamp(0.0, 1.0) * STEPS as f64) as u64);
+        bar.set_position((share.clamp(0.0, 1.0) * BAR_LENGTH as f64) as u64);
         (self.drawn, self.drawn_count) = (Instant::now(), count);
     }
 }

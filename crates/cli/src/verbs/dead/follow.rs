@@ -126,7 +126,7 @@ fn left(ended: &Job, count: u64) -> String {
         ),
         JobKind::Redrive | JobKind::Unspecified => {
             let exchange = ended.to.as_ref().map_or("", |to| to.exchange.as_str());
-            let (why, first_step) = match exchange {
+            let (why, first_hint) = match exchange {
                 "" => (
                     "consumers hold them, or they have nowhere to go".to_owned(),
                     String::new(),
@@ -140,7 +140,7 @@ fn left(ended: &Job, count: u64) -> String {
                 ),
             };
             format!(
-                "{letters} left in `{}`: {why}\n  {first_step}\
+                "{letters} left in `{}`: {why}\n  {first_hint}\
                  see who holds them: ticketrail lease list {name}\n  \
                  send them elsewhere: ticketrail dead redrive {name} --to OTHER",
                 ended.queue

@@ -60,12 +60,12 @@ pub(super) async fn list(
         || "ID".to_owned(),
         |(id, offset)| format!("{id} --offset {offset}"),
     );
-    let steps = format!(
+    let hints = format!(
         "  see one whole:  ticketrail dead show {name} {id}\n  \
          send back:      ticketrail dead redrive {name}{typed}\n  \
          delete:         ticketrail dead delete {name}{typed}"
     );
-    remark(context, &steps);
+    remark(context, &hints);
     Ok(())
 }
 
@@ -75,11 +75,11 @@ pub(super) async fn show(context: &Context, queue: &str, which: &OneLetter) -> R
     context.show.done(&text, &dead_letter::json(&letter))?;
     if !context.show.is_json() {
         let (name, id, offset) = (quoted(queue), letter.message_id, letter.offset);
-        let steps = format!(
+        let hints = format!(
             "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
              changed: ticketrail dead edit {name} {id} --offset {offset}"
         );
-        remark(context, &steps);
+        remark(context, &hints);
     }
     Ok(())
 }

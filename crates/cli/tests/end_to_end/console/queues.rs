@@ -195,7 +195,7 @@ async fn exchanges_and_queues_show_their_own_bindings(shop: &Shop) {
         json!({ "exchange": "logs", "routing_key": "kern.error" }),
     );
     assert_eq!(way["queues"], json!(["orders"]));
-    // A binding that fits twice is one step.
+    // A binding that fits twice is one hop.
     let message = json!({
         "exchange": "log", "routing_key": "", "headers": { "level": 3, "paid": true },
         "body": { "text": "x" },

@@ -562,7 +562,7 @@ impl Scene {
         });
     }
 
-    fn step(&mut self, action: u8, choice: usize) {
+    fn act(&mut self, action: u8, choice: usize) {
         if self.ended {
             return;
         }
@@ -616,13 +616,13 @@ proptest! {
     /// Also while frames of broken streams are still on their way, and queues come and go, and are full.
     #[test]
     fn each_message_is_stored_once_in_order_and_told_as_it_is(
-        steps in prop::collection::vec((0..6_u8, 0..8_usize), 0..120),
+        actions in prop::collection::vec((0..6_u8, 0..8_usize), 0..120),
         strict: bool,
         gives_up: bool,
     ) {
         let mut scene = Scene::new(strict);
-        for (action, choice) in steps {
-            scene.step(action, choice);
+        for (action, choice) in actions {
+            scene.act(action, choice);
         }
         if gives_up {
             scene.end(&Error::new(Code::Unavailable, "NO_LEADER", ""));
@@ -630,7 +630,7 @@ proptest! {
         scene.log.full = false;
         while !scene.window.is_empty() {
             for action in 1..=3 {
-                scene.step(action, scene.streams.len() - 1);
+                scene.act(action, scene.streams.len() - 1);
             }
         }
         scene.log.unroutable = false;
