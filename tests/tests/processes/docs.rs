@@ -1,6 +1,8 @@
 //! The pages: every block of code in them is run as a reader would, on a cluster of `ticketrail dev`, and what it
 //! prints is compared with what the page shows.
 //!
+//! `TICKETRAIL_PAGE=docs/tour.md` runs the blocks of that page alone.
+//!
 //! `page` says how a page tells this test what it must know, `shape` what may vary. trycmd, which does such things
 //! for programs without a server, runs each command without a shell and each file without a cluster, and its signs
 //! for what varies would stand in the pages, where readers want to see what really comes.
@@ -25,10 +27,14 @@ use self::session::Session;
 const SKIPPED_MAX: usize = 31;
 /// Blocks that are run. A reader of pages that finds none must not pass.
 const RUN_MIN: usize = 25;
+/// The variable that names one page, by its path from the root of the project. The product would warn of it, so it is not passed on.
+const ONE_PAGE: &str = "TICKETRAIL_PAGE";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_block_of_the_pages_does_what_they_say() {
-    let pages: Vec<_> = pages()
+    let wanted = std::env::var(ONE_PAGE).ok();
+    let pages: Vec<_> = chosen(wanted.as_deref())
+        .unwrap_or_else(|why| panic!("{why}"))
         .into_iter()
         .map(|page| (blocks_of(&page), page))
         .collect();
@@ -55,7 +61,38 @@ async fn every_block_of_the_pages_does_what_they_say() {
     let wrong = join_all(runs).await.concat();
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n\n"));
     let all: usize = pages.iter().map(|(blocks, _)| blocks.len()).sum();
-    assert!(all - skipped.len() >= RUN_MIN, "only {all} blocks");
+    let run = all - skipped.len();
+    println!("{run} of {all} blocks were run");
+    assert!(wanted.is_some() || run >= RUN_MIN, "only {run} blocks");
+}
+
+#[test]
+fn one_page_can_be_chosen_and_a_wrong_name_lists_the_pages() {
+    assert_eq!(chosen(None), Ok(pages()));
+    for wanted in ["docs/tour.md", "./docs/tour.md"] {
+        assert_eq!(chosen(Some(wanted)), Ok(vec![root().join("docs/tour.md")]));
+    }
+    for wrong in ["tour.md", "docs", "Cargo.toml", ""] {
+        let why = chosen(Some(wrong)).unwrap_err();
+        assert!(why.contains("\n  docs/tour.md\n"), "{why}");
+    }
+}
+
+/// The page that is wanted, or all of them where none is.
+fn chosen(wanted: Option<&str>) -> Result<Vec<PathBuf>, String> {
+    let pages = pages();
+    let Some(wanted) = wanted else {
+        return Ok(pages);
+    };
+    let page = root().join(wanted);
+    if pages.contains(&page) {
+        return Ok(vec![page]);
+    }
+    let names: Vec<String> = pages.iter().map(|page| name(page)).collect();
+    Err(format!(
+        "{ONE_PAGE}={wanted} names no page. The pages are:\n  {}",
+        names.join("\n  ")
+    ))
 }
 
 fn blocks_of(page: &Path) -> Vec<Block> {

@@ -38,6 +38,7 @@ impl Dev {
             .arg(Program::Product.path())
             .args(["dev", "--base-port", &base_port.to_string()])
             .args(more)
+            .env_remove(super::ONE_PAGE)
             .current_dir(folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

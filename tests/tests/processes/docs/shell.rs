@@ -28,6 +28,7 @@ impl Shell {
         command
             .args(["--pdeathsig", "KILL", "bash", "--norc", "--noprofile"])
             .current_dir(folder)
+            .env_remove(super::ONE_PAGE)
             .envs(environment.iter().cloned())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
