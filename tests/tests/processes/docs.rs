@@ -10,6 +10,7 @@
 pub(crate) mod dev;
 mod facts;
 mod links;
+mod mentions;
 mod page;
 mod session;
 pub(crate) mod shape;

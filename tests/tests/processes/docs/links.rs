@@ -7,7 +7,7 @@ use std::path::Path;
 use super::{name, pages, root};
 
 /// The text of a page without its blocks of code, in which brackets mean other things.
-fn prose(text: &str) -> String {
+pub(super) fn prose(text: &str) -> String {
     let parts = text.split("```").step_by(2);
     parts.collect::<Vec<_>>().join("\n")
 }
