@@ -190,7 +190,7 @@ async fn with_no_disk_that_syncs_nothing_is_confirmed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_wall_clock_that_steps_by_an_hour_expires_nothing() {
+async fn one_wall_clock_that_jumps_by_an_hour_expires_nothing() {
     let cluster = Cluster::builder().program(Program::Faulty).start().await;
     let lease = secs(4);
     cluster.queue("orders").lease(lease).create().await;
@@ -243,9 +243,9 @@ async fn one_wall_clock_that_steps_by_an_hour_expires_nothing() {
     agreed(&cluster).await;
 }
 
-/// A step of an hour, forwards and backwards, on the node that stamps the entries.
+/// A jump of an hour, forwards and backwards, on the node that stamps the entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leaders_clock_steps_by_an_hour_under_traffic() {
+async fn the_leaders_clock_jumps_by_an_hour_under_traffic() {
     let cluster = Cluster::builder().program(Program::Faulty).start().await;
     cluster.queue("orders").lease(secs(5)).create().await;
     let traffic = Traffic::start(&cluster, "orders", 3, 3).await;
@@ -261,7 +261,7 @@ async fn the_leaders_clock_steps_by_an_hour_under_traffic() {
             "replicated time moved by {moved} s"
         );
     }
-    println!("clock steps: {}", traffic.finish(&cluster).await);
+    println!("clock jumps: {}", traffic.finish(&cluster).await);
 }
 
 /// Syncs that hang are not failures: the node waits for them, and the others go on without it.

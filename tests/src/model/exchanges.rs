@@ -81,7 +81,7 @@ impl Model {
         Ok(Outcome::Unbound { bindings })
     }
 
-    /// Refuses an arrow between two exchanges that would let messages come back. Where there are many ways, any may be told.
+    /// Refuses an edge between two exchanges that would let messages come back. Where there are many ways, any may be told.
     pub(super) fn refuse_cycle(
         &mut self,
         namespace: &str,
