@@ -209,7 +209,7 @@ tests:
       - {eval_time: 30m, alertname: TicketrailDropped}
       - {eval_time: 30m, alertname: TicketrailExpired}
 
-  - name: no room, in a queue, for dead letters and for a job
+  - name: no capacity, in a queue, for dead letters and for a job
     interval: 1m
     input_series:
       # Each node counts what it refused itself.

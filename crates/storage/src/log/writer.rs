@@ -382,7 +382,7 @@ impl LogWriter {
         let at = segment.bytes - TRAILER_BYTES;
         debug_assert!(
             active.end <= at,
-            "every batch leaves room for what completes the segment"
+            "every batch leaves space for what completes the segment"
         );
         let trailer = footer::encode_trailer(segment.crc_seed, segment.epoch, seal_at);
         self.shared.counts.note_write(TRAILER_BYTES);
