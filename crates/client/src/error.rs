@@ -208,7 +208,13 @@ impl Error {
 
     /// Says that an earlier attempt of the same call may have been done.
     pub(crate) fn with_outcome_unknown(mut self, unknown: bool) -> Self {
-        self.0.outcome_unknown |= unknown;
+        if unknown && !self.0.outcome_unknown {
+            self.0.outcome_unknown = true;
+            // The node's sentence is true of the last attempt only.
+            let message = self.0.message.trim_end_matches("; try again");
+            self.0.message =
+                message.replace("nothing was done", "an earlier attempt may have succeeded");
+        }
         self
     }
 
@@ -423,6 +429,17 @@ mod tests {
         assert!(safe("NOT_PROPOSED") && !safe("DEADLINE_PASSED"));
         let unsure = Error::new(Code::DeadlineExceeded, NOT_PROPOSED, "too late");
         assert!(!unsure.with_outcome_unknown(true).is_safe_to_retry());
+    }
+
+    #[test]
+    fn an_unknown_outcome_never_says_that_nothing_was_done() {
+        let status = ticketrail_proto::error::Problem::no_leader(Duration::ZERO).into_status();
+        let told = |unknown| Error::from_status(&status, "x").with_outcome_unknown(unknown);
+        assert!(told(false).message().contains("nothing was done"));
+        assert_eq!(
+            told(true).message(),
+            "the cluster has no leader at the moment, an earlier attempt may have succeeded"
+        );
     }
 
     #[test]

@@ -112,7 +112,7 @@ fn stats_pairs(stats: &QueueStats) -> Vec<(&'static str, String)> {
         ("dropped", stats.dropped),
         ("purged", stats.purged),
         ("moved, deleted", stats.moved),
-        ("granted", stats.granted),
+        ("delivered", stats.granted),
         ("redelivered", stats.redelivered),
     ];
     let mut pairs: Vec<_> = counts
@@ -152,7 +152,7 @@ fn state(queue: &Queue, stats: &QueueStats) -> String {
 
 fn dead_letter_text(settings: &QueueSettings) -> String {
     match &settings.dead_letter {
-        None => "nowhere: they stay, parked".to_owned(),
+        None => "nowhere: parked after too many failures, dropped when expired".to_owned(),
         Some(target) => {
             let key = target.routing_key.as_deref().map(name);
             match (target.exchange.as_str(), key) {
@@ -290,7 +290,7 @@ mod tests {
             ..Default::default()
         });
         assert_eq!(told(&queue, "retry backoff"), "none");
-        let nowhere = "nowhere: they stay, parked";
+        let nowhere = "nowhere: parked after too many failures, dropped when expired";
         assert_eq!(told(&queue, "dead letters to"), nowhere);
         assert_eq!(told(&queue, "rejected"), "parked");
         assert!(told(&queue, "messages go to").starts_with("one consumer at a time"));

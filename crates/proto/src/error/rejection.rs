@@ -42,7 +42,7 @@ impl From<&Rejection> for Problem {
             Rejection::QueueExists { differs } => queue_exists(differs),
             Rejection::QueueNotEmpty { messages } => Problem::new(
                 Reason::QueueNotEmpty,
-                format!("the queue is not empty (messages: {messages}); delete it with them, or empty it first: a purge leaves what is in flight or parked"),
+                format!("the queue is not empty (messages: {messages}); delete it with its messages, or empty it first: a purge leaves messages in flight, parked ones and, by default, delayed ones"),
             )
             .with("messages", messages),
             Rejection::QueueFull { queue, never_fits } => capacity::queue_full(queue, *never_fits),
