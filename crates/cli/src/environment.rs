@@ -56,7 +56,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         }
         if let Some(key) = ticketrail_server::setting_called(rest) {
             return Err(Failure::Usage(format!(
-                "`{name}` is no variable: `{key}` stands in the file of --config alone"
+                "`{name}` is no variable: `{key}` can only be set in the file of --config"
             )));
         }
         let as_flag = known.iter().find(|one| one.flag == rest);

@@ -239,7 +239,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             Some("a majority of the nodes must be up: see `ticketrail cluster status`")
         }
         "QUEUE_FULL" if effect == Effect::Partly => Some(
-            "there is room when consumers have acknowledged some; --timeout waits longer for that",
+            "the queue accepts messages again when consumers have acknowledged some; a longer --timeout waits for that",
         ),
         "CONNECT_FAILED" => Some(
             "is the cluster running? start one with `ticketrail dev`, or name its nodes with --endpoints",
@@ -248,7 +248,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             "a majority of the nodes must be up: see `ticketrail cluster status`; nothing was done, try again",
         ),
         "QUEUE_FULL" => Some(
-            "there is room when consumers have acknowledged some: try again, or wait longer with --timeout",
+            "the queue accepts messages again when consumers have acknowledged some: try again, or wait longer with --timeout",
         ),
         "QUEUE_TOO_SMALL" => Some(
             "see its limits with `ticketrail queue show`, raise them with `ticketrail queue update`",
@@ -260,7 +260,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             "delete names that nobody needs any more: `ticketrail producer list`, `ticketrail producer delete NAME`",
         ),
         "DEAD_LETTER_NOT_FOUND" => Some(
-            "it was sent on or deleted since, or a consumer holds it: `ticketrail lease list` says who",
+            "it was redriven or deleted meanwhile, or a consumer has leased it: see `ticketrail lease list`",
         ),
         "JOB_NOT_FOUND" | "JOB_ENDED" => {
             Some("see the jobs, and what they did: ticketrail dead jobs")
@@ -308,7 +308,7 @@ mod tests {
                 "queue `a; b` not found",
             ),
             (
-                "the deadline passed; whether it was done is not known: repeat it with the same attempt id",
+                "the deadline passed; it may or may not have been done: repeat it with the same attempt id",
                 "the deadline passed",
             ),
             (

@@ -32,7 +32,7 @@ pub(crate) fn parse_time(text: &str) -> Result<Written, String> {
     };
     time.ok_or_else(|| {
         format!(
-            "`{text}` is no time: write 2026-01-31T18:30:00Z, 2026-01-31T18:30 for the clock here, or 18:30 for the next time that it shows so"
+            "`{text}` is not a time: write 2026-01-31T18:30:00Z, 2026-01-31T18:30 in local time, or 18:30 for the next 18:30"
         )
     })
 }

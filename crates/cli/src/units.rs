@@ -12,7 +12,7 @@ const UNITS: [(&str, u64); 5] = [
 
 /// Reads `250ms`, `30s`, `5m`, `12h`, `7d`, and sums such as `1h30m`. A bare number could be any of them.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("`{text}` is no duration: write 250ms, 30s, 5m, 12h, 7d or 1h30m");
+    let wrong = || format!("`{text}` is not a duration: write 250ms, 30s, 5m, 12h, 7d or 1h30m");
     if let Ok(number) = text.parse::<u64>() {
         return match number {
             0 => Ok(Duration::ZERO),
@@ -55,7 +55,7 @@ const SIZES: [(&str, u64); 5] = [
 
 /// Reads `64KiB`, `4MiB`, `1GiB`; a bare number is bytes.
 pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
-    let wrong = || format!("`{text}` is no size: write 65536, 64KiB, 4MiB or 1GiB");
+    let wrong = || format!("`{text}` is not a size: write 65536, 64KiB, 4MiB or 1GiB");
     let digits = text.find(|c: char| !c.is_ascii_digit());
     let (number, unit) = text.split_at(digits.unwrap_or(text.len()));
     let number: u64 = number.parse().map_err(|_| wrong())?;

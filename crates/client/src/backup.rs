@@ -108,7 +108,7 @@ impl Backup {
 }
 
 fn broken(endpoint: &str, what: &str) -> Error {
-    let message = format!("{endpoint} sent no whole copy: {what}");
+    let message = format!("{endpoint} sent an incomplete or damaged backup: {what}");
     Error::new(Code::DataLoss, "CORRUPT", message)
 }
 

@@ -295,7 +295,7 @@ impl Error {
             status.code(),
             &reason,
             format!(
-                "{endpoint} answered without a reason of ours: {}",
+                "{endpoint} answered without a Ticketrail error reason: {}",
                 status.message()
             ),
         );

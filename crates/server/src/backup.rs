@@ -22,7 +22,7 @@ pub enum RestoreError {
     /// The configuration says how to come into another cluster.
     #[error(
         "leave out `{setting}`, or let `ticketrail init` write the settings of one new node: a restored node is the only member of a \
-         new cluster; the others come in through it, with `join` and empty data folders"
+         new cluster; the others join through it, with `join` and empty data folders"
     )]
     Entrance {
         /// Which.

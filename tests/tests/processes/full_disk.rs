@@ -165,7 +165,7 @@ async fn publishes_are_refused(cluster: &Cluster, id: u64) {
 /// Wherever one looks first: which node is short, of what, and what is enough.
 async fn operators_see_why(cluster: &Cluster, full: &[u64]) {
     let short_of = |id: u64| format!("while node {id} is short of disk");
-    let enough = format!("publishes go on from {} MiB", (FLOOR_BYTES >> 20) * 5 / 4);
+    let enough = format!("publishing resumes at {} MiB", (FLOOR_BYTES >> 20) * 5 / 4);
     for look in [&["health"][..], &["cluster", "status"], &["top", "--once"]] {
         // A node that is short itself may hear of another one first.
         until(

@@ -78,7 +78,7 @@ async fn a_look_is_no_delivery(cluster: &Cluster, client: &Client) {
     let others = receive(&cluster.on(1), "looked at", 1).await;
     assert_eq!(others.unwrap(), []);
     let said = viewer.interrupt().await;
-    let told = "20 messages back in `looked at`, not counted";
+    let told = "20 messages released to `looked at`, without using up a delivery";
     assert!(said.contains(told), "{said}");
     let left = cluster.peek_all("looked at").await;
     let is_untouched = |message: &PeekedMessage| {

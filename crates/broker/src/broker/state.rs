@@ -67,8 +67,9 @@ impl Broker {
         let export = timeout_at(deadline, self.replica().export()).await;
         let export = export.unwrap_or_else(|_| Err("it was not ready in time".to_owned()));
         export.map_err(|why| {
-            let message =
-                format!("no copy can be made here now: {why}; try again, or ask another node");
+            let message = format!(
+                "this node cannot make a backup now: {why}; try again, or ask another node"
+            );
             Problem::new(Reason::Overloaded, message).retry_after(EXPORT_AGAIN_AFTER)
         })
     }

@@ -213,7 +213,7 @@ fn advice(cause: Cause, fate: GivenUp) -> &'static str {
              `ticketrail dead` sends them back"
         }
         (Cause::Time | Cause::Capacity, GivenUp::Parked) => {
-            "messages that expired or had no room are parked in their queue, since the dead-letter queue is not there or full: create it, \
+            "messages that expired or overflowed are parked in their queue, since the dead-letter queue is not there or full: create it, \
              or work on what is in it with `ticketrail dead`"
         }
         (Cause::Time, GivenUp::Dropped) => {

@@ -198,7 +198,7 @@ fn unknown() -> Problem {
 pub(crate) fn stopped() -> Problem {
     Problem::new(
         Reason::OutcomeUnknown,
-        "this node is stopping; whether the request was committed is not known; repeat it on another node with the same request id, producer sequence or attempt id",
+        "this node is stopping; the request may or may not have been committed; repeat it on another node with the same request id, producer sequence or attempt id",
     )
     .retry_after(RETRY_AFTER)
 }

@@ -379,8 +379,8 @@ impl Admission {
             false => String::new(),
         };
         let message = format!(
-            "publishes are refused while {place} is short of {what} (`{setting}`){amounts}; settles and deletes \
-             go on and make room; try again after a pause"
+            "publishes are refused while {place} is short of {what} (`{setting}`){amounts}; settling and \
+             deleting still work, and free space; try again after a pause"
         );
         let problem = Problem::new(Reason::Overloaded, message)
             .with("bound", blocked.bound.word())
@@ -399,12 +399,12 @@ impl Admission {
         let mib = |bytes: u64| bytes >> 20;
         match bound {
             Bound::Disk => format!(
-                ": {} MiB are free, and publishes go on from {} MiB",
+                ": {} MiB are free, and publishing resumes at {} MiB",
                 mib(marks.disk_free_bytes),
                 mib(self.disk_free_again(marks.disk_bytes)),
             ),
             Bound::Memory => format!(
-                ": {} MiB are taken, and publishes go on below {} MiB",
+                ": {} MiB are in use, and publishing resumes below {} MiB",
                 mib(marks.memory_bytes),
                 mib(marks.memory.low)
             ),
@@ -470,7 +470,10 @@ mod tests {
         let problem = admission.check_publish().unwrap_err();
         assert_eq!(problem.reason(), Reason::Overloaded);
         assert!(problem.message().contains("disk_free_bytes_min"));
-        assert!(problem.message().contains("go on from"), "{problem}");
+        assert!(
+            problem.message().contains("publishing resumes at"),
+            "{problem}"
+        );
         assert_eq!(admission.refusals().of(Bound::Disk), 4);
         let level = Level {
             used: 1_000,

@@ -160,7 +160,7 @@ fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "so much would change that an answer cannot tell it ({bytes} bytes, {ANSWER_BYTES_MAX} may be), and nothing was done: \
+        "the list of changes is too large for a response ({bytes} bytes, at most {ANSWER_BYTES_MAX}), and nothing was done: \
          make a part of the changes first"
     );
     Err(Problem::new(Reason::TopologyTooLarge, message))

@@ -60,7 +60,7 @@ fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
     match problem.reason() {
         Reason::NoLeader | Reason::OutcomeUnknown => {
             let message =
-                "a part is deleted, and the rest was not in time; repeat this to delete it";
+                "a part is deleted, but time ran out before the rest; repeat this to delete it";
             Problem::new(Reason::OutcomeUnknown, message).retry_after(RETRY_AFTER)
         }
         reason @ (Reason::QueueNotEmpty | Reason::ExchangeInUse | Reason::NamespaceNotEmpty) => {

@@ -125,7 +125,7 @@ fn queue_changes(
         };
         if there.exclusive {
             let must = format!(
-                "another one: `{name}` is a queue that a consumer has for itself, and ends with it"
+                "another one: `{name}` is an exclusive queue, which is deleted when its consumer ends"
             );
             problems.add(Problem::invalid_field(format!("{at}.name"), must));
             continue;

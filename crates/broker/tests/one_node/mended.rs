@@ -158,7 +158,10 @@ async fn a_topology_cannot_declare_the_queue_of_a_consumer() {
     let declared = one_queue("mine", QueueSettings::default());
     let refused = node.broker.apply_topology("", &declared, APPLY, soon());
     let refused = refused.await.unwrap_err();
-    assert!(refused.message().contains("has for itself"), "{refused}");
+    assert!(
+        refused.message().contains("is an exclusive queue"),
+        "{refused}"
+    );
     node.broker.shutdown().await;
 }
 

@@ -56,11 +56,11 @@ impl fmt::Display for Ids {
 
 pub(super) fn parse_ids(text: &str) -> Result<Ids, String> {
     let ids = range(text).filter(|ids| ids.first > 0);
-    ids.ok_or_else(|| format!("`{text}` is no id: write 17, or 20-29 for 20 to 29"))
+    ids.ok_or_else(|| format!("`{text}` is not an id: write 17, or 20-29 for 20 to 29"))
 }
 
 pub(super) fn parse_offsets(text: &str) -> Result<Ids, String> {
-    range(text).ok_or_else(|| format!("`{text}` is no offset: write 17, or 0-9 for 0 to 9"))
+    range(text).ok_or_else(|| format!("`{text}` is not an offset: write 17, or 0-9 for 0 to 9"))
 }
 
 fn range(text: &str) -> Option<Ids> {

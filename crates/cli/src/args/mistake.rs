@@ -34,7 +34,7 @@ const ELSEWHERE: [(&str, &str); 13] = [
     ),
     (
         "--group-key",
-        "order by groups of messages is not in this release",
+        "ordering by message group is not in this release",
     ),
     (
         "--deduplication-id",

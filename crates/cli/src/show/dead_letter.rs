@@ -162,7 +162,7 @@ fn in_words(reason: DeathReason) -> &'static str {
         DeathReason::Rejected => "rejected",
         DeathReason::Expired => "expired",
         DeathReason::MaxDeliveries => "failed too often",
-        DeathReason::MaxLength => "had no room",
+        DeathReason::MaxLength => "overflowed",
     }
 }
 

@@ -64,7 +64,7 @@ fn target(job: &Job) -> Option<String> {
 fn state(job: &Job) -> String {
     match job.waits_for_queue.as_str() {
         full if job.state() == JobState::Running && !full.is_empty() => {
-            format!("waits for room in {}", name(full))
+            format!("waits for full queue {}", name(full))
         }
         _ => state_word(job).to_owned(),
     }
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(row(&job), expected);
         assert_eq!(done(&job), "1,200 dead letters sent back");
         job.waits_for_queue = "jobs".to_owned();
-        assert_eq!(row(&job)[4], "waits for room in jobs");
+        assert_eq!(row(&job)[4], "waits for full queue jobs");
         assert_eq!(json(&job)["waits_for_queue"], "jobs");
         job.state = JobState::Paused.into();
         assert_eq!(row(&job)[4], "paused");

@@ -197,7 +197,7 @@ fn poll(file: &impl AsRawFd, events: libc::c_short, at_most: Duration) -> libc::
 
 /// Whoever reads the output has not taken what it should in time.
 pub(crate) fn too_slow() -> io::Error {
-    let text = "whoever reads the output of this command has taken nothing for too long";
+    let text = "the reader of this command's output has read nothing for too long";
     io::Error::new(io::ErrorKind::TimedOut, text)
 }
 

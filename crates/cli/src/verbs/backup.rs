@@ -25,8 +25,8 @@ use crate::{environment, serve, signals};
 const DRAW_EVERY: Duration = Duration::from_millis(100);
 
 /// What becomes of restored messages, by their state.
-const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight come \
-    again, as after a failed delivery, or are given up, if that was their last one";
+const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight count \
+    as failed: they are delivered again, or given up if that was their last delivery";
 
 pub(super) async fn run(context: &Context, args: Backup) -> Result {
     match (args.verb, args.to) {
@@ -146,7 +146,7 @@ async fn on_disk<T: Send + 'static>(
         true => {
             let needed = show_bytes(total_bytes);
             let why = format!(
-                "{error}; the backup needs about {needed}: make room, or name another disk"
+                "{error}; the backup needs about {needed}: free some space, or name another disk"
             );
             Failure::local(format!("`{}`", to.display()), why)
         }
@@ -158,7 +158,7 @@ async fn on_disk<T: Send + 'static>(
 fn incomplete(failure: Failure, to: &Path) -> Failure {
     let what = match BackupWriter::check_folder(to) {
         Err(BackupError::Leftover | BackupError::NotEmpty { .. }) => format!(
-            "no backup was made, and `{}` is not empty: look at what it holds before you run the same command again",
+            "no backup was made, and `{}` is not empty: look at its contents before you run the same command again",
             to.display()
         ),
         _ => "no backup was made, and nothing of it is left: run the same command again".to_owned(),
@@ -218,7 +218,7 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
     })?;
     let data_dir = restored.data_dir.display();
     let sentence = format!(
-        "`{data_dir}` is node {} of the new cluster {:032x}: {}{}\nstart it with the same settings; others come in with `ticketrail init --join`",
+        "`{data_dir}` is node {} of the new cluster {:032x}: {}{}\nstart it with the same settings; add other nodes with `ticketrail init --join`",
         restored.node,
         restored.cluster_id,
         in_words(&restored.contents),

@@ -85,7 +85,7 @@ async fn look_at_key(context: &Context, options: &BindingOptions) {
             "without --key this takes only messages with an empty key"
         }
         Some(key) if looks_like_pattern(key) => {
-            "* and # are plain letters there, and patterns are for a topic exchange"
+            "* and # are ordinary characters there; patterns need a topic exchange"
         }
         _ => return,
     };

@@ -57,7 +57,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
                 queue.map_or_else(String::new, |queue| format!("queue `{}` of ", name(queue)));
             let namespace = name(&context.global.namespace);
             Err(Failure::Refused(format!(
-                "{}\n  only {place}namespace `{namespace}` was looked at: what waits elsewhere is not cancelled",
+                "{}\n  only {place}namespace `{namespace}` was searched: messages that wait elsewhere are not cancelled",
                 too_late(&missing)
             )))
         }
@@ -130,7 +130,7 @@ fn in_several(copies: &BTreeMap<u64, Vec<String>>, named: usize) -> String {
         format!("\n  `{}`: message{messages} {}", name(queue), listed(ids))
     });
     let mut text =
-        "copies wait in several queues, and all are meant; --queue chooses one".to_owned();
+        "copies wait in several queues, and all are selected; --queue chooses one".to_owned();
     text.extend(lines);
     if named > SOUGHT_MAX {
         let sought = show_count(SOUGHT_MAX as u64);

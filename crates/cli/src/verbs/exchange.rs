@@ -115,9 +115,9 @@ async fn show(context: &Context, name: &str) -> Result {
 async fn update(context: &Context, name: &str, alternate: Option<String>) -> Result {
     let sentence = match &alternate {
         Some(alternate) => {
-            format!("what no binding of `{name}` takes goes to exchange `{alternate}`")
+            format!("messages that match no binding of `{name}` are sent to exchange `{alternate}`")
         }
-        None => format!("what no binding of `{name}` takes goes to nobody"),
+        None => format!("`{name}` has no alternate exchange now"),
     };
     let response = context
         .client

@@ -98,12 +98,12 @@ fn in_words(held: &[Held], others: u64, queue: Option<&str>) -> String {
                 None => "--all".to_owned(),
             };
             format!(
-                "take them back from somebody who will not settle them: ticketrail lease end {} {whose}",
+                "end the leases of a holder that will not settle them: ticketrail lease end {} {whose}",
                 quoted(queue)
             )
         }
         _ => format!(
-            "take back those of one who will not settle them: ticketrail lease end {name} --holder HOLDER"
+            "end the leases of one holder that will not settle them: ticketrail lease end {name} --holder HOLDER"
         ),
     };
     let others = match others {

@@ -48,11 +48,11 @@ pub(super) async fn why(context: &Context, queue: &str) -> Option<String> {
 
 fn reason(queue: &str, target: Option<Target<'_>>, until: Option<&str>) -> String {
     let why = match (target, until) {
-        (None, _) => "it names no place for dead letters".to_owned(),
-        (Some(_), Some(until)) => format!("they go on when {until}"),
+        (None, _) => "it has no dead-letter target".to_owned(),
+        (Some(_), Some(until)) => format!("they move on when {until}"),
         (Some(target), None) => format!("they are on the way to {target}"),
     };
-    format!("what `{queue}` gave up itself is parked: {why}")
+    format!("messages that `{queue}` gave up on are parked in it: {why}")
 }
 
 /// The same in one line for many queues: their names, and how many messages are parked in each.
@@ -83,12 +83,12 @@ mod tests {
     #[test]
     fn what_is_parked_says_what_it_waits_for() {
         let reason = |target, until| reason("jobs", target, until);
-        let text = "what `jobs` gave up itself is parked: it names no place for dead letters";
+        let text = "messages that `jobs` gave up on are parked in it: it has no dead-letter target";
         assert_eq!(reason(None, None), text);
         let late = Some(Target::Queue("late"));
-        let waits = reason(late, Some("`late` has room"));
+        let waits = reason(late, Some("`late` is no longer full"));
         assert!(
-            waits.ends_with("they go on when `late` has room"),
+            waits.ends_with("they move on when `late` is no longer full"),
             "{waits}"
         );
         assert!(reason(late, None).ends_with("on the way to `late`"));

@@ -106,7 +106,7 @@ pub(super) fn acknowledged_text(acknowledged: u64, given_back: u64) -> String {
     );
     match given_back {
         0 => text,
-        _ => format!("{text}, {} given back", show_count(given_back)),
+        _ => format!("{text}, {} released", show_count(given_back)),
     }
 }
 
@@ -234,7 +234,7 @@ fn all_settled(outcomes: &[SettleOutcome]) -> Result {
         return Ok(());
     }
     Err(Failure::Refused(format!(
-        "{lost} of {} could not be settled: the lease was over, and the message may come again",
+        "{lost} of {} could not be settled: the lease had ended, and the message may be delivered again",
         outcomes.len()
     )))
 }
@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn what_was_not_acknowledged_is_told_where_there_is_any() {
         assert_eq!(acknowledged_text(1, 0), "1 message acknowledged");
-        let text = "1,200 messages acknowledged, 3 given back";
+        let text = "1,200 messages acknowledged, 3 released";
         assert_eq!(acknowledged_text(1_200, 3), text);
     }
 

@@ -156,7 +156,7 @@ async fn no_pattern(context: &Context, exchange: &str, key: &str) -> Option<Stri
         looks_like_pattern(pattern) && fitting_key(pattern, key).as_deref() == Some(key)
     })?;
     Some(format!(
-        "`{}` is a direct exchange: * and # of the key `{}` are plain letters there, and patterns are for a topic exchange",
+        "`{}` is a direct exchange: * and # of the key `{}` are ordinary characters there; patterns need a topic exchange",
         show::name(exchange),
         show::name(&pattern)
     ))
@@ -174,7 +174,7 @@ async fn no_alternate(
     let alternate = settings.alternate_exchange;
     (!alternate.is_empty()).then(|| {
         format!(
-            "`{}`, the alternate exchange, gets only what no binding of `{}` takes",
+            "`{}`, the alternate exchange, gets only messages that match no binding of `{}`",
             show::name(&alternate),
             show::name(exchange)
         )
@@ -187,7 +187,7 @@ fn nearest_in_words(nearest: &Binding, meant: Option<&str>) -> String {
         None => String::new(),
     };
     let nearest = binding::text(nearest);
-    format!("what comes nearest is the binding {nearest}{meant}")
+    format!("the closest match is the binding {nearest}{meant}")
 }
 
 /// The key that a pattern takes and that differs least from another one: its own words, and the others where it takes any.
@@ -376,7 +376,7 @@ mod tests {
     #[test]
     fn the_nearest_binding_says_which_key_it_takes() {
         let errors = NewBinding::to_queue("logs", "errors").key("*.error").into();
-        let text = "what comes nearest is the binding from logs to queue errors (*.error): \
+        let text = "the closest match is the binding from logs to queue errors (*.error): \
                     did you mean the key `kern.error`?";
         assert_eq!(nearest_in_words(&errors, Some("kern.error")), text);
     }

@@ -47,7 +47,7 @@ pub(super) async fn obstacle(client: &Client, target: Target<'_>) -> Option<Stri
                 return None;
             }
             let stats = client.queue_stats(name).await.ok()?;
-            is_full(&settings, &stats).then(|| format!("`{name}` has room"))
+            is_full(&settings, &stats).then(|| format!("`{name}` is no longer full"))
         }
         Target::Exchange(name) => match client.get_exchange(name).await {
             Ok(exchange) => {

@@ -217,7 +217,7 @@ fn who_reads_one_message_costs_one(place: &Place) {
 
     let (_, printed, said) = place.shell("$t receive read-once -n 9 --ack --raw | head -1");
     assert_eq!(printed, "2\n");
-    assert_eq!(said, "1 message acknowledged, 8 given back\n");
+    assert_eq!(said, "1 message acknowledged, 8 released\n");
     place.is_untouched("read-once", 48);
 
     let (_, printed, said) = place.shell("$t consume read-once --ack --raw -n 48 | tail -1");
@@ -285,7 +285,7 @@ fn commands_that_write_to_nobody_fail_no_message(place: &Place) {
     let (_, printed, said) = place.shell(&format!("{consume} | head -1"));
     assert_eq!(printed, "1\n");
     assert!(
-        said.starts_with("stopped: whoever read the output"),
+        said.starts_with("stopped: the reader closed the output"),
         "{said}"
     );
     assert_eq!(place.acknowledged("piped"), 1);
@@ -350,7 +350,7 @@ fn a_command_that_hangs_is_ended_with_all_that_it_started(place: &Place) {
     let exec = format!("sleep 1000 & echo $! >{}; wait", text(&started));
     let hangs = ["consume", "hangs", "-n", "1", "--job-timeout", "1s"];
     let (_, said) = place.says(&[&hangs[..], &["--exec", &exec]].concat());
-    let told = "delivery 1: the command did not end within 1s (--job-timeout); given back\n";
+    let told = "delivery 1: the command did not end within 1s (--job-timeout); will be retried\n";
     assert!(said.ends_with(told), "{said}");
     assert!(!is_running(&started));
     let message = &place.dev.json(&["queue", "peek", "hangs"])[0];
@@ -432,7 +432,7 @@ fn the_last_failure_says_where_the_message_is(place: &Place) {
     assert_eq!(told.len(), 2, "{said}");
     assert_eq!(
         (told[0].1, told[1].1),
-        ("given back", "given up: now in `dead`")
+        ("will be retried", "given up: now in `dead`")
     );
     place.queue("hopeless", &["--dead-letter", "dead"], 1);
     let (_, said) = place.says(&["consume", "hopeless", "-n", "1", "--exec", "exit 65"]);

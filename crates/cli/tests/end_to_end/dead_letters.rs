@@ -40,7 +40,7 @@ fn dead_letters_are_listed_and_counted(dev: &Dev) {
     assert!(text.contains(more), "{text}");
     let counted = "3 dead letters in `listed`: 3 rejected in `listed`\n";
     assert!(text.contains(counted), "{text}");
-    let why = "is parked: it names no place for dead letters\n";
+    let why = "is parked: it has no dead-letter target\n";
     assert!(text.contains(why), "{text}");
     let text = says(dev, "--output json dead list listed -n 2");
     assert!(text.ends_with(more), "{text}");
@@ -91,7 +91,7 @@ fn they_are_sent_back_and_taken_back(dev: &Dev) {
     let output = dev.run(&["dead", "undo", &job["job"].to_string()]);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let told = "1 of 2 dead letters taken back to `sent`\n\
-                error: 1 dead letter could not be taken back: taken by somebody since, or gone";
+                error: 1 dead letter could not be taken back: delivered or removed since";
     assert!(text.contains(told), "{text}");
     assert_eq!(output.status.code(), Some(1));
     assert_eq!(bodies(&dev.json(&["dead", "list", "sent"])), ["2"]);
@@ -119,7 +119,9 @@ fn nobody_waits_for_ever_for_a_full_queue(dev: &Dev) {
         (&json!("running"), &json!("full"))
     );
     let id = job["job"].to_string();
-    let why = format!("nothing moved for 2s (--timeout): job {id} waits until `full` has room\n");
+    let why = format!(
+        "nothing moved for 2s (--timeout): job {id} waits until `full` is no longer full\n"
+    );
     assert!(code == 1 && text.contains(&why), "{text}");
     assert!(
         text.contains(&format!("ticketrail dead follow {id}\n")),

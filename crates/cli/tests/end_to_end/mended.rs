@@ -120,7 +120,7 @@ fn who_looks_in_the_wrong_place_is_told_so(dev: &Dev) {
     ]);
     let (_, told) = dev.refused(&["cancel", &later[0]["message_id"].to_string()]);
     assert!(
-        told.contains("only namespace `default` was looked at"),
+        told.contains("only namespace `default` was searched"),
         "{told}"
     );
     let (_, told) = dev.refused(&["dead", "list", "reminders"]);

@@ -26,7 +26,10 @@ fn a_command_that_is_not_there_uses_up_no_delivery(dev: &Dev) {
         "no-such-command",
     ];
     let (code, text) = dev.refused(&consume);
-    assert!(code == 5 && text.contains("not counted"), "{text}");
+    assert!(
+        code == 5 && text.contains("without using up a delivery"),
+        "{text}"
+    );
     let queue = &dev.json(&["queue", "show", "orders"])[0];
     assert_eq!(queue["stats"]["ready"], 1);
     let message = &dev.json(&["queue", "peek", "orders"])[0];

@@ -173,7 +173,7 @@ fn a_look_says_that_there_is_more(dev: &Dev) {
     for format in ["json", "table"] {
         let look = format!("--output {format} queue peek long -n");
         let text = says(dev, &format!("{look} 2"));
-        let more = "there are more: -n shows more at a time, --from 2 goes on behind these\n";
+        let more = "there are more: -n shows more at a time, --from 2 continues after these\n";
         assert!(text.ends_with(more), "{text}");
         let text = says(dev, &format!("{look} 3"));
         assert!(!text.contains("there are more"), "{text}");

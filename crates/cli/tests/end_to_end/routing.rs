@@ -85,7 +85,7 @@ fn a_pattern_wants_a_topic_exchange(dev: &Dev) {
     let (code, explained) = dev.refused(&words("route explain severity kern.error"));
     assert_eq!(code, 1);
     for text in [text, explained] {
-        assert!(text.contains("patterns are for a topic exchange"), "{text}");
+        assert!(text.contains("patterns need a topic exchange"), "{text}");
     }
     dev.ok(&words("exchange delete severity --with-bindings"));
 }

@@ -40,7 +40,7 @@ impl Exceptions {
 }
 
 fn refused(refusal: Option<&v1::Refusal>) -> Error {
-    let unsaid = || Error::invalid("INVALID_FIELD", "the settlement is wrong in itself");
+    let unsaid = || Error::invalid("INVALID_FIELD", "the settlement is invalid");
     refusal.map_or_else(unsaid, Error::from)
 }
 

@@ -11,13 +11,13 @@ const FULL_RETRY: Duration = Duration::from_millis(100);
 pub(super) fn queue_full(queue: &str, never_fits: bool) -> Problem {
     if never_fits {
         let message = format!(
-            "queue `{queue}` never has room for so much at once; publish less at once, or raise its `max_messages` or \
+            "queue `{queue}` is too small for this much at once; publish less at once, or raise its `max_messages` or \
              `max_bytes` with UpdateQueue"
         );
         return Problem::new(Reason::QueueTooSmall, message).with("queue", queue);
     }
     let message = format!(
-        "queue `{queue}` is full, so the message was refused; try again after a pause, when consumers have made room, or raise \
+        "queue `{queue}` is full, so the message was refused; try again after a pause, when consumers have acknowledged some, or raise \
          its `max_messages` or `max_bytes` with UpdateQueue"
     );
     Problem::new(Reason::QueueFull, message)
@@ -33,7 +33,7 @@ pub(super) fn limit_too_low(field: &str, there: u64) -> Problem {
         false => ("messages", "messages"),
     };
     let must = format!(
-        "be at least {there}, since the queue holds so many {what}; lower it when consumers have made room, or remove some first"
+        "be at least {there}, since the queue contains that many {what}; lower it when consumers have acknowledged some, or remove some first"
     );
     Problem::field_must(field, must).with(key, there)
 }

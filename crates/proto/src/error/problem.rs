@@ -177,7 +177,7 @@ impl Problem {
     /// It may or may not be committed.
     #[must_use]
     pub fn outcome_unknown(retry_after: Duration) -> Self {
-        let message = "whether this was committed is not known; \
+        let message = "this may or may not have been committed; \
              repeat it with the same request id, producer sequence or attempt id";
         Self::new(Reason::OutcomeUnknown, message).retry_after(retry_after)
     }

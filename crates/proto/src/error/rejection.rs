@@ -51,7 +51,7 @@ impl From<&Rejection> for Problem {
             }
             Rejection::DeadLetterNotFound => Problem::new(
                 Reason::DeadLetterNotFound,
-                "the dead letter is not there any more, or a consumer holds it; Peek shows those that are there",
+                "the dead letter is not there any more, or a consumer has leased it; Peek shows those that are there",
             ),
             Rejection::JobNotFound { job } => Problem::new(
                 Reason::JobNotFound,
@@ -66,7 +66,7 @@ impl From<&Rejection> for Problem {
             // Only who makes the steps of a job is told so, and looks where it stands.
             Rejection::JobElsewhere => Problem::new(
                 Reason::EtagMismatch,
-                "the job went on, or was stopped, since it was read; read it again",
+                "the job has advanced, or was stopped, since it was read; read it again",
             ),
             Rejection::RevisionMismatch { current } => Problem::new(
                 Reason::EtagMismatch,
@@ -104,7 +104,7 @@ impl From<&Rejection> for Problem {
             Rejection::TooMany { what, limit } => too_many(what, *limit),
             Rejection::BatchRefused => Problem::new(
                 Reason::BatchRefused,
-                "this message was not refused for itself, but another one of its batch was",
+                "this message was not stored, because another message of its batch was refused",
             ),
             Rejection::RequestReused => Problem::new(
                 Reason::RequestIdReused,
@@ -173,7 +173,7 @@ fn node_id_used(node: u64, retired: bool) -> Problem {
         )
     } else {
         format!(
-            "the cluster knows node {node} with another disk, and what it promised was on that one; \
+            "the cluster knows node {node} with another disk, which has its votes and its log; \
              start this one with an empty data folder under a new id with --join, then remove node {node}"
         )
     };
@@ -230,7 +230,7 @@ fn producer_problem(rejection: &Rejection) -> Problem {
         .with("current_epoch", current_epoch),
         Rejection::SequenceReused { sequence } => Problem::new(
             Reason::SequenceReused,
-            format!("sequence {sequence} was stored with another content; never use one twice"),
+            format!("sequence {sequence} was stored with different content; never use a sequence twice"),
         )
         .with("sequence", sequence),
         Rejection::OutOfSequence { expected } => Problem::new(
@@ -245,7 +245,7 @@ fn producer_problem(rejection: &Rejection) -> Problem {
             Reason::ProducerExists,
             format!(
                 "messages up to sequence {last_sequence} were stored under the producer name `{name}`, which was expected to be new; \
-                 go on behind them with another expectation, take another name, or delete this one with DeleteProducer"
+                 continue after them with another expectation, take another name, or delete this one with DeleteProducer"
             ),
         )
         .with("name", name)

@@ -40,7 +40,7 @@ pub(super) fn routing_cycle(through: &[String]) -> Problem {
     let last = names.last().cloned();
     let way: Vec<String> = last.into_iter().chain(names).collect();
     let message = format!(
-        "messages could come back to an exchange ({}); remove one of these steps first",
+        "messages could come back to an exchange ({}); remove one of these hops first",
         way.join(" -> ")
     );
     Problem::new(Reason::RoutingCycle, message).with("through", through.join(","))

@@ -140,7 +140,7 @@ impl<T: Send + 'static> Outbox<T> {
 
 fn cut_off(after: Duration) -> Problem {
     let message = format!(
-        "the stream was cut off: for {} s nothing that was sent on it was read, and nothing was said; open it again",
+        "the stream was cut off: for {} s its client neither read nor sent anything; open it again",
         after.as_secs()
     );
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)

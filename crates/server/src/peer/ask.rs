@@ -184,8 +184,8 @@ impl Peers {
 }
 
 fn unknown() -> Problem {
-    let message = "whether the members were changed is not known; look at them, or ask again: \
-                   what is done already is answered OK";
+    let message = "the members may or may not have been changed; look at them, or ask again: a \
+                   change that is already made is answered OK";
     Problem::new(Reason::OutcomeUnknown, message).retry_after(limits::RETRY_AFTER)
 }
 

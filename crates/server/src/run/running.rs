@@ -97,7 +97,7 @@ impl Running {
         if let Ok(Some(file_system)) = write_in_place(&config.data_dir.join("log")) {
             tracing::warn!(
                 file_system,
-                "this file system copies on write, so that a disk without any room holds this node up, and it does not start before there is some: \
+                "this file system copies on write, so a full disk blocks this node, and it does not start until there is free space: \
                  use ext4, XFS or btrfs, or let no other program fill this disk"
             );
         }

@@ -78,7 +78,7 @@ fn even_number(voters: usize) -> Option<String> {
         more => format!("the loss of {more}"),
     };
     Some(format!(
-        "{voters} voters bear {bears}, no more than {} would; an odd number is better",
+        "{voters} voters tolerate {bears}, no more than {} would; an odd number is better",
         voters - 1
     ))
 }

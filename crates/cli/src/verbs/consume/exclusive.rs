@@ -17,7 +17,7 @@ pub(super) fn watch(
     show::remark(&match context.show.is_json() {
         true => serde_json::json!({ "queue": queue.name(), "exclusive": true }).to_string(),
         false => format!(
-            "queue `{}` created for this consumer; it ends with it, and so do its messages",
+            "queue `{}` created for this consumer; it is deleted with its messages when the consumer ends",
             name(&queue.name())
         ),
     });
@@ -35,7 +35,7 @@ pub(super) fn watch(
 
 pub(super) fn lost(queue: &str) -> Failure {
     Failure::Refused(format!(
-        "queue `{}` has ended with its messages and bindings, as this consumer was away from the cluster for too long\n  \
+        "queue `{}` was deleted with its messages and bindings, because this consumer was disconnected for too long\n  \
          run the same command again, and bind the new queue",
         name(queue)
     ))

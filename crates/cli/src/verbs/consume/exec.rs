@@ -96,10 +96,8 @@ impl<'a> Work<'a> {
         let closed = consumer.close().await;
         let is_unread = |result: &Result| matches!(result, Err(Failure::BrokenPipe));
         if is_unread(&taken) || is_unread(&ended) {
-            let back = "what was not done is back, not counted";
-            remark(&format!(
-                "stopped: whoever read the output has gone; {back}"
-            ));
+            let back = "unfinished messages were released, without using up a delivery";
+            remark(&format!("stopped: the reader closed the output; {back}"));
         }
         taken?;
         ended?;
@@ -242,9 +240,9 @@ impl Worker {
         if let Some(failed) = failed {
             let fate = match is_settled {
                 true => self.fates.given_up(failed).await,
-                false => Some("its lease was over before".to_owned()),
+                false => Some("its lease had already ended".to_owned()),
             };
-            let fate = fate.as_deref().unwrap_or("given back");
+            let fate = fate.as_deref().unwrap_or("will be retried");
             remark(&format!(
                 "message {message_id}, delivery {delivery_count}: the command {ended}; {fate}"
             ));
@@ -267,7 +265,7 @@ impl Worker {
         let (command, id) = (&self.command, delivery.message_id());
         match delivery.release().await {
             Ok(_) => Failure::Local(format!(
-                "`{command}` cannot be run: {why}; message {id} is back in its place, not counted"
+                "`{command}` cannot be run: {why}; message {id} was released, without using up a delivery"
             )),
             Err(error) => error.into(),
         }
@@ -286,8 +284,11 @@ async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<D
     let message_id = delivery.message_id();
     let is_settled = is_settled(delivery.release_after(delay).await?);
     let fate = match is_settled {
-        true => format!("it comes again in {}, not counted", show_duration(delay)),
-        false => "its lease was over before".to_owned(),
+        true => format!(
+            "it is delivered again in {}, without using up a delivery",
+            show_duration(delay)
+        ),
+        false => "its lease had already ended".to_owned(),
     };
     remark(&format!(
         "message {message_id}: the command says not now; {fate}"

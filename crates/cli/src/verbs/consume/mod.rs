@@ -160,7 +160,7 @@ fn all_in_time(lost: u64) -> Result {
     match lost {
         0 => Ok(()),
         lost => Err(Failure::Refused(format!(
-            "{} message{} could not be settled: the lease was over, and they may come again",
+            "{} message{} could not be settled: the lease had ended, and they may be delivered again",
             show_count(lost),
             plural(lost)
         ))),

@@ -77,7 +77,7 @@ impl Pace {
     /// What to say where it slows down.
     pub(super) fn told() -> String {
         format!(
-            "{MESSAGES} messages in a row failed: the next one waits {}, then longer and longer, up to {}, until a command ends well",
+            "{MESSAGES} messages in a row failed: the next one waits {}, then longer and longer, up to {}, until a command succeeds",
             show_duration(WAIT),
             show_duration(WAIT_MAX)
         )

@@ -74,7 +74,7 @@ pub(super) async fn run(
     closed?;
     if look.is_told {
         remark(&format!(
-            "{} message{} back in `{}`, not counted",
+            "{} message{} released to `{}`, without using up a delivery",
             show_count(given_back),
             plural(given_back),
             args.queue
@@ -145,7 +145,7 @@ impl Look<'_> {
             false => format!("{} of {}", show_count(shown), show_count(all)),
         };
         remark(&format!(
-            "{counts} message{} shown, not removed, and held for {} at most; --ack or --exec COMMAND would go on",
+            "{counts} message{} shown, not removed, and leased for {} at most; use --ack or --exec COMMAND to consume",
             plural(all),
             show_duration(self.args.hold)
         ));

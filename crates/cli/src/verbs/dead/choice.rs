@@ -91,7 +91,7 @@ pub(super) async fn named(
             .map(|letter| format!("\n  {}", place(letter)));
         let places: String = places.collect();
         let text = format!(
-            "{count} dead letters have the id {id}, and all are meant; --offset chooses one{places}"
+            "{count} dead letters have the id {id}, and all are selected; --offset chooses one{places}"
         );
         remark(context, &text);
     }

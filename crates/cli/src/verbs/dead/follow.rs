@@ -99,7 +99,8 @@ fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
     let sentence = format!("job {id}: {done}");
     context.show.done(&sentence, &job::json(ended))?;
     if ended.kind() == JobKind::Redrive && ended.moved > 0 && !context.show.is_json() {
-        let text = format!("take back what nobody got yet: ticketrail dead undo {id}");
+        let text =
+            format!("undo it for messages that are not delivered yet: ticketrail dead undo {id}");
         remark(context, &text);
     }
     if ended.state() == JobState::Cancelled {
@@ -118,21 +119,23 @@ fn left(ended: &Job, count: u64) -> String {
     let name = quoted(&ended.queue);
     match ended.kind() {
         JobKind::Undo => {
-            format!("{letters} could not be taken back: taken by somebody since, or gone")
+            format!("{letters} could not be taken back: delivered or removed since")
         }
         JobKind::Delete => format!(
-            "{letters} left in `{}`, as consumers hold them: ticketrail lease list {name}",
+            "{letters} left in `{}`, because consumers have leased them: ticketrail lease list {name}",
             ended.queue
         ),
         JobKind::Redrive | JobKind::Unspecified => {
             let exchange = ended.to.as_ref().map_or("", |to| to.exchange.as_str());
             let (why, first_hint) = match exchange {
                 "" => (
-                    "consumers hold them, or they have nowhere to go".to_owned(),
+                    "consumers have leased them, or they have no target".to_owned(),
                     String::new(),
                 ),
                 exchange => (
-                    format!("exchange `{exchange}` has no queue for them, or consumers hold them"),
+                    format!(
+                        "exchange `{exchange}` has no queue for them, or consumers have leased them"
+                    ),
                     format!(
                         "see what it sends where: ticketrail binding list --exchange {}\n  ",
                         quoted(exchange)
@@ -141,7 +144,7 @@ fn left(ended: &Job, count: u64) -> String {
             };
             format!(
                 "{letters} left in `{}`: {why}\n  {first_hint}\
-                 see who holds them: ticketrail lease list {name}\n  \
+                 see their leases: ticketrail lease list {name}\n  \
                  send them elsewhere: ticketrail dead redrive {name} --to OTHER",
                 ended.queue
             )
@@ -206,9 +209,10 @@ fn waits(job: &Job) -> Option<String> {
             "is paused until: ticketrail dead resume {}",
             job.id
         )),
-        JobState::Running if !job.waits_for_queue.is_empty() => {
-            Some(format!("waits until `{}` has room", job.waits_for_queue))
-        }
+        JobState::Running if !job.waits_for_queue.is_empty() => Some(format!(
+            "waits until `{}` is no longer full",
+            job.waits_for_queue
+        )),
         _ => None,
     }
 }
@@ -228,7 +232,7 @@ mod tests {
         };
         assert_eq!(waits(&job), None);
         job.waits_for_queue = "jobs".to_owned();
-        assert_eq!(waits(&job).unwrap(), "waits until `jobs` has room");
+        assert_eq!(waits(&job).unwrap(), "waits until `jobs` is no longer full");
         job.state = JobState::Paused.into();
         assert!(waits(&job).unwrap().ends_with("ticketrail dead resume 7"));
         job.state = JobState::Done.into();
@@ -237,7 +241,7 @@ mod tests {
 
     #[test]
     fn a_job_that_moves_something_is_not_stuck() {
-        let text = || "waits until `jobs` has room".to_owned();
+        let text = || "waits until `jobs` is no longer full".to_owned();
         let mut first = Wait::new(text(), 7, None);
         // No other look is at this time.
         first.since += Duration::from_secs(60);
@@ -280,6 +284,6 @@ mod tests {
         let why = "in `late`: exchange `failed` has no queue for them, or";
         assert!(text.contains(why), "{text}");
         let text = left(&job(JobKind::Undo), 2);
-        assert!(text.ends_with("taken by somebody since, or gone"), "{text}");
+        assert!(text.ends_with("delivered or removed since"), "{text}");
     }
 }

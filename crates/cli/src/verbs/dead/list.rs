@@ -130,7 +130,7 @@ pub(super) fn tell(context: &Context, queue: &str, summary: &DeadLetterSummary) 
             _ => ("are", "stay"),
         };
         let text = format!(
-            "{} of them {are} held by consumers, and {stay}: ticketrail lease list {}",
+            "{} of them {are} leased by consumers, and {stay}: ticketrail lease list {}",
             show_count(summary.in_flight),
             quoted(queue)
         );
@@ -152,11 +152,11 @@ pub(super) async fn tell_none(context: &Context, queue: &str, filter: &LetterFil
     let settings = found.settings.unwrap_or_default();
     let elsewhere = match Target::of(&settings) {
         Some(Target::Queue(target)) if target != queue => format!(
-            "; its own go to `{target}`: ticketrail dead list {}",
+            "; it sends its dead letters to `{target}`: ticketrail dead list {}",
             quoted(target)
         ),
         Some(Target::Exchange(exchange)) => format!(
-            "; its own go to exchange `{exchange}`: ticketrail binding list --exchange {}",
+            "; it sends its dead letters to exchange `{exchange}`: ticketrail binding list --exchange {}",
             quoted(exchange)
         ),
         _ => String::new(),

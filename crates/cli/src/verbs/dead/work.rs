@@ -149,7 +149,7 @@ pub(super) async fn delete(
 pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
     let redrive = context.client.job(job_id).await?;
     let never = match redrive.kind() {
-        JobKind::Delete => "deleted dead letters, and nothing brings them back",
+        JobKind::Delete => "deleted dead letters, which cannot be undone",
         JobKind::Undo => "took dead letters back: redrive them again",
         JobKind::Redrive | JobKind::Unspecified => "",
     };

@@ -63,7 +63,7 @@ impl Cluster {
             .collect();
         format!(
             "\
-# Members to come in through, for the very first start; later the cluster is known.
+# Members to join through, for the very first start; later the cluster is known.
 join = {}
 ",
             quoted_in_toml(&through.join(","))

@@ -128,7 +128,7 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
     let count = endpoints.len();
     if count.is_multiple_of(2) {
         show::remark(&format!(
-            "warning: {count} nodes bear no more losses than {}; an odd number is better",
+            "warning: {count} nodes tolerate no more losses than {}; an odd number is better",
             count - 1
         ));
     }
@@ -179,7 +179,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
     let usage = |text: String| Failure::Usage(format!("--nodes: {text}"));
     if args.nodes.len() > NODES_MAX {
         return Err(usage(format!(
-            "{} are too many to begin with: name up to {NODES_MAX}, and let others come in by `ticketrail serve --join`",
+            "{} are too many to begin with: name up to {NODES_MAX}, and add the others with `ticketrail serve --join`",
             args.nodes.len()
         )));
     }
@@ -265,7 +265,7 @@ listen = {listen}
 # Where the other nodes are served. Keep it away from clients: peers are trusted.
 peer_listen = {peers}
 
-# Folder of everything that this node keeps. Keep it out of automatic snapshots (btrfs): they take room, and are no backup.
+# Folder of everything that this node keeps. Keep it out of automatic snapshots (btrfs): they take space, and are no backup.
 # The package's service can write only to /var/lib/ticketrail; another folder needs the drop-in that `ticketrail init --data-dir` prints.
 data_dir = {data_dir}
 

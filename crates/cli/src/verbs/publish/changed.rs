@@ -36,7 +36,7 @@ impl Before<'_> {
                 .hint(format!("it is now: {now}"))
                 .hint(BELONGS)
                 .hint(self.way(
-                    "if it is a correction of the stored message, publish it and go on behind it",
+                    "if it is a correction of the stored message, publish it and continue after it",
                     again(&[], &correct),
                 ))
                 .hint(self.under_another_name(changed));
@@ -57,7 +57,7 @@ impl Before<'_> {
                 "{stays} is not removed: a consumer gets it, or has got it"
             ))
             .hint(self.way(
-                "publish it whole, and go on behind it",
+                "publish it whole, and continue after it",
                 again(&[], &correct),
             ));
         // A lone message may begin as another one does by chance.

@@ -90,7 +90,9 @@ pub(super) fn left_out(args: &Publish, place: Place) -> String {
 
 /// How to publish the rest of an input, of which so many messages are stored.
 fn go_on(stored: u64) -> String {
-    format!("what is before it is stored: to go on, run the same command with --skip {stored}")
+    format!(
+        "the messages before it are stored: to continue, run the same command with --skip {stored}"
+    )
 }
 
 /// How far it was when the signal came, and how to go on.
@@ -101,12 +103,12 @@ pub(super) fn stopped(args: &Publish, by: SignalKind, tally: &Tally) -> Failure 
     };
     let unsure = match tally.unconfirmed {
         0 => String::new(),
-        count => format!("; {} more may be stored or not", show_count(count)),
+        count => format!("; {} more may or may not be stored", show_count(count)),
     };
     let go_on = match (&args.idempotent, tally.last) {
         (Some(_), _) => "run the same command again to go on: nothing is stored twice".to_owned(),
         (None, Some(last)) => format!(
-            "to go on behind that, run the same command with --skip {}; {SAFE_WITH_NAME}",
+            "to continue after that, run the same command with --skip {}; {SAFE_WITH_NAME}",
             last.number
         ),
         (None, None) => SAFE_WITH_NAME.to_owned(),

@@ -84,7 +84,7 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
     let answer = tokio::select! {
         answer = context.client.publish([publication(args, body)]) => answer,
         by = signals::stop_signal() => {
-            let unsure = "stopped; the message may be stored or not: look before you publish it again";
+            let unsure = "stopped; the message may or may not be stored: look before you publish it again";
             let text = format!("{unsure}\n  {SAFE_WITH_NAME}");
             return Err(Failure::Stopped { by, text });
         }

@@ -91,7 +91,7 @@ pub(in crate::verbs) async fn look_at_declared(context: &Context, topology: &Top
     }
     if odd.len() > TOLD_MAX {
         let more = show_count((odd.len() - TOLD_MAX) as u64);
-        show::remark(&format!("the same is so of {more} more"));
+        show::remark(&format!("the same applies to {more} more"));
     }
 }
 
@@ -136,7 +136,7 @@ fn is_exchange(queue: &str, target: &str) -> String {
 /// `names`: those of all queues.
 fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>) -> String {
     if target == queue {
-        return format!("what `{queue}` gives up on comes back to `{queue}`, again and again");
+        return format!("messages that `{queue}` gives up on return to `{queue}`, again and again");
     }
     let nearest = nearest_name(target, names.filter(|name| *name != queue));
     let meant = nearest.map(|name| format!(" (did you mean `{}`?)", show::name(name)));

@@ -289,7 +289,7 @@ pub(super) async fn is_paused(context: &Context, name: &str) -> bool {
 /// Says so, and what to do.
 pub(super) fn paused(name: &str) -> String {
     let resume = format!("ticketrail queue resume {}", quoted(name));
-    format!("queue `{name}` is paused and grants no messages until: {resume}")
+    format!("queue `{name}` is paused and delivers no messages until: {resume}")
 }
 
 async fn pause(context: &Context, name: String) -> Result {
@@ -302,7 +302,7 @@ async fn pause(context: &Context, name: String) -> Result {
 
 async fn resume(context: &Context, name: String) -> Result {
     context.client.resume_queue(&name).await?;
-    let sentence = format!("queue `{name}` grants messages again");
+    let sentence = format!("queue `{name}` delivers messages again");
     Ok(context
         .show
         .done(&sentence, &json!({ "queue": name, "paused": false }))?)

@@ -50,7 +50,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
     }
     if is_any(context, rest).await {
         show::remark(&format!(
-            "there are more: -n shows more at a time, --from {next_offset} goes on behind these"
+            "there are more: -n shows more at a time, --from {next_offset} continues after these"
         ));
     }
     Ok(())

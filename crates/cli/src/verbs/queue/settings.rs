@@ -155,7 +155,7 @@ fn said(options: &QueueOptions) -> Result<Said> {
     Ok(match (options.backoff.backoff, retry.retry_backoff) {
         (Some(base), _) => Said::All(of_release_0_1(base, &options.backoff)),
         (None, Some(Wait::Never)) if has_more => {
-            let text = "--retry-backoff none leaves no room for other parts of it";
+            let text = "--retry-backoff none cannot be combined with other backoff options";
             return Err(Failure::Usage(text.to_owned()));
         }
         (None, Some(Wait::Never)) => Said::All(no_wait()),

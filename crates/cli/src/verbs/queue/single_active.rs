@@ -26,7 +26,7 @@ pub(in crate::verbs) async fn tell_blocked(context: &Context, queue: &Queue) {
         None => format!("ticketrail lease end {name} --all"),
     };
     let text = format!(
-        "`{}` has a single active consumer, which gets nothing while a receive holds {} message{}, for up to {}; if nobody works on that: {end}",
+        "`{}` has a single active consumer, which gets nothing while a receive has leased {} message{}, for up to {}; if nobody works on that: {end}",
         queue.name,
         show_count(holder.messages),
         plural(holder.messages),

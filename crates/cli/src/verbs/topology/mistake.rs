@@ -81,7 +81,7 @@ fn unquoted(written: &str, wrong: &str) -> Option<String> {
     let (_, rest) = name.split_once('.')?;
     rest.split('.')
         .any(|part| part.trim() == wrong)
-        .then(|| format!("a name with points stands in quotes: [{group}.\"{name}\"]"))
+        .then(|| format!("a name with dots needs quotes: [{group}.\"{name}\"]"))
 }
 
 fn other(message: &str) -> String {

@@ -23,7 +23,7 @@ use crate::verbs::{exchange, queue};
 
 const TARGET_MUST: &str = "this must be the name of a queue in quotes, or { exchange = \"NAME\", routing_key = \"KEY\" }, where the key may \
                            be left out";
-const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with points: { team = \"billing\", \"app.tier\" = \"1\" }";
+const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
 
 /// What a file declares, and where.
 #[derive(Debug)]
@@ -301,7 +301,7 @@ impl WrittenQueue {
         };
         // All that can be wrong with them together.
         queue::declared(&options).map_err(|_| {
-            "`retry_backoff = \"none\"` leaves no room for other parts of it".to_owned()
+            "`retry_backoff = \"none\"` cannot be combined with other backoff settings".to_owned()
         })
     }
 }

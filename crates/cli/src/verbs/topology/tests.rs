@@ -265,7 +265,7 @@ fn a_mistake_is_told_with_its_line_and_the_way_out() {
         ),
         (
             "[queues.a]\n[queues.orders.dead] # old",
-            "line 2: a name with points stands in quotes: [queues.\"orders.dead\"]",
+            "line 2: a name with dots needs quotes: [queues.\"orders.dead\"]",
         ),
         (
             "[queues.a]\nlease = 30",
@@ -285,7 +285,7 @@ fn a_mistake_is_told_with_its_line_and_the_way_out() {
         ),
         (
             "[queues.a]\n\nretry_backoff = \"none\"\nretry_backoff_max = \"1m\"",
-            "line 1: `retry_backoff = \"none\"` leaves no room",
+            "line 1: `retry_backoff = \"none\"` cannot be combined",
         ),
         ("[exchanges.logs]", "line 1: `type` is missing here"),
         (

@@ -154,7 +154,7 @@ impl Driver {
 /// A node of release 0.1.0 does not look at the wish, and gave out messages of a queue that others consume, too.
 fn knows_no_exclusive(pick: &Pick) -> Error {
     let message = format!(
-        "{} is of a release that has no queues for one consumer; upgrade it",
+        "{} runs a release without exclusive queues; upgrade it",
         pick.endpoint
     );
     Error::new(Code::Unimplemented, Reason::NotYet.as_str(), message)

@@ -225,7 +225,7 @@ impl Node {
 pub(crate) fn deadline_passed() -> Problem {
     Problem::new(
         Reason::DeadlinePassed,
-        "the deadline passed; whether it was done is not known: repeat it with the same request id, \
+        "the deadline passed; it may or may not have been done: repeat it with the same request id, \
          producer sequence or attempt id, and more time",
     )
 }

@@ -160,8 +160,8 @@ async fn blocking<T: Send + 'static>(
 }
 
 fn too_slow() -> Problem {
-    let message = "the backup was read so slowly that what it refers to is not kept any more; take it again over a faster \
-         way, while less is written, or with a larger `snapshots.hold_bytes_max`";
+    let message = "the backup was read so slowly that the node no longer keeps its data; take it again over a faster \
+         connection, while less is written, or with a larger `snapshots.hold_bytes_max`";
     Problem::new(Reason::BackupTooSlow, message)
 }
 

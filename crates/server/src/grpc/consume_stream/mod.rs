@@ -357,8 +357,8 @@ impl Session {
             ),
             ConsumerEnd::CutOff => Problem::new(
                 Reason::OutcomeUnknown,
-                "the stream was cut off: its deliveries were not read in time, or the cluster took \
-                 this node for lost; open it again with the session id",
+                "the stream was cut off: its deliveries were not read in time, or the cluster \
+                 considered this node lost; open it again with the session id",
             )
             .retry_after(limits::RETRY_AFTER),
             ConsumerEnd::Failed(problem) => problem,

@@ -69,7 +69,7 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
     // Before they are copied: they may be many times what an answer holds.
     let bytes: usize = declared.labels.values().map(Labels::bytes).sum();
     if bytes > max {
-        let what = format!("{bytes} bytes of labels, {max} may be");
+        let what = format!("{bytes} bytes of labels, at most {max}");
         return Err(Problem::topology_too_large(&what));
     }
     let labels = |subject: Subject| {
@@ -105,7 +105,7 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
     };
     let bytes = wire.encoded_len();
     if bytes > max {
-        let what = format!("{bytes} bytes of queues, exchanges and bindings, {max} may be");
+        let what = format!("{bytes} bytes of queues, exchanges and bindings, at most {max}");
         return Err(Problem::topology_too_large(&what));
     }
     Ok(wire)
