@@ -28,7 +28,7 @@ mod tests {
             ("ticketrail.1", "subcommand"),
             ("ticketrail-publish.1", "idempotent"),
             ("ticketrail-queue-create.1", "dead\\-letter"),
-            ("ticketrail-producer-delete.1", "forget names"),
+            ("ticketrail-producer-delete.1", "delete producer names"),
             ("ticketrail-topology-apply.1", "[[bindings]]"),
             ("ticketrail-bench-e2e.1", "producers"),
         ] {

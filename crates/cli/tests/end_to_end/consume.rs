@@ -193,7 +193,10 @@ fn a_look_gives_back_what_it_showed(place: &Place) {
     let (_, seen, _) = place.shell(&line);
     let expected = "\n9\r\n10\r\n10 of 25 messages shown, not removed";
     assert!(seen.contains(expected), "{seen}");
-    assert!(seen.contains("10 messages back in `looked-at`"), "{seen}");
+    assert!(
+        seen.contains("10 messages released to `looked-at`"),
+        "{seen}"
+    );
     place.is_untouched("looked-at", 25);
 
     // Where there is no terminal, somebody may want all of it.

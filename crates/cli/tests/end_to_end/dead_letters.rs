@@ -40,7 +40,7 @@ fn dead_letters_are_listed_and_counted(dev: &Dev) {
     assert!(text.contains(more), "{text}");
     let counted = "3 dead letters in `listed`: 3 rejected in `listed`\n";
     assert!(text.contains(counted), "{text}");
-    let why = "is parked: it has no dead-letter target\n";
+    let why = "are parked in it: it has no dead-letter target\n";
     assert!(text.contains(why), "{text}");
     let text = says(dev, "--output json dead list listed -n 2");
     assert!(text.ends_with(more), "{text}");

@@ -77,8 +77,8 @@ mod tests {
     #[test]
     fn a_limit_below_what_is_there_says_how_much_that_is() {
         for (field, there, expected) in [
-            ("settings.max_messages", 7, "so many messages;"),
-            ("settings.max_bytes", 9_000, "so many bytes of messages;"),
+            ("settings.max_messages", 7, "that many messages;"),
+            ("settings.max_bytes", 9_000, "that many bytes of messages;"),
         ] {
             let status: Status = Problem::from(&Rejection::LimitTooLow { field, there }).into();
             assert_eq!(status.code(), Code::InvalidArgument);
