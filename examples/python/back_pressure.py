@@ -1,4 +1,4 @@
-"""A producer waits while its queue is full, and goes on when there is room: python back_pressure.py"""
+"""A producer waits while its queue is full, and goes on when it takes messages again: python back_pressure.py"""
 
 import threading
 import time
@@ -35,7 +35,7 @@ def work():
         done += len(items)
 
 
-def has_room_for(items):
+def has_capacity_for(items):
     """Publishes them, all or none."""
     try:
         publisher.Publish(publishing.PublishRequest(items=items), timeout=30)
@@ -53,7 +53,7 @@ for first in range(0, PICTURES, 10):
         publishing.PublishItem(routing_key="pictures", message=messages.Message(body=f"picture {n}".encode()))
         for n in range(first, first + 10)
     ]
-    while not has_room_for(items):
+    while not has_capacity_for(items):
         if not (worker and worker.is_alive()):
             print(f"full after {first} pictures; now a worker begins", flush=True)
             worker = threading.Thread(target=work)

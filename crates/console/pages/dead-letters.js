@@ -27,7 +27,7 @@ export function deadLettersPage() {
       : h("li", { class: "well" }, live.connected ? "There are none: nothing was given up." : "…"));
   };
   const element = h("section", {}, h("h1", {}, "Dead letters"),
-    h("p", {}, "Messages that a queue gave up: they failed too often, were rejected, expired, or had no room. They wait here until somebody sends them back or deletes them."), list);
+    h("p", {}, "Messages that a queue gave up: they failed too often, were rejected, expired, or were over its limit. They wait here until somebody sends them back or deletes them."), list);
   return { title: "Dead letters", element, close: watch(show) };
 }
 
@@ -184,7 +184,7 @@ function jobItem(namespace, job, undone, again) {
     await again();
   });
   const done = { redrive: "sent back", delete: "deleted", undo: "taken back" }[/** @type {"redrive"} */ (job.kind)] ?? "done";
-  const state = job.waits_for_queue ? `waits for room in ${job.waits_for_queue}` : job.state;
+  const state = job.waits_for_queue ? `waits because ${job.waits_for_queue} is full` : job.state;
   const buttons = job.state === "running" ? [change("pause", "Pause"), change("cancel", "Cancel")]
     : job.state === "paused" ? [change("resume", "Resume"), change("cancel", "Cancel")] : [];
   if (job.kind === "redrive" && job.moved > 0 && !undone) buttons.push(change("undo", "Undo"));

@@ -71,7 +71,7 @@ const REASONS = {
   rejected: "rejected by a consumer",
   expired: "expired",
   max_deliveries: "failed as often as its queue allows",
-  max_length: "no room in the queue",
+  max_length: "the queue was full",
 };
 
 /** Why a queue gave a message up. @param {string | null | undefined} reason */

@@ -193,14 +193,14 @@ impl Checkpointer {
         }
         match self.try_once(last) {
             Ok(()) if self.no_space_until.is_some() && self.drained.is_none() => {
-                tracing::info!("checkpoints have room again");
+                tracing::info!("checkpoints have space again");
                 self.no_space_until = None;
                 self.shared.disk_space.set_waits(false);
             }
             Ok(()) => {}
             Err(WriteError::NoSpace(reason)) => {
                 if self.no_space_until.is_none() {
-                    tracing::warn!(reason, "no room for a checkpoint; it is tried again");
+                    tracing::warn!(reason, "no space for a checkpoint; it is tried again");
                 }
                 let times = 1 << self.stores_given_up.saturating_sub(1).min(DOUBLINGS_MAX);
                 self.no_space_until = Some((self.shared.now)() + disk_space::AGAIN_AFTER * times);
@@ -334,7 +334,7 @@ impl Checkpointer {
         let mut store = match self.opener.open() {
             // Mostly it is locked by the one that failed, which never closes. Snapshot file and log have all that it holds.
             Err(error) if !is_shortage(&error) => {
-                tracing::warn!(%error, "the store that found no room is given up for a new one");
+                tracing::warn!(%error, "the store that found no space is given up for a new one");
                 self.opener.discard()?;
                 self.stores_given_up += 1;
                 self.opener.open()?

@@ -222,13 +222,13 @@ async fn checkpoint_waits(cluster: &Cluster, sets: &mut Sets, id: u64) {
     let waiting = || {
         cluster
             .log_text(id)
-            .matches("no room for a checkpoint")
+            .matches("no space for a checkpoint")
             .count()
     };
     let again = || {
         cluster
             .log_text(id)
-            .matches("checkpoints have room again")
+            .matches("checkpoints have space again")
             .count()
     };
     until("a checkpoint to wait for space", secs(20), async || {

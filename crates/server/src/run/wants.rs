@@ -37,10 +37,10 @@ fn tell(before: &LogWants, now: &LogWants) {
     let is_new = now.times_shared > before.times_shared;
     if is_new {
         tracing::warn!(
-            "a snapshot or a copy shares the room that the log has written ahead: it is taken anew, as far as the disk has room"
+            "a snapshot or a copy shares the space that the log has written ahead: it is taken anew, as far as the disk has space"
         );
     }
     if now.shared_bytes == 0 && (is_new || before.shared_bytes > 0) {
-        tracing::info!("the log has its own room again");
+        tracing::info!("the log has its own space again");
     }
 }

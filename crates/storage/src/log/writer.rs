@@ -294,7 +294,7 @@ impl LogWriter {
         let active = self
             .active
             .as_mut()
-            .expect("make_room leaves an active segment");
+            .expect("make_space leaves an active segment");
         active.footer.entry(&entry);
         settled.changes.push(TableChange::Entry {
             index: entry.index,
@@ -318,7 +318,7 @@ impl LogWriter {
         let active = self
             .active
             .as_mut()
-            .expect("make_room leaves an active segment");
+            .expect("make_space leaves an active segment");
         active.footer.truncate(from);
         settled.changes.push(TableChange::Truncate { from });
         if self.standing.purged.is_none()

@@ -59,7 +59,7 @@ async fn shared_by(kind: FileSystem, copy: &str) {
 
     // It has a moment with space: then a full disk stops nothing but publishes.
     cluster.disk(1).relieve().unwrap();
-    cluster.says(1, "the log has its own room again").await;
+    cluster.says(1, "the log has its own space again").await;
     for _ in 0..10 {
         cluster.disk(1).leave(0).unwrap();
         acknowledge_some(&cluster, &mut sets, 1).await;
@@ -100,7 +100,7 @@ async fn a_disk_that_was_full_during_a_checkpoint_is_no_broken_one() {
         cluster.says(1, "No space left").await;
         disk.relieve().unwrap();
         fill(&cluster, &mut sets, "meanwhile").await;
-        cluster.says(1, "checkpoints have room again").await;
+        cluster.says(1, "checkpoints have space again").await;
     };
     let second = ["backup", "--to", &backup("second")];
     tokio::join!(cluster.ticketrail(&second), relieved);
