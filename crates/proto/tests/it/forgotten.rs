@@ -1,7 +1,7 @@
 //! The samples, and so the fixtures, have each setting of a queue.
 
 use prost::Message;
-use ticketrail_core::Command;
+use ticketrail_core::{Command, Row};
 use ticketrail_proto::checklist::{fields, none_forgotten};
 use ticketrail_proto::store;
 
@@ -45,6 +45,11 @@ fn the_samples_have_each_setting() {
                 changed.push(store::QueueChanges::from(&c.changes).encode_to_vec())
             }
             _ => {}
+        }
+    }
+    for (_, _, row) in samples::rows() {
+        if let Row::Queue(queue) = row {
+            created.push(store::QueueSettings::from(&queue.settings).encode_to_vec());
         }
     }
     none_forgotten(
