@@ -47,7 +47,7 @@ def main(queue_name):
             consume(consumer, open_frame)
         except grpc.RpcError as error:
             if error.code() == grpc.StatusCode.NOT_FOUND and open_frame.session_id:
-                open_frame.session_id = b""  # away for too long: what was leased comes again by itself
+                open_frame.session_id = b""  # away for too long: what was leased is delivered again by itself
             elif error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.ABORTED):
                 raise
             print("the stream broke; once more:", error.details(), file=sys.stderr)

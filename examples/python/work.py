@@ -1,7 +1,7 @@
 """Takes messages and acknowledges them, the simplest way: python work.py QUEUE
 
 A lease is an answer of Receive and its receipt settles it, on any node. What is not settled before its
-lease ends comes again, so the work must bear being done twice; slow work should take one message at a
+lease ends is delivered again, so the work must be idempotent; slow work should take one message at a
 time, since the leases of an answer all begin with it. Ends with Ctrl-C.
 """
 
@@ -41,7 +41,7 @@ def main(queue):
         ]
         answer = consumer.Settle(consuming.SettleRequest(queue=queue, items=items), timeout=30)
         for delivery, result in zip(deliveries, answer.results):
-            fate = "acknowledged" if result.outcome in DONE else "comes again:"
+            fate = "acknowledged" if result.outcome in DONE else "will be retried:"
             print(fate, delivery.message.body.decode(errors="replace"), flush=True)
 
 

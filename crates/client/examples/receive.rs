@@ -1,7 +1,7 @@
 //! Takes messages and acknowledges them call by call, the simplest way: `receive QUEUE`; Ctrl-C ends it.
 //!
 //! A lease is an answer of `receive`, and its receipt settles it, on any node, also from another process. What is not
-//! settled before its lease ends comes again, so the work must bear being done twice; slow work should take one message at a
+//! settled before its lease ends is delivered again, so the work must be idempotent; slow work should take one message at a
 //! time, since the leases of an answer all begin with it.
 //!
 //! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says. The queue must exist.
@@ -36,7 +36,7 @@ async fn main() -> anyhow::Result<()> {
         for (delivery, outcome) in deliveries.iter().zip(outcomes) {
             let fate = match outcome {
                 SettleOutcome::Ok | SettleOutcome::AlreadySettled => "acknowledged",
-                _ => "comes again:",
+                _ => "will be retried:",
             };
             println!("{fate} {}", text(delivery.body()));
         }

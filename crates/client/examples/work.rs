@@ -41,7 +41,7 @@ async fn main() -> anyhow::Result<()> {
     };
     let summary = worker.run_until(stop).await?;
     println!(
-        "acknowledged {}, given back {}, rejected {}, lost {}; not begun {}",
+        "acknowledged {}, to be retried {}, rejected {}, lost {}; not begun {}",
         summary.acknowledged, summary.nacked, summary.rejected, summary.lost, summary.released
     );
     Ok(())

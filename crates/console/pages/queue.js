@@ -139,7 +139,7 @@ function waysHere(found) {
     h("p", {}, "Messages come from:"),
     h("ul", {}, h("li", {}, "whoever publishes to its name"), found.bindings.map(taken),
       more > 0 ? h("li", {}, `${count(more)} more bindings`) : null, from.map((queue) => h("li", {}, "dead letters of ", link(queue.name)))),
-    h("p", {}, "What it gives up ", target ? ["goes to ", target.exchange ? `the exchange ${target.exchange}` : link(target.routing_key)] : "stays here, parked", "."),
+    h("p", {}, "Messages that it gives up ", target ? ["move to ", target.exchange ? `the exchange ${target.exchange}` : link(target.routing_key)] : "are parked after too many failures, and dropped when they expire. Rejected ones are dropped unless the settings say park", "."),
   ];
 }
 

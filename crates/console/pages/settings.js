@@ -15,7 +15,7 @@ const WORDS = {
 const SETTINGS = [
   { name: "lease_seconds", label: "Lease, in seconds", kind: "seconds", hint: "how long a consumer may stay silent about a message" },
   { name: "max_deliveries", label: "Deliveries until it is given up", kind: "number", hint: "0 is never; empty: 10 with a dead-letter queue, else never" },
-  { name: "dead_letter", label: "Dead-letter queue", kind: "queue", hint: "empty: what is given up stays here, parked" },
+  { name: "dead_letter", label: "Dead-letter queue", kind: "queue", hint: "empty: parked after too many failures; dropped when expired, and by default when rejected" },
   { name: "on_reject", label: "What a consumer rejects without one", kind: ["drop", "park"] },
   { name: "message_ttl_seconds", label: "Messages expire after, in seconds", kind: "seconds", hint: "empty: never" },
   { name: "max_messages", label: "Most messages", kind: "number", hint: "empty: any number" },

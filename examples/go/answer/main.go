@@ -38,7 +38,7 @@ func main() {
 			Items: []*ticketrail.PublishItem{answer}, RequestId: connect.NewID(),
 		})
 		if err != nil && status.Code(err) != codes.FailedPrecondition { // who asked is gone, and the queue too
-			log.Printf("message %d comes again: %v", question.MessageId, err)
+			log.Printf("message %d will be retried: %v", question.MessageId, err)
 			return ticketrail.SettleKind_SETTLE_KIND_NACK
 		}
 		return ticketrail.SettleKind_SETTLE_KIND_ACK

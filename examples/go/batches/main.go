@@ -1,6 +1,6 @@
 // Puts messages into a database, many in one transaction: batches QUEUE DATABASE
 //
-// They are acknowledged after the commit. What was committed and not acknowledged, because something died in between, comes again and
+// They are acknowledged after the commit. What was committed and not acknowledged, because something died in between, is delivered again and
 // finds its row there, by connect.Key. A message whose row the database refuses is set aside.
 package main
 

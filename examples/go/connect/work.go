@@ -27,7 +27,7 @@ type job struct {
 type worker struct {
 	open        *ticketrail.ConsumeOpen
 	handle      func(*ticketrail.Delivery) ticketrail.SettleKind
-	jobs        map[string]*job // by Key: what comes again meanwhile is not worked on twice
+	jobs        map[string]*job // by Key: what is delivered again meanwhile is not worked on twice
 	ended       chan job
 	interrupted <-chan struct{}
 }
@@ -54,7 +54,7 @@ func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketr
 		case err == io.EOF:
 			return
 		case code == codes.NotFound && open.SessionId != nil:
-			open.SessionId = nil // away for too long: what we held comes again by itself
+			open.SessionId = nil // away for too long: what we held is delivered again by itself
 		case code != codes.Unavailable && code != codes.ResourceExhausted && code != codes.Aborted:
 			log.Fatal(err)
 		}
@@ -75,7 +75,7 @@ func Within(longest time.Duration, handle func(context.Context, *ticketrail.Deli
 		case kind := <-result:
 			return kind
 		case <-ctx.Done():
-			log.Printf("message %d comes again: its handler still runs after %v", delivery.MessageId, longest)
+			log.Printf("message %d will be retried: its handler still runs after %v", delivery.MessageId, longest)
 			return ticketrail.SettleKind_SETTLE_KIND_NACK
 		}
 	}

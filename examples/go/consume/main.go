@@ -33,7 +33,7 @@ func main() {
 		case err == nil:
 			continue // the node stops; the leases go along to the next
 		case status.Code(err) == codes.NotFound && len(open.SessionId) > 0:
-			open.SessionId = nil // away for too long: what was leased comes again by itself
+			open.SessionId = nil // away for too long: what was leased is delivered again by itself
 		case status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
 			log.Fatal(err)
 		}

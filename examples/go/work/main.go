@@ -1,7 +1,7 @@
 // Takes messages and acknowledges them, the simplest way: work QUEUE
 //
 // A lease is an answer of Receive and its receipt settles it, on any node. What is not settled before its
-// lease ends comes again, so the work must bear being done twice; slow work should take one message at a
+// lease ends is delivered again, so the work must be idempotent; slow work should take one message at a
 // time, since the leases of an answer all begin with it. Ends with Ctrl-C.
 package main
 
@@ -53,7 +53,7 @@ func main() {
 			case ticketrail.SettleOutcome_SETTLE_OUTCOME_OK, ticketrail.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED:
 				fmt.Printf("acknowledged %s\n", body)
 			default:
-				fmt.Printf("comes again: %s\n", body)
+				fmt.Printf("will be retried: %s\n", body)
 			}
 		}
 	}

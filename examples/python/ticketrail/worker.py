@@ -31,7 +31,7 @@ class Reject(Exception):
 
 
 class NotNow(Exception):
-    """Raised by a handler: the message comes again after so many seconds, a year at most, and that is no failure."""
+    """Raised by a handler: the message is delivered again after so many seconds, a year at most, and that is no failure."""
 
     def __init__(self, seconds: float = 0) -> None:
         super().__init__(f"again in {seconds} s")
@@ -43,7 +43,7 @@ def work(
 ) -> None:
     """Calls the handler with each message, in up to 1,000 threads, until Ctrl-C or SIGTERM; then finishes what runs.
 
-    When the handler returns, however late, the message is done. When it raises, the message comes again, or see
+    When the handler returns, however late, the message is done. When it raises, the message is delivered again, or see
     `Reject` and `NotNow`. Only the main thread can call this.
 
     A handler that hangs keeps its message for ever, unless `job_timeout` gives it so many seconds. Then the message
@@ -164,7 +164,7 @@ class Worker:
         except NotNow as why:
             item = consuming.SettleItem(kind=consuming.SETTLE_KIND_RELEASE, delay=why.delay)
         except BaseException as error:
-            log.exception("message %s comes again", delivery.message_id)
+            log.exception("message %s will be retried", delivery.message_id)
             item.kind = consuming.SETTLE_KIND_NACK
             if isinstance(error, TooManyHang) and not self.gave_up:
                 self.gave_up = error

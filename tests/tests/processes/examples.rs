@@ -79,7 +79,7 @@ async fn the_rust_examples_survive_a_leader_kill() {
     let acknowledged = worker.said("acknowledged ");
     let summary = acknowledged.first().expect("a summary at the end");
     let (count, failed) = summary.split_once(", ").unwrap();
-    assert_eq!(failed, "given back 0, rejected 0, lost 0; not begun 0");
+    assert_eq!(failed, "to be retried 0, rejected 0, lost 0; not begun 0");
     assert_eq!(count, MESSAGES_PIPELINED.to_string());
     dead_letters_are_put_back(&cluster, &program).await;
     agreed(&cluster).await;
