@@ -68,7 +68,7 @@ impl Model {
         let lapsed = |id: &SessionId| self.sessions[id].lapsed.is_some();
         let all = self.sessions_on(queue.id);
         let mut others = all.iter().filter(|id| !lapsed(id));
-        let has_credit = others.any(|id| self.credit(queue, *id) > 0);
+        let has_credit = others.any(|id| self.unused_prefetch(queue, *id) > 0);
         line.filter(|id| !(has_credit && lapsed(id))).collect()
     }
 
@@ -127,12 +127,12 @@ impl Model {
         let mut messages = queue.messages.iter();
         match messages.any(|m| m.holder() == Some(id) && m.alone) {
             true => 0,
-            false => self.credit(queue, id),
+            false => self.unused_prefetch(queue, id),
         }
     }
 
     /// How many more messages a consumer may hold.
-    fn credit(&self, queue: &Queue, id: SessionId) -> u32 {
+    fn unused_prefetch(&self, queue: &Queue, id: SessionId) -> u32 {
         let session = &self.sessions[&id];
         if session.grace.is_some() || session.is_full {
             return 0;
