@@ -339,6 +339,13 @@ impl Asking {
             (2, "max_bytes", with!(QueueSettings { max_bytes: 5_000 })),
             (
                 2,
+                "overflow",
+                with!(QueueSettings {
+                    overflow: OverflowPolicy::DropHead
+                }),
+            ),
+            (
+                2,
                 "messages_per_second",
                 with!(QueueSettings {
                     messages_per_second: 5.0
