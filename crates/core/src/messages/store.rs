@@ -11,13 +11,19 @@ use super::Messages;
 use super::live_counts::LiveCounts;
 use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
-use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, StoredSpan};
 
 /// Where [`Messages`] lie in the store, from [`MessageStore::open`] until [`MessageStore::close`]. It differs between nodes, so it is in no
 /// row, and no decision depends on it.
 #[derive(Clone, Copy)]
-pub(crate) struct Source(usize);
+pub(crate) struct Source(u32);
+
+impl Source {
+    fn slot(self) -> usize {
+        self.0 as usize
+    }
+}
 
 /// See the top of the file.
 #[derive(Default)]
@@ -41,7 +47,8 @@ impl MessageStore {
     pub(crate) fn open(&mut self, owner: QueueId, next_offset: Offset) -> Source {
         let source = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Box::default());
-            Source(self.slots.len() - 1)
+            // There are no more slots than there were queues at once, which `QUEUES_MAX` bounds.
+            Source(saturating_u32(self.slots.len() as u64 - 1))
         });
         self[source].owner = owner;
         self[source].next_offset = next_offset;
@@ -77,25 +84,25 @@ impl MessageStore {
         first: Offset,
         end: Offset,
     ) -> Result<(), &'static str> {
-        self.slots[source.0].forget(first, end, &mut self.live, &mut self.expiries)
+        self.slots[source.slot()].forget(first, end, &mut self.live, &mut self.expiries)
     }
 
     /// The bodies of the messages `first..end` are no longer needed by this source, which is about to be closed.
     pub(crate) fn release_bodies(&mut self, source: Source, first: Offset, end: Offset) {
-        let runs = &self.slots[source.0].runs;
+        let runs = &self.slots[source.slot()].runs;
         runs.each_in(first, end, |part| self.live.sub(&part));
     }
 
     /// Counts the stored messages `first..end` as there, after a restore. False if some are not stored.
     pub(crate) fn revive(&mut self, source: Source, first: Offset, end: Offset) -> bool {
-        self.slots[source.0].revive(first, end, &mut self.live)
+        self.slots[source.slot()].revive(first, end, &mut self.live)
     }
 
     /// Gives neighbours that do not expire a time at which they do.
     pub(crate) fn set_expiry(&mut self, source: Source, first: Offset, count: u64, at: WallTime) {
         let Messages {
             owner, expiries, ..
-        } = &mut *self.slots[source.0];
+        } = &mut *self.slots[source.slot()];
         expiries.insert(first, count, at, *owner, &mut self.expiries);
     }
 
@@ -103,7 +110,7 @@ impl MessageStore {
     pub(crate) fn remove_expiry(&mut self, source: Source, first: Offset, end: Offset) {
         let Messages {
             owner, expiries, ..
-        } = &mut *self.slots[source.0];
+        } = &mut *self.slots[source.slot()];
         expiries.remove(first, end, *owner, &mut self.expiries);
     }
 
@@ -111,7 +118,7 @@ impl MessageStore {
     pub(crate) fn load_expiries(&mut self, source: Source, at: Offset, row: &[StoredSpan]) -> bool {
         let Messages {
             owner, expiries, ..
-        } = &mut *self.slots[source.0];
+        } = &mut *self.slots[source.slot()];
         expiries.load(at, row, *owner, &mut self.expiries)
     }
 
@@ -125,7 +132,7 @@ impl MessageStore {
     ) {
         let Messages {
             owner, expiries, ..
-        } = &mut *self.slots[source.0];
+        } = &mut *self.slots[source.slot()];
         expiries.look_again(first, end, now, *owner, &mut self.expiries);
     }
 
@@ -138,7 +145,7 @@ impl MessageStore {
     ) -> Option<(WallTime, Offset)> {
         let Messages {
             owner, expiries, ..
-        } = &mut *self.slots[source.0];
+        } = &mut *self.slots[source.slot()];
         expiries.first_due(now, next, *owner, &mut self.expiries)
     }
 }
@@ -147,12 +154,12 @@ impl Index<Source> for MessageStore {
     type Output = Messages;
 
     fn index(&self, source: Source) -> &Messages {
-        &self.slots[source.0]
+        &self.slots[source.slot()]
     }
 }
 
 impl IndexMut<Source> for MessageStore {
     fn index_mut(&mut self, source: Source) -> &mut Messages {
-        &mut self.slots[source.0]
+        &mut self.slots[source.slot()]
     }
 }
