@@ -73,8 +73,8 @@ pub(super) async fn run(
         others => format!(", and {} more that no node lists", show_count(others)),
     };
     let of = match (queue, publishes_to) {
-        (Some(queue), _) => format!(" that consume `{}`", name(queue)),
-        (None, Some(to)) => format!(" that publish to `{}`", name(to)),
+        (Some(queue), _) => format!(" consuming from `{}`", name(queue)),
+        (None, Some(to)) => format!(" publishing to `{}`", name(to)),
         (None, None) => String::new(),
     };
     show::remark(&format!(
