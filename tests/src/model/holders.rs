@@ -42,6 +42,18 @@ impl Model {
         })
     }
 
+    /// Version 1 forgets an attempt after its time even while something is held that it got.
+    pub(super) fn forget_attempts(&mut self) {
+        if self.is_careful() {
+            return;
+        }
+        let now = self.lease_now;
+        for queue in self.queues.values_mut() {
+            let is_known = |a: &Attempt| now < a.at.plus_ms(limits::ATTEMPT_MEMORY_MS);
+            queue.attempts.retain(is_known);
+        }
+    }
+
     /// Who holds messages of a queue, as operators see it.
     pub(super) fn holders(&self, queue: &Queue) -> Vec<HolderView> {
         let mut holders: Vec<HolderView> = Vec::new();

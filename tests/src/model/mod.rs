@@ -80,6 +80,7 @@ impl Model {
             self.deal_everywhere();
         }
         self.fire_timers();
+        self.forget_attempts();
         self.forget_labels();
         self.announce_ready();
         (outcomes, std::mem::take(&mut self.events))
