@@ -144,8 +144,8 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
     }
     assert!(
         wrong.is_empty(),
-        "{wrong:#?}: give it a newer version in crates/broker/src/needed_version. \
-         A field of `QueueChanges` also belongs into `OVERLOOKED` in tests/tests/model/versions.rs"
+        "{wrong:#?}: add a field of `QueueChanges` to `OVERLOOKED` in tests/tests/model/versions.rs. \
+         Every new field also needs a newer version in crates/broker/src/needed_version"
     );
     let new = &today.parts("Command") - known.last().unwrap();
     let fields = today.0.values().flat_map(BTreeMap::values);

@@ -90,3 +90,24 @@ mod tests {
         }
     }
 }
+
+#[cfg(test)]
+mod forgotten {
+    use super::queue_full;
+    use crate::checklist::each_setting;
+
+    /// Settings that are called as limits are, and never make a queue full.
+    const NO_CAPACITY: [&str; 1] = ["max_deliveries"];
+
+    #[test]
+    fn a_full_queue_names_each_limit_that_can_be_raised() {
+        let advice = "Name it in `queue_full` in crates/proto/src/error/capacity.rs, or add it to `NO_CAPACITY` there.";
+        let refusal = queue_full("q", false);
+        each_setting(advice, |setting| {
+            let name: &str = &setting.name;
+            !name.starts_with("max_")
+                || NO_CAPACITY.contains(&name)
+                || refusal.message().contains(name)
+        });
+    }
+}
