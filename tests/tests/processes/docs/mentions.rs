@@ -41,7 +41,9 @@ impl Tree {
         for entry in fs::read_dir(folder).unwrap() {
             let entry = entry.unwrap();
             let (path, file_name) = (entry.path(), entry.file_name());
-            let is_hidden = file_name.to_string_lossy().starts_with('.') && file_name != ".ci";
+            let is_hidden = file_name.to_string_lossy().starts_with('.')
+                && file_name != ".ci"
+                && file_name != ".cargo";
             if is_hidden || file_name == "target" {
                 continue;
             }
