@@ -262,7 +262,7 @@ fn as_it_was_published(n: u64) {
     let queues = n / 10;
     let mut bench = Bench::new(queues);
     bench.publish(n, 1, 200, queues);
-    bench.report("queues of 10", n, 143.0);
+    bench.report("queues of 10", n, 130.0);
 }
 
 fn of_two_priorities(n: u64) {

@@ -18,9 +18,15 @@ struct Inner<K, V> {
     dirty: SmallMap<K, bool>,
 }
 
+impl<K, V> Tracked<K, V> {
+    pub(crate) const fn new() -> Self {
+        Self(None)
+    }
+}
+
 impl<K, V> Default for Tracked<K, V> {
     fn default() -> Self {
-        Self(None)
+        Self::new()
     }
 }
 

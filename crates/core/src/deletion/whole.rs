@@ -15,7 +15,7 @@ impl State {
         self.stop_waiting(id);
         let bindings = self.remove_bindings_to(id);
         if let Some(queue) = self.queues.remove(&id) {
-            for session in &queue.group.sessions {
+            for session in queue.group.sessions.iter() {
                 self.end_with_queue(*session, &queue);
             }
             self.remove_queue(*queue);

@@ -20,6 +20,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::collections::deadlines::Deadlines;
+use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::collections::tracked::Tracked;
 use crate::context::ApplyContext;
@@ -43,21 +44,21 @@ pub(crate) struct ConsumerGroup {
     /// Messages under the leases.
     pub(crate) in_flight: u64,
     /// Deliveries of messages that are not in flight, where there were any.
-    pub(crate) returned: Spans<u32>,
+    pub(crate) returned: OnDemand<Spans<u32>>,
     /// What the last fences of messages that are not in flight are beyond their offsets, where there were any: by them
     /// late settlements are known.
-    pub(crate) left: Spans<u64>,
+    pub(crate) left: OnDemand<Spans<u64>>,
     /// Messages that wait for a retry.
-    pub(crate) delayed: Spans<LeaseTime>,
+    pub(crate) delayed: OnDemand<Spans<LeaseTime>>,
     /// Messages that were published with a delay, which is not over.
     pub(crate) scheduled: Deadlines,
-    pub(crate) parked: Parked,
+    pub(crate) parked: OnDemand<Parked>,
     /// Settled messages that are remembered, by bucket of lease time: see `settled`.
-    pub(crate) settled: BTreeMap<u64, Spans<u64>>,
+    pub(crate) settled: OnDemand<BTreeMap<u64, Spans<u64>>>,
     pub(crate) attempts: Tracked<u64, AttemptRow>,
-    pub(crate) attempts_by_id: BTreeMap<Vec<u8>, u64>,
+    pub(crate) attempts_by_id: OnDemand<BTreeMap<Vec<u8>, u64>>,
     /// Consumers that can take messages, in the order in which they get some.
-    pub(crate) line: BTreeMap<Place, SessionId>,
+    pub(crate) line: OnDemand<BTreeMap<Place, SessionId>>,
     /// The next turn is that of messages which are granted alone: see `turns`.
     pub(crate) alone_next: bool,
     /// Boxed, as are the next ones: few of many queues have them.
@@ -67,9 +68,9 @@ pub(crate) struct ConsumerGroup {
     /// Who alone gets messages, in a queue with a single active consumer.
     pub(crate) active: Option<Box<SessionId>>,
     /// Consumers that let leases lapse and were not heard of since, by the last fence of these.
-    pub(crate) lapsed: BTreeMap<Fence, (SessionId, Lapse)>,
+    pub(crate) lapsed: OnDemand<BTreeMap<Fence, (SessionId, Lapse)>>,
     /// All consumers.
-    pub(crate) sessions: BTreeSet<SessionId>,
+    pub(crate) sessions: OnDemand<BTreeSet<SessionId>>,
     /// Something became ready in the present entry.
     pub(crate) became_ready: bool,
     /// Messages that consumers got in the present entry.

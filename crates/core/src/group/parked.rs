@@ -2,6 +2,7 @@
 
 use core::ops::RangeBounds;
 
+use crate::collections::on_demand::Empty;
 use crate::collections::tracked::Tracked;
 use crate::data::id::Offset;
 use crate::data::row::ParkedRow;
@@ -19,6 +20,13 @@ pub(crate) struct Parked {
 pub(crate) struct ParkedMessage {
     pub(crate) row: ParkedRow,
     bytes: u128,
+}
+
+impl Empty for Parked {
+    const EMPTY: &'static Self = &Self {
+        rows: Tracked::new(),
+        bytes: 0,
+    };
 }
 
 impl Parked {

@@ -29,7 +29,7 @@ impl ConsumerGroup {
         for (at, row) in self.scheduled.rows() {
             spans(RowKey::ScheduledSpans(queue, at), row);
         }
-        for (bucket, settled) in &self.settled {
+        for (bucket, settled) in self.settled.iter() {
             for (at, row) in settled.chunks.rows() {
                 spans(RowKey::SettledSpans(queue, *bucket, at), row);
             }
@@ -53,7 +53,7 @@ impl ConsumerGroup {
         all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
         all(self.left.chunks.stored_keys(), RowKey::LeftSpans);
         all(self.delayed.chunks.stored_keys(), RowKey::DelayedSpans);
-        for (bucket, settled) in &self.settled {
+        for (bucket, settled) in self.settled.iter() {
             let stored = settled.chunks.stored_keys().into_iter();
             keys.extend(stored.map(|offset| RowKey::SettledSpans(queue, *bucket, offset)));
         }
@@ -73,34 +73,41 @@ impl ConsumerGroup {
             let row = lease.map(|lease| Row::Lease(*lease));
             tell(RowKey::Lease(queue, *at), row);
         });
-        self.parked.rows.drain_dirty(rows_left, |at, parked| {
-            let row = parked.map(|parked| Row::Parked(parked.row));
-            tell(RowKey::Parked(queue, *at), row);
-        });
+        if let Some(parked) = self.parked.existing_mut() {
+            parked.rows.drain_dirty(rows_left, |at, parked| {
+                let row = parked.map(|parked| Row::Parked(parked.row));
+                tell(RowKey::Parked(queue, *at), row);
+            });
+        }
         let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));
-        let returned = &mut self.returned.chunks;
-        returned.drain_dirty(rows_left, |at, row| {
-            spans(RowKey::ReturnedSpans(queue, at), row)
-        });
-        let left = &mut self.left.chunks;
-        left.drain_dirty(rows_left, |at, row| {
-            spans(RowKey::LeftSpans(queue, at), row)
-        });
-        let delayed = &mut self.delayed.chunks;
-        delayed.drain_dirty(rows_left, |at, row| {
-            spans(RowKey::DelayedSpans(queue, at), row)
-        });
+        if let Some(returned) = self.returned.existing_mut() {
+            returned.chunks.drain_dirty(rows_left, |at, row| {
+                spans(RowKey::ReturnedSpans(queue, at), row)
+            });
+        }
+        if let Some(left) = self.left.existing_mut() {
+            left.chunks.drain_dirty(rows_left, |at, row| {
+                spans(RowKey::LeftSpans(queue, at), row)
+            });
+        }
+        if let Some(delayed) = self.delayed.existing_mut() {
+            delayed.chunks.drain_dirty(rows_left, |at, row| {
+                spans(RowKey::DelayedSpans(queue, at), row)
+            });
+        }
         let scheduled = &mut self.scheduled;
         scheduled.drain_dirty(rows_left, |at, row| {
             spans(RowKey::ScheduledSpans(queue, at), row)
         });
-        self.settled.retain(|bucket, settled| {
-            let chunks = &mut settled.chunks;
-            chunks.drain_dirty(rows_left, |at, row| {
-                spans(RowKey::SettledSpans(queue, *bucket, at), row)
+        if let Some(buckets) = self.settled.existing_mut() {
+            buckets.retain(|bucket, settled| {
+                let chunks = &mut settled.chunks;
+                chunks.drain_dirty(rows_left, |at, row| {
+                    spans(RowKey::SettledSpans(queue, *bucket, at), row)
+                });
+                settled.len() > 0 || *rows_left == 0
             });
-            settled.len() > 0 || *rows_left == 0
-        });
+        }
         self.attempts.drain_dirty(rows_left, |number, attempt| {
             let row = attempt.map(|attempt| Row::Attempt(attempt.clone()));
             tell(RowKey::Attempt(queue, *number), row);

@@ -95,7 +95,7 @@ impl ConsumerGroup {
             see(first, count, SettleStatus::LeaseLost);
         }
         // Last, since a parked message that was rejected is both there and settled.
-        for (bucket, settled) in &self.settled {
+        for (bucket, settled) in self.settled.iter() {
             if forgotten_at(*bucket) > now
                 && let Some((first, span)) = settled.at_or_after(from)
             {

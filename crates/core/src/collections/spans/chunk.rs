@@ -103,9 +103,9 @@ struct SpanChunk<V>(Vec<PackedSpan<V>>);
 /// See the top of the file. Offsets of its spans do not overlap.
 pub(crate) struct SpanChunks<V>(Tracked<Offset, Box<SpanChunk<V>>>);
 
-impl<V> Default for SpanChunks<V> {
-    fn default() -> Self {
-        Self(Tracked::default())
+impl<V> SpanChunks<V> {
+    pub(super) const fn new() -> Self {
+        Self(Tracked::new())
     }
 }
 
@@ -296,7 +296,7 @@ mod tests {
     /// Against a plain map, whatever comes and goes.
     #[test]
     fn it_is_an_ordered_map() {
-        let (mut chunks, mut plain) = (SpanChunks::default(), BTreeMap::new());
+        let (mut chunks, mut plain) = (SpanChunks::new(), BTreeMap::new());
         let mut dice = 7_u64;
         let mut roll = |below: u64| {
             dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_row_holds_the_spans_of_a_chunk_and_changes_with_any_of_them() {
-        let mut chunks = SpanChunks::default();
+        let mut chunks = SpanChunks::new();
         for at in [0, 2, 255, 256] {
             chunks.insert(Offset(at), span(1, 9));
         }
@@ -341,7 +341,7 @@ mod tests {
         });
         assert_eq!(rows, vec![(0, Some(2)), (256, None)]);
         assert_eq!(chunks.stored_keys(), vec![Offset(0)]);
-        let mut again = SpanChunks::<u32>::default();
+        let mut again = SpanChunks::<u32>::new();
         for (start, row) in chunks.rows() {
             assert_eq!(again.load(start, &row), Some(2));
         }
@@ -352,7 +352,7 @@ mod tests {
     fn a_row_that_cannot_be_is_refused() {
         let stored = |at, count, value| StoredSpan { at, count, value };
         let load =
-            |start: u64, row: &[StoredSpan]| SpanChunks::<u32>::default().load(Offset(start), row);
+            |start: u64, row: &[StoredSpan]| SpanChunks::<u32>::new().load(Offset(start), row);
         assert_eq!(load(256, &[stored(0, 2, 1), stored(2, 1, 1)]), Some(3));
         assert_eq!(load(255, &[stored(0, 2, 1)]), None);
         assert_eq!(load(256, &[]), None);
@@ -360,7 +360,7 @@ mod tests {
         assert_eq!(load(256, &[stored(0, 2, 1), stored(1, 1, 1)]), None);
         assert_eq!(load(256, &[stored(0, 1, 1 << 32)]), None);
         assert_eq!(load(u64::MAX - 255, &[stored(255, 1, 1)]), None);
-        let mut twice = SpanChunks::<()>::default();
+        let mut twice = SpanChunks::<()>::new();
         assert_eq!(twice.load(Offset(0), &[stored(0, 1, 0)]), Some(1));
         assert_eq!(twice.load(Offset(0), &[stored(0, 1, 0)]), None);
     }

@@ -4,6 +4,7 @@ mod chunk;
 
 pub(crate) use self::chunk::chunk_of;
 use self::chunk::{Span, SpanChunks, Value};
+use crate::collections::on_demand::Empty;
 use crate::data::id::Offset;
 use crate::data::row::StoredSpan;
 
@@ -16,10 +17,17 @@ pub(crate) struct Spans<V> {
 impl<V> Default for Spans<V> {
     fn default() -> Self {
         Self {
-            chunks: SpanChunks::default(),
+            chunks: SpanChunks::new(),
             len: 0,
         }
     }
+}
+
+impl<V: 'static> Empty for Spans<V> {
+    const EMPTY: &'static Self = &Self {
+        chunks: SpanChunks::new(),
+        len: 0,
+    };
 }
 
 impl<V: Value> Spans<V> {

@@ -1,0 +1,43 @@
+//! A collection that takes only a pointer until it is first changed. A queue has several, and there may be a million queues.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::ops::{Deref, DerefMut};
+
+/// A collection of which one empty value serves all readers.
+pub(crate) trait Empty: Default + 'static {
+    const EMPTY: &'static Self;
+}
+
+impl<K: 'static, V: 'static> Empty for BTreeMap<K, V> {
+    const EMPTY: &'static Self = &Self::new();
+}
+
+impl<T: 'static> Empty for BTreeSet<T> {
+    const EMPTY: &'static Self = &Self::new();
+}
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct OnDemand<T>(Option<Box<T>>);
+
+impl<T> OnDemand<T> {
+    /// For changes that an empty one does not need: `DerefMut` would allocate it.
+    pub(crate) fn existing_mut(&mut self) -> Option<&mut T> {
+        self.0.as_deref_mut()
+    }
+}
+
+impl<T: Empty> Deref for OnDemand<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0.as_deref().unwrap_or(T::EMPTY)
+    }
+}
+
+impl<T: Empty> DerefMut for OnDemand<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.0.get_or_insert_default()
+    }
+}
