@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use ticketrail_core::command::{Bootstrap, NodeBooted, SetVersion};
 use ticketrail_core::{Command, Owner};
-use ticketrail_proto::stored;
 use tokio::time::Instant;
 
 use super::Cluster;
 use super::members::admit_self;
-use crate::log::route::{Forward, Urgency};
 use crate::runtime::Entropy;
 
 /// How long one attempt of these commands may take before it is tried again.
@@ -65,12 +63,6 @@ impl Cluster {
         let version = Command::SetVersion(SetVersion {
             version: self.state_version,
         });
-        let encoded = |command: &Command| stored::encode_command(command, None, &[]);
-        let forward = Forward {
-            term,
-            commands: vec![encoded(&bootstrap), encoded(&version)],
-            urgency: Urgency::Now,
-        };
-        self.log.propose_here(forward).await;
+        self.log.propose_here(term, vec![bootstrap, version]).await;
     }
 }

@@ -22,15 +22,16 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_core::NodeId;
+use ticketrail_core::{Command, NodeId};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::stored::{self, StoredCommand};
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::time::Instant;
 
 use self::lane::{Intake, Lane, LaneSenders, PerLane, lanes};
 use self::peers::Peers;
 use self::proposer::{Proposal, Proposer};
-use self::route::{Forward, Link, LinkError, Outgoing, Route};
+use self::route::{Forward, Link, LinkError, Outgoing, Route, Urgency};
 use self::submit::not_proposed;
 use self::suggestions::Suggestions;
 use crate::hub::Hub;
@@ -164,14 +165,17 @@ impl Log {
             return Err(LinkError::NotTaken);
         }
         // Once committed a command must decode on every node, or it stops them all.
-        let lane = lane_of(&forward.commands).map_err(|error| {
+        let decoded = forward.commands.iter().cloned().map(stored::decode_command);
+        let decoded = decoded.collect::<Result<Vec<_>, _>>().map_err(|error| {
             tracing::error!(%error, "a forwarded command does not decode and was not proposed");
             LinkError::NotTaken
         })?;
+        let lane = lane_of(&decoded);
         let bytes = forward.commands.iter().map(bytes::Bytes::len).sum();
         let share = self.forwarded.of(lane).try_take(bytes);
         let proposal = Proposal {
             forward,
+            decoded,
             _share: Some(share.ok_or(LinkError::NotTaken)?),
         };
         self.forwarder
@@ -180,10 +184,22 @@ impl Log {
             .map_err(|_| LinkError::NotTaken)
     }
 
-    /// Hands commands to this node's own proposer, and does not wait for their outcome.
-    pub(crate) async fn propose_here(&self, forward: Forward) {
+    /// Hands commands to this node's own proposer, for `term`, and does not wait for their outcome.
+    pub(crate) async fn propose_here(&self, term: u64, commands: Vec<Command>) {
+        let encoded = |command| stored::encode_command(command, None, &[]);
+        let forward = Forward {
+            term,
+            commands: commands.iter().map(encoded).collect(),
+            urgency: Urgency::Now,
+        };
+        let decoded = |command| StoredCommand {
+            origin: None,
+            command,
+            messages: Vec::new(),
+        };
         let proposal = Proposal {
             forward,
+            decoded: commands.into_iter().map(decoded).collect(),
             _share: None,
         };
         // An error: this node stops.
@@ -192,13 +208,8 @@ impl Log {
 }
 
 /// The lane of a forwarded batch; a route forwards only commands of one.
-fn lane_of(commands: &[bytes::Bytes]) -> Result<Lane, ticketrail_proto::stored::DecodeError> {
-    let mut lane = Lane::Reserved;
-    for command in commands {
-        let stored = ticketrail_proto::stored::decode_command(command.clone())?;
-        if Lane::of(&stored.command) == Lane::Publish {
-            lane = Lane::Publish;
-        }
-    }
-    Ok(lane)
+fn lane_of(commands: &[StoredCommand]) -> Lane {
+    let mut lanes = commands.iter().map(|stored| Lane::of(&stored.command));
+    let publish = lanes.find(|lane| *lane == Lane::Publish);
+    publish.unwrap_or(Lane::Reserved)
 }

@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use ticketrail_core::limits::{ENTRY_EFFORT_MAX, REQUEST_TICK_MS};
 use ticketrail_core::{LeaseTime, Stamps};
-use ticketrail_proto::stored;
+use ticketrail_proto::stored::{self, StoredCommand};
 use ticketrail_raft::{Leadership, ProposeError, Replica, Watcher};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
@@ -59,6 +59,8 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) forward: Forward,
+    /// The same commands, in the same order. Whoever hands them over has them in this form anyway, and to decode one costs more than to judge it.
+    pub(crate) decoded: Vec<StoredCommand>,
     /// The share of the bytes that may wait here, where another node forwarded it.
     pub(crate) _share: Option<Share>,
 }
@@ -252,7 +254,9 @@ impl Proposer {
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
         let mut commands: Vec<Bytes> = Vec::new();
         let (mut bytes, mut effort) = (0, 0);
-        let effort_of = |command: &Bytes| self.effort(command, stamps.lease_now);
+        let effort_of = |command: &StoredCommand| self.effort(command, stamps.lease_now);
+        // A command that comes alone goes whatever it is, and is spared the look.
+        let mut first = None;
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
             if next.forward.term < reign.term {
                 continue;
@@ -262,18 +266,17 @@ impl Proposer {
                 break;
             }
             let mut taken = 0;
-            for command in &next.forward.commands {
+            for (command, decoded) in next.forward.commands.iter().zip(&next.decoded) {
                 let count = commands.len() + taken;
                 let fits = count < ENTRY_COMMANDS_MAX && bytes + command.len() <= bytes_max;
                 if !fits && count > 0 {
                     break;
                 }
-                // A command that comes alone goes whatever it is, and is spared the look.
                 if count == 1 {
-                    effort = effort_of(commands.first().unwrap_or(&next.forward.commands[0]));
+                    effort = effort_of(first.as_ref().unwrap_or(&next.decoded[0]));
                 }
                 if count > 0 {
-                    effort += effort_of(command);
+                    effort += effort_of(decoded);
                 }
                 if effort > ENTRY_EFFORT_MAX {
                     break;
@@ -281,10 +284,9 @@ impl Proposer {
                 bytes += command.len();
                 taken += 1;
             }
-            let rest = next.forward.commands.split_off(taken);
-            commands.append(&mut next.forward.commands);
-            if !rest.is_empty() {
-                next.forward.commands = rest;
+            commands.extend(next.forward.commands.drain(..taken));
+            first = first.or(next.decoded.drain(..taken).next());
+            if !next.forward.commands.is_empty() {
                 held.put_back(next);
                 break;
             }
@@ -297,11 +299,9 @@ impl Proposer {
         payload.freeze()
     }
 
-    fn effort(&self, command: &Bytes, now: LeaseTime) -> u64 {
-        stored::decode_command(command.clone()).map_or(0, |stored| {
-            self.replica
-                .with_state(|state| state.effort(&stored.command, &stored, now))
-        })
+    fn effort(&self, stored: &StoredCommand, now: LeaseTime) -> u64 {
+        self.replica
+            .with_state(|state| state.effort(&stored.command, stored, now))
     }
 }
 
@@ -346,8 +346,11 @@ mod tests {
             commands,
             urgency,
         };
-        let _share = None;
-        Proposal { forward, _share }
+        Proposal {
+            forward,
+            decoded: Vec::new(),
+            _share: None,
+        }
     }
 
     #[tokio::test(start_paused = true)]

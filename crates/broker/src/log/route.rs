@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use ticketrail_core::NodeId;
+use ticketrail_proto::stored::StoredCommand;
 use ticketrail_raft::{Leadership, Watcher};
 use tokio::sync::mpsc;
 
@@ -73,6 +74,8 @@ pub enum LinkError {
 pub(crate) struct Outgoing {
     pub(crate) correlation: u64,
     pub(crate) command: Bytes,
+    /// See [`Proposal::decoded`].
+    pub(crate) decoded: StoredCommand,
     pub(crate) urgency: Urgency,
     /// Its share of the bytes that may wait on this node.
     pub(crate) _share: Option<Arc<Share>>,
@@ -114,16 +117,12 @@ impl Route {
                 () = std::future::ready(()), if may_go && leader.is_some() => {}
             }
             let Some(leader) = leader else { continue };
-            let (correlations, batch) = self.fill(&mut held, &mut commands, term);
-            if batch.commands.is_empty() {
+            let (correlations, proposal) = self.fill(&mut held, &mut commands, term);
+            if correlations.is_empty() {
                 continue;
             }
             if leader == self.hub.owner().node {
                 // Waits while the proposer is busy: that is what bounds the queue.
-                let proposal = Proposal {
-                    forward: batch,
-                    _share: None,
-                };
                 let handed = self.proposer.send(proposal);
                 tokio::pin!(handed);
                 let handed = loop {
@@ -137,7 +136,7 @@ impl Route {
                     return;
                 }
             } else {
-                let sent = self.link.forward(leader, batch);
+                let sent = self.link.forward(leader, proposal.forward);
                 let hub = Arc::clone(&self.hub);
                 links.push(async move {
                     if sent.await == Err(LinkError::NotTaken) {
@@ -156,8 +155,8 @@ impl Route {
         held: &mut Option<Outgoing>,
         commands: &mut mpsc::Receiver<Outgoing>,
         term: u64,
-    ) -> (Vec<u64>, Forward) {
-        let (mut correlations, mut bytes) = (Vec::new(), 0);
+    ) -> (Vec<u64>, Proposal) {
+        let (mut correlations, mut decoded, mut bytes) = (Vec::new(), Vec::new(), 0);
         let mut batch = Forward {
             term,
             commands: Vec::new(),
@@ -172,13 +171,19 @@ impl Route {
                 bytes += next.command.len();
                 correlations.push(next.correlation);
                 batch.commands.push(next.command);
+                decoded.push(next.decoded);
                 batch.urgency = batch.urgency.max(next.urgency);
             }
             if batch.commands.len() == BATCH_COMMANDS_MAX {
                 break;
             }
         }
-        (correlations, batch)
+        let proposal = Proposal {
+            forward: batch,
+            decoded,
+            _share: None,
+        };
+        (correlations, proposal)
     }
 }
 
@@ -187,7 +192,8 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
-    use ticketrail_core::{BootId, Owner};
+    use ticketrail_core::command::SetVersion;
+    use ticketrail_core::{BootId, Command, Owner};
     use ticketrail_raft::Watched;
     use tokio::sync::oneshot;
 
@@ -266,6 +272,11 @@ mod tests {
             let outgoing = Outgoing {
                 correlation,
                 command: Bytes::from(vec![0; bytes]),
+                decoded: StoredCommand {
+                    origin: None,
+                    command: Command::SetVersion(SetVersion { version: 1 }),
+                    messages: Vec::new(),
+                },
                 urgency: Urgency::Now,
                 _share: None,
             };

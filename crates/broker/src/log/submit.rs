@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::{Command, Outcome, Position, Rejection};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::stored::{self, Origin};
+use ticketrail_proto::stored::{self, Origin, StoredCommand};
 use tokio::time::Instant;
 
 use super::Log;
@@ -118,6 +118,11 @@ impl Log {
         };
         let may_repeat = finds_itself(command);
         let lane = Lane::of(command);
+        let decoded = StoredCommand {
+            origin: Some(origin),
+            command: command.clone(),
+            messages: messages.to_vec(),
+        };
         let command = stored::encode_command(command, Some(origin), messages);
         let waiting = async {
             // Bounds what waits on this node, by bytes; held until the answer, and until the
@@ -126,6 +131,7 @@ impl Log {
             let outgoing = Outgoing {
                 correlation,
                 command,
+                decoded,
                 urgency,
                 _share: Some(Arc::clone(&share)),
             };
