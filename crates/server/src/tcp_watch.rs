@@ -5,11 +5,12 @@
 
 use std::io;
 use std::pin::Pin;
-use std::task::Context;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
+use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep};
 
 /// So often in the time of silence that is borne a connection is probed, and looked at.
@@ -19,6 +20,8 @@ const LOOKS: u32 = 6;
 pub(crate) struct TcpWatch {
     silence_max: Duration,
     next_look: Pin<Box<Sleep>>,
+    /// Whom that timer wakes. Every read asks for a check, and polling a timer costs far more than comparing this.
+    woken: Waker,
 }
 
 impl TcpWatch {
@@ -35,12 +38,21 @@ impl TcpWatch {
         Ok(Self {
             silence_max,
             next_look,
+            woken: Waker::noop().clone(),
         })
     }
 
     /// An error where the other machine is gone. The task is woken for the next look.
     pub(crate) fn check(&mut self, stream: &TcpStream, cx: &mut Context<'_>) -> io::Result<()> {
-        while self.next_look.as_mut().poll(cx).is_ready() {
+        if self.woken.will_wake(cx.waker()) && !self.next_look.is_elapsed() {
+            return Ok(());
+        }
+        self.woken.clone_from(cx.waker());
+        // Unconstrained, or else a task that has used up its budget would not start the timer.
+        while Pin::new(&mut unconstrained(self.next_look.as_mut()))
+            .poll(cx)
+            .is_ready()
+        {
             if unanswered_for(stream).is_some_and(|silence| silence >= self.silence_max) {
                 return Err(io::ErrorKind::TimedOut.into());
             }
