@@ -5,7 +5,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::data::id::{MessageId, Offset, WallTime};
+use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
 use crate::data::limits;
 use crate::data::row::{Run, RunSeries};
 
@@ -155,8 +155,21 @@ struct Tail {
     /// The run before it.
     cursor: Cursor,
     /// Where the bytes end with a repetition, and of how many.
-    repeats: Option<(usize, u32)>,
+    repeats: Option<(u32, u32)>,
 }
+
+/// A place between two series of a chunk, from which readers go on instead of unpacking the messages that have left.
+struct Bookmark {
+    /// Packed bytes before it.
+    bytes: usize,
+    /// Messages before it.
+    messages: u64,
+    cursor: Cursor,
+}
+
+/// The bookmark stays so many series behind the front of the queue, since consumers settle a little out of order. It also stays clear of
+/// the last bytes, which a repetition rewrites.
+const BOOKMARK_LAG: usize = 3;
 
 /// Runs that follow each other without a gap in the queue's offsets.
 pub(crate) struct RunChunk {
@@ -165,6 +178,7 @@ pub(crate) struct RunChunk {
     /// Messages that are still in the queue.
     pub(super) live: u64,
     tail: Option<Box<Tail>>,
+    bookmark: Option<Box<Bookmark>>,
 }
 
 impl RunChunk {
@@ -179,6 +193,7 @@ impl RunChunk {
             messages: u64::from(run.count),
             live: u64::from(run.count),
             tail: Some(Box::new(tail)),
+            bookmark: None,
         }
     }
 
@@ -254,12 +269,13 @@ impl RunChunk {
         let Some(tail) = &mut self.tail else {
             return;
         };
-        let (at, before) = tail.repeats.unwrap_or((self.bytes.len(), 0));
+        let end = saturating_u32(self.bytes.len() as u64);
+        let (at, before) = tail.repeats.unwrap_or((end, 0));
         let Some(times) = before.checked_add(n) else {
             tail.repeats = None;
             return self.repeat(n);
         };
-        self.bytes.truncate(at);
+        self.bytes.truncate(at as usize);
         self.bytes.push(0);
         put_varint(&mut self.bytes, u64::from(times));
         tail.repeats = Some((at, times));
@@ -341,9 +357,36 @@ impl RunChunk {
             let begins = first.plus(self.messages.saturating_sub(u64::from(tail.run.count)));
             if from >= begins {
                 (series.bytes, series.next) = (&[], begins);
+                return series;
             }
         }
+        if let Some(mark) = &self.bookmark
+            && from >= first.plus(mark.messages)
+            && let Some(rest) = self.bytes.get(mark.bytes..)
+        {
+            (series.bytes, series.cursor) = (rest, mark.cursor);
+            series.next = first.plus(mark.messages);
+        }
         series
+    }
+
+    /// Moves the bookmark on, after messages have left. They mostly leave in their order, so their number tells where the front is.
+    pub(super) fn follow_front(&mut self) {
+        let (start, front) = (Offset(0), Offset(self.messages.saturating_sub(self.live)));
+        let before_front = |(first, _): &(Offset, RunSeries)| *first < front;
+        let passed = self.series_from(start, front).take_while(before_front);
+        let passed = passed.count();
+        if passed < 2 * BOOKMARK_LAG {
+            return;
+        }
+        let mut rest = self.series_from(start, front);
+        rest.nth(passed - BOOKMARK_LAG - 1);
+        let mark = Bookmark {
+            bytes: self.bytes.len() - rest.bytes.len(),
+            messages: rest.next.0,
+            cursor: rest.cursor,
+        };
+        self.bookmark = Some(Box::new(mark));
     }
 }
 

@@ -142,6 +142,8 @@ impl Runs {
             each_part(chunk, start, at, stop, &mut each);
             if live == 0 {
                 self.chunks.remove(&start);
+            } else {
+                chunk.follow_front();
             }
             at = stop;
         }

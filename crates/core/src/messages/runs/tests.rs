@@ -210,3 +210,28 @@ fn a_run_grows_where_no_message_gets_another_size_by_it() {
     assert_eq!(runs(true), [(0, 9, 300), (9, 1, 34)]);
     assert_eq!(runs(false), [(0, 10, 334)]);
 }
+
+#[test]
+fn runs_are_found_while_the_front_leaves_and_the_end_grows() {
+    let in_threes = (0..600).map(|k| run(1 + k, 5 + k / 3, (k % 3) as u32, 1));
+    for all in [in_threes.collect::<Vec<_>>(), wild(300).collect()] {
+        let mut pair = Pair::new([]);
+        let mut front = 0;
+        for (k, run) in all.into_iter().enumerate() {
+            pair.runs.append(pair.next, run, true);
+            pair.plain.push((pair.next, run));
+            pair.next = pair.next.plus(u64::from(run.count));
+            // Three leave while four come, and not in their order.
+            if k % 4 == 3 {
+                for (first, run) in [1, 2, 0].map(|n| pair.plain[front + n]) {
+                    let end = first.plus(u64::from(run.count));
+                    pair.runs.forget(first, end, |_| {}).unwrap();
+                }
+                front += 3;
+            }
+            for (first, run) in &pair.plain[front..] {
+                assert_eq!(pair.runs.at(*first), Some((*first, *run)));
+            }
+        }
+    }
+}
