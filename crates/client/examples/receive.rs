@@ -25,12 +25,13 @@ async fn main() -> anyhow::Result<()> {
     loop {
         // Waits for the first message, and takes what else is there.
         let wanted = Wanted::up_to(100).wait(Duration::from_secs(10));
+        let wanted = wanted.name("example receiver");
         let deliveries = client.receive(&queue, wanted).await?;
         for delivery in &deliveries {
             println!("worked on {}", text(delivery.body()));
         }
 
-        // `settle` would give back, reject or extend.
+        // `settle` would give back, reject or extend; `settle_because` also tells operators why the work failed.
         let receipts = deliveries.iter().map(|delivery| delivery.receipt());
         let outcomes = client.ack(&queue, receipts).await?;
         for (delivery, outcome) in deliveries.iter().zip(outcomes) {

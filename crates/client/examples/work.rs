@@ -1,7 +1,8 @@
 //! Works on the messages of a queue, sixteen at a time: `work QUEUE`; Ctrl-C or SIGTERM drains and ends it.
 //!
-//! What the handler returns settles the message: `Ok` acknowledges it, `Err` gives it back, and a panic does, too. Each
-//! message is worked on at least once, so the work must bear being done twice.
+//! What the handler returns settles the message: `Ok` acknowledges it, `Err` gives it back, and a panic does, too.
+//! Operators see the text of either with the message. Each message is worked on at least once, so the work must bear being
+//! done twice.
 //!
 //! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says. The queue must exist.
 
@@ -27,6 +28,7 @@ async fn main() -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut worker = client
         .consumer(queue)
+        .name("example worker")
         .concurrency(16)
         // The work is quick: keep some in reach while settlements are on their way.
         .prefetch(200)

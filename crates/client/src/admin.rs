@@ -47,6 +47,28 @@ impl Client {
         Ok(response.stats.unwrap_or_default())
     }
 
+    /// Who works on queues: consumers with a stream, and programs that call [`receive`](Client::receive). An empty namespace in the
+    /// request means that of this client, unless `all_namespaces` is set.
+    ///
+    /// # Errors
+    ///
+    /// `QUEUE_NOT_FOUND`; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn list_consumers(
+        &self,
+        mut request: v1::ListConsumersRequest,
+    ) -> Result<v1::ListConsumersResponse> {
+        if !request.all_namespaces {
+            self.fill_namespace(&mut request.namespace);
+        }
+        let what = "listing consumers";
+        self.call_newer(what, Repeat::Always, request, async |channel, request| {
+            Self::consumer_service(channel)
+                .list_consumers(request)
+                .await
+        })
+        .await
+    }
+
     /// Who holds messages of a queue, most of them first: consumers, and those who received them by a call. Up to 1,000; the answer says
     /// how many there are.
     ///

@@ -15,6 +15,7 @@ use crate::retry::RetryBudget;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
+use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
@@ -190,6 +191,13 @@ impl Client {
         self.consumer("").exclusive(true)
     }
 
+    /// Puts this client's namespace into a request that names none.
+    pub(crate) fn fill_namespace(&self, namespace: &mut String) {
+        if namespace.is_empty() {
+            namespace.clone_from(&self.namespace);
+        }
+    }
+
     pub(crate) fn publisher(channel: Channel) -> PublisherServiceClient<Channel> {
         PublisherServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
@@ -208,6 +216,10 @@ impl Client {
 
     pub(crate) fn dead_letters(channel: Channel) -> DeadLetterServiceClient<Channel> {
         DeadLetterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn messages(channel: Channel) -> MessageServiceClient<Channel> {
+        MessageServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
 
     pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {

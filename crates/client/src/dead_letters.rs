@@ -4,44 +4,9 @@ use ticketrail_proto::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;
+use crate::dead_letter_summary::{DeadLetterSummary, Pages};
 use crate::error::Result;
 use crate::publish::{Publication, Published};
-
-/// Counts of the dead letters of a queue.
-#[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
-pub struct DeadLetterSummary {
-    /// By the queue that gave them up last and why, the most first.
-    pub groups: Vec<v1::DeadLetterGroup>,
-    /// Of all these so many are held by consumers, and no job touches them.
-    pub in_flight: u64,
-}
-
-impl DeadLetterSummary {
-    /// How many there are.
-    pub fn count(&self) -> u64 {
-        self.groups.iter().map(|group| group.count).sum()
-    }
-
-    fn add(&mut self, page: v1::SummarizeDeadLettersResponse) {
-        self.in_flight += page.in_flight;
-        for group in page.groups {
-            let same = |known: &&mut v1::DeadLetterGroup| {
-                (&known.source_queue, known.reason) == (&group.source_queue, group.reason)
-            };
-            let Some(known) = self.groups.iter_mut().find(same) else {
-                self.groups.push(group);
-                continue;
-            };
-            known.count += group.count;
-            let order = |time: &prost_types::Timestamp| (time.seconds, time.nanos);
-            let first = [known.first_time, group.first_time].into_iter().flatten();
-            known.first_time = first.min_by_key(order);
-            let last = [known.last_time, group.last_time].into_iter().flatten();
-            known.last_time = last.max_by_key(order);
-        }
-    }
-}
 
 impl Client {
     /// Counts the dead letters of a queue that fit a filter, or all, by where they come from and why: those that other queues sent to it,
@@ -55,14 +20,39 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<DeadLetterSummary> {
-        let queue = queue.into();
+        self.summarize(queue.into(), filter, false).await
+    }
+
+    /// As [`summarize_dead_letters`](Client::summarize_dead_letters), but also grouped by how the last delivery failed, and by the
+    /// pattern of its reason. No failures are recorded until the cluster is upgraded to release 0.3.0.
+    ///
+    /// A group has up to 10 of its reasons in `failure_reasons`. If it has more different ones, their counts may be too low.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`summarize_dead_letters`](Client::summarize_dead_letters).
+    pub async fn summarize_failures(
+        &self,
+        queue: impl Into<String>,
+        filter: Option<v1::MessageFilter>,
+    ) -> Result<DeadLetterSummary> {
+        self.summarize(queue.into(), filter, true).await
+    }
+
+    async fn summarize(
+        &self,
+        queue: String,
+        filter: Option<v1::MessageFilter>,
+        by_failure: bool,
+    ) -> Result<DeadLetterSummary> {
         let mut request = v1::SummarizeDeadLettersRequest {
             namespace: self.namespace.clone(),
             filter: self.understood(&queue, filter).await?,
             queue,
             page_token: String::new(),
+            by_failure,
         };
-        let mut summary = DeadLetterSummary::default();
+        let mut pages = Pages::default();
         loop {
             let mut page = self
                 .call(Repeat::Always, request.clone(), async |channel, request| {
@@ -72,11 +62,9 @@ impl Client {
                 })
                 .await?;
             request.page_token = std::mem::take(&mut page.next_page_token);
-            summary.add(page);
+            pages.add(page);
             if request.page_token.is_empty() {
-                let groups = &mut summary.groups;
-                groups.sort_by_key(|group| std::cmp::Reverse(group.count));
-                return Ok(summary);
+                return Ok(pages.summary());
             }
         }
     }
@@ -252,37 +240,5 @@ impl Client {
             position: response.position,
             ..Published::default()
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use ticketrail_proto::v1::DeathReason;
-
-    #[test]
-    fn the_counts_of_all_pages_are_one_summary() {
-        let time = |seconds| Some(prost_types::Timestamp { seconds, nanos: 0 });
-        let group = |queue: &str, reason: DeathReason, count, first, last| v1::DeadLetterGroup {
-            source_queue: queue.to_owned(),
-            reason: reason.into(),
-            count,
-            first_time: time(first),
-            last_time: time(last),
-        };
-        let page = |groups, in_flight| v1::SummarizeDeadLettersResponse {
-            groups,
-            in_flight,
-            ..Default::default()
-        };
-        let mut summary = DeadLetterSummary::default();
-        let expired = DeathReason::Expired;
-        summary.add(page(vec![group("jobs", expired, 2, 10, 20)], 1));
-        summary.add(page(Vec::new(), 0));
-        let rejected = group("jobs", DeathReason::Rejected, 1, 12, 12);
-        let earlier = group("jobs", expired, 3, 5, 15);
-        summary.add(page(vec![rejected.clone(), earlier], 1));
-        assert_eq!((summary.count(), summary.in_flight), (6, 2));
-        assert_eq!(summary.groups, [group("jobs", expired, 5, 5, 20), rejected]);
     }
 }

@@ -112,9 +112,15 @@ impl Delivery {
         &self.rest.deaths
     }
 
-    /// The dead letter that it replaced; `None` for other messages.
+    /// The message that it replaced; `None` for other messages.
     pub fn corrected_from(&self) -> Option<&v1::CorrectedFrom> {
         self.rest.corrected_from.as_ref()
+    }
+
+    /// For a dead letter, the failed deliveries that made it one: their number, and how and why the last one failed. `None` for other
+    /// messages, and for a dead letter that never failed, such as one that expired.
+    pub fn failures(&self) -> Option<&v1::Failures> {
+        self.rest.failures.as_ref()
     }
 
     /// Why it is a dead letter now; `None` for a message that was never dead-lettered.

@@ -132,6 +132,10 @@
 //! | a stream: [`ConsumerBuilder::start`] | [`Leased::ack`] and its like | on request: [`auto_extend`](ConsumerBuilder::auto_extend) | as you spawn them |
 //! | calls: [`Client::receive`] | [`Client::ack`] and [`Client::settle`], by receipt, on any node, also from another process | by hand | as you call |
 //!
+//! A nack or a reject may say why the work failed. Operators see the reason with the message, and
+//! [`Client::summarize_failures`] groups dead letters by it. A handler's error is sent by itself; the other two ways have
+//! [`Leased::nack_because`] and [`Client::settle_because`].
+//!
 //! A consumer may have [a queue of its own](Client::exclusive_consumer), for answers or for a copy of what an exchange sends, which ends
 //! with it.
 //!
@@ -182,6 +186,8 @@
 //! # Looking
 //!
 //! [`overview`] is for those who show a cluster to people, as `ticketrail top` does: its nodes, its queues, and their rates.
+//! [`Client::list_consumers`] tells who works on a queue: by the file name of each program, and by the [name](ConsumerBuilder::name) that
+//! it gave itself. [`Client::search_messages`] finds a message in any queue, and [`Client::message_events`] tells what happened to it.
 //!
 //! # Tuning
 //!
@@ -225,18 +231,22 @@ mod client;
 mod clock;
 mod consumer;
 mod convert;
+mod dead_letter_summary;
 mod dead_letters;
 mod delivery;
 mod endpoints;
 mod error;
+mod failure_reason;
 mod health;
 mod jobs;
 mod members;
 mod message;
+mod messages;
 mod offsets;
 pub mod overview;
 mod pool;
 mod producer;
+mod program;
 mod publish;
 mod random_id;
 mod receive;
@@ -249,7 +259,7 @@ pub use backup::{Backup, BackupPart};
 pub use client::{Client, ClientOptions};
 pub use clock::Clock;
 pub use consumer::{ConsumedQueue, Consumer, ConsumerBuilder, Leased, Settling, WorkSummary};
-pub use dead_letters::DeadLetterSummary;
+pub use dead_letter_summary::DeadLetterSummary;
 pub use delivery::{Delivery, Receipt, last_death};
 pub use endpoints::parse_endpoints;
 pub use error::{Error, Result};
@@ -270,9 +280,9 @@ pub use ticketrail_proto::v1::end_leases_request::Holder as LeasesOf;
 /// Which bindings [`Client::list_bindings`] gives.
 pub use ticketrail_proto::v1::list_bindings_request::Filter as BindingFilter;
 pub use ticketrail_proto::v1::{
-    DeadLetterTarget, DeathReason, DeathRecord, ExchangeSettings, ExchangeType, JobState,
-    MessageFilter, MessageState, OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings,
-    QueueStats, RejectPolicy, RetryBackoff, SettleKind, SettleOutcome,
+    DeadLetterTarget, DeathReason, DeathRecord, ExchangeSettings, ExchangeType, FailureKind,
+    Failures, JobState, MessageFilter, MessageState, OverflowPolicy, ProducerExpectation,
+    QueueKind, QueueSettings, QueueStats, RejectPolicy, RetryBackoff, SettleKind, SettleOutcome,
 };
 
 pub use bytes::Bytes;

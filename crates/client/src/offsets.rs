@@ -1,21 +1,20 @@
-//! Dead letters that are named by their offsets, in a cluster whose nodes may not know that.
+//! Dead letters that are chosen by their offsets or their failures, in a cluster whose nodes may not know that.
 //!
-//! A node of release 0.2.0 overlooks offsets, and would take each letter that fits the rest of a request. So until all nodes are upgraded,
-//! a request goes only where that rest means the same letters.
+//! A node of release 0.2.0 overlooks these fields, and would take each letter that fits the rest of a request. So until all nodes are
+//! upgraded, a request with offsets goes only where that rest means the same letters, and one with failures is refused.
 
-use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::{MessageFilter, PeekRequest};
-use tonic::Code;
 
 use crate::client::Client;
 use crate::error::{Error, Result};
+use crate::upgraded::not_yet;
 
 impl Client {
     /// A filter of dead letters as all nodes of this cluster understand it.
     ///
     /// # Errors
     ///
-    /// `NOT_YET`: only offsets tell the letters from others, and the cluster is not upgraded.
+    /// `NOT_YET`: only offsets or failures tell the letters from others, and the cluster is not upgraded.
     pub(crate) async fn understood(
         &self,
         queue: &str,
@@ -24,12 +23,13 @@ impl Client {
         let Some(mut filter) = filter else {
             return Ok(None);
         };
+        self.check_failures_known(&filter).await?;
         if filter.offsets.is_empty() || self.is_upgraded().await? {
             return Ok(Some(filter));
         }
         let offsets = std::mem::take(&mut filter.offsets);
         if filter.message_ids.is_empty() {
-            return Err(not_yet());
+            return Err(offsets_not_yet());
         }
         let mut request = PeekRequest {
             queue: queue.to_owned(),
@@ -42,7 +42,7 @@ impl Client {
             let page = self.peek(request.clone()).await?;
             let mut found = page.messages.iter();
             if found.any(|letter| !offsets.contains(&letter.offset)) {
-                return Err(not_yet());
+                return Err(offsets_not_yet());
             }
             if page.next_page_token.is_empty() {
                 return Ok(request.filter);
@@ -50,10 +50,23 @@ impl Client {
             request.page_token = page.next_page_token;
         }
     }
+
+    /// Fails with `NOT_YET` if the filter asks about failures and the cluster is not upgraded. No failures are recorded until then.
+    pub(crate) async fn check_failures_known(&self, filter: &MessageFilter) -> Result<()> {
+        let fields = [
+            ("filter.failure_kinds", !filter.failure_kinds.is_empty()),
+            ("filter.failure_reason", filter.failure_reason.is_some()),
+            ("filter.failure_pattern", filter.failure_pattern.is_some()),
+        ];
+        match fields.into_iter().find(|(_, is_set)| *is_set) {
+            Some((field, _)) if !self.is_upgraded().await? => {
+                Err(not_yet("choosing messages by their failures").with_field(field))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
-fn not_yet() -> Error {
-    let text = "telling dead letters apart by their `offsets` must wait until the cluster is upgraded: \
-                `ticketrail cluster status` says what it waits for";
-    Error::new(Code::Unimplemented, Reason::NotYet.as_str(), text).with_field("filter.offsets")
+fn offsets_not_yet() -> Error {
+    not_yet("telling dead letters apart by their `offsets`").with_field("filter.offsets")
 }

@@ -10,6 +10,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::endpoints::parse_endpoints;
 use crate::error::{Error, Result, SHUTTING_DOWN};
+use crate::program::USER_AGENT;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
@@ -226,8 +227,8 @@ impl Node {
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .user_agent(concat!("ticketrail-rust/", env!("CARGO_PKG_VERSION")))
-            .expect("a version is a valid header value");
+            .user_agent(USER_AGENT.as_str())
+            .expect("the user agent is made of visible ASCII");
         Ok(Self {
             endpoint: endpoint.to_owned(),
             channel: transport.connect_lazy(),

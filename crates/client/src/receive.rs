@@ -10,6 +10,7 @@ use crate::client::Client;
 use crate::convert;
 use crate::delivery::{Delivery, Receipt};
 use crate::error::{Error, Result};
+use crate::failure_reason::FailureReason;
 use crate::random_id::random_id;
 
 /// How many settlements one call carries.
@@ -29,6 +30,7 @@ pub struct Wanted {
     max_batch_wait: Duration,
     lease: Option<Duration>,
     attempt_id: Option<String>,
+    name: String,
 }
 
 impl Wanted {
@@ -68,6 +70,14 @@ impl Wanted {
     #[must_use]
     pub fn attempt_id(mut self, id: impl Into<String>) -> Self {
         self.attempt_id = Some(id.into());
+        self
+    }
+
+    /// A name for people, up to 255 bytes, which [`Client::list_consumers`] shows. Calls with the same name, from the same program and
+    /// host, count as one consumer.
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
         self
     }
 }
@@ -149,6 +159,7 @@ impl Client {
             lease_duration: wanted.lease.map(convert::to_proto),
             receive_attempt_id: wanted.attempt_id.unwrap_or_else(random_id),
             group: String::new(),
+            consumer_name: wanted.name,
         };
         let response = self
             .call_waiting(
@@ -180,8 +191,45 @@ impl Client {
         queue: impl Into<String>,
         items: impl IntoIterator<Item = (Receipt, Settlement)>,
     ) -> Result<Vec<v1::SettleOutcome>> {
-        let queue = queue.into();
-        let items: Vec<_> = items.into_iter().map(settle_item).collect();
+        let items = items.into_iter();
+        let items = items.map(|(receipt, settlement)| settle_item(&receipt, settlement, ""));
+        self.settle_items(queue.into(), items.collect()).await
+    }
+
+    /// As [`settle`](Client::settle), with the reason why the work on each message failed. The cluster keeps its first 256 bytes. Only
+    /// a nack and a reject have a reason; that of other settlements is left out. The queue's name may be empty, as in
+    /// [`settle_by_receipt`](Client::settle_by_receipt).
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Settlement, Wanted};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// for delivery in client.receive("orders", Wanted::up_to(1).name("kitchen")).await? {
+    ///     let failed = (delivery.receipt().clone(), Settlement::Nack(None), "the oven is off");
+    ///     client.settle_because("orders", [failed]).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`settle`](Client::settle).
+    pub async fn settle_because(
+        &self,
+        queue: impl Into<String>,
+        items: impl IntoIterator<Item = (Receipt, Settlement, impl AsRef<str>)>,
+    ) -> Result<Vec<v1::SettleOutcome>> {
+        let items = items.into_iter();
+        let items = items.map(|(receipt, how, why)| settle_item(&receipt, how, why.as_ref()));
+        self.settle_items(queue.into(), items.collect()).await
+    }
+
+    async fn settle_items(
+        &self,
+        queue: String,
+        items: Vec<v1::SettleItem>,
+    ) -> Result<Vec<v1::SettleOutcome>> {
         let mut outcomes = Vec::with_capacity(items.len());
         for chunk in items.chunks(SETTLE_ITEMS_MAX) {
             let request = v1::SettleRequest {
@@ -243,10 +291,14 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; `NOT_YET` for a filter on failures until the cluster is upgraded to release 0.3.0; and what
+    /// any call may end with: see [`Error`](crate::Error).
     pub async fn peek(&self, mut request: v1::PeekRequest) -> Result<v1::PeekResponse> {
         request.namespace = self.namespace.clone();
         let filter = request.filter.as_ref();
+        if let Some(filter) = filter {
+            self.check_failures_known(filter).await?;
+        }
         let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
         let mut page = self
             .call(Repeat::Always, request, async |channel, request| {
@@ -260,12 +312,13 @@ impl Client {
     }
 }
 
-fn settle_item((receipt, settlement): (Receipt, Settlement)) -> v1::SettleItem {
+fn settle_item(receipt: &Receipt, settlement: Settlement, reason: &str) -> v1::SettleItem {
     v1::SettleItem {
         receipt: receipt.as_bytes().clone(),
         kind: settlement.kind().into(),
         delay: settlement.delay(),
         lease_duration: settlement.lease_duration(),
+        failure_reason: FailureReason::new(settlement, reason).as_str().to_owned(),
     }
 }
 
@@ -293,22 +346,24 @@ mod tests {
     }
 
     #[test]
-    fn a_settlement_carries_only_its_own_duration() {
+    fn a_settlement_carries_only_its_own_fields() {
         let second = Duration::from_secs(1);
-        let nack = settle_item((Receipt::from_bytes("r"), Settlement::Nack(Some(second))));
+        let item = |settlement| settle_item(&Receipt::from_bytes("r"), settlement, "no gas");
+        let nack = item(Settlement::Nack(Some(second)));
         assert_eq!(
             (nack.delay.unwrap().seconds, nack.lease_duration),
             (1, None)
         );
-        let later = settle_item((Receipt::from_bytes("r"), Settlement::ReleaseAfter(second)));
+        let later = item(Settlement::ReleaseAfter(second));
         let found = (later.kind(), later.delay.unwrap().seconds);
         assert_eq!(found, (v1::SettleKind::Release, 1));
-        let extend = settle_item((Receipt::from_bytes("r"), Settlement::Extend(second)));
+        let extend = item(Settlement::Extend(second));
         assert_eq!(
             (extend.delay, extend.lease_duration.unwrap().seconds),
             (None, 1)
         );
-        let ack = settle_item((Receipt::from_bytes("r"), Settlement::Ack));
+        let ack = item(Settlement::Ack);
         assert_eq!((ack.delay, ack.lease_duration), (None, None));
+        assert_eq!([nack.failure_reason, ack.failure_reason], ["no gas", ""]);
     }
 }

@@ -1,10 +1,13 @@
-//! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and offsets are sent
-//! only after this question.
+//! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and newer filters
+//! are sent only after this question. A call that it does not know needs no question, because it refuses that.
 
 use ticketrail_proto::error::Reason;
+use tonic::transport::Channel;
+use tonic::{Code, Request, Response, Status};
 
+use crate::call::Repeat;
 use crate::client::Client;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::topology::{Labelled, Labels};
 
 impl Client {
@@ -25,5 +28,71 @@ impl Client {
             Err(error) if error.is(Reason::NotYet) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Makes a call that is new in release 0.3.0. After an older node the next one is asked, since a cluster has both during an upgrade.
+    /// If all are older, it fails with `NOT_YET` and a sentence about `what`.
+    pub(crate) async fn call_newer<Q, R, F, Fut>(
+        &self,
+        what: &str,
+        repeat: Repeat,
+        request: Q,
+        send: F,
+    ) -> Result<R>
+    where
+        Q: Clone,
+        F: Fn(Channel, Request<Q>) -> Fut,
+        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
+    {
+        let mut outcome_unknown = false;
+        for _ in 0..self.shared.pool.len() {
+            match self.call(repeat, request.clone(), &send).await {
+                Err(error) if error.code() == Code::Unimplemented && !error.is(Reason::NotYet) => {
+                    outcome_unknown |= error.is_outcome_unknown();
+                }
+                answer => {
+                    return answer.map_err(|error| error.with_outcome_unknown(outcome_unknown));
+                }
+            }
+        }
+        Err(not_yet(what).with_outcome_unknown(outcome_unknown))
+    }
+}
+
+/// The refusal of something that only an upgraded cluster does.
+pub(crate) fn not_yet(what: &str) -> Error {
+    let text = format!(
+        "{what} must wait until the cluster is upgraded: `ticketrail cluster status` says what it waits for"
+    );
+    Error::new(Code::Unimplemented, Reason::NotYet.as_str(), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::ClientOptions;
+    use std::cell::Cell;
+
+    /// The answer of a cluster of three nodes, of which the first `older` that are asked do not know the call; and how many were asked.
+    async fn asked(older: u32) -> (Result<()>, u32) {
+        let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1,2,3"]);
+        let (client, calls) = (client.unwrap(), Cell::new(0));
+        let answer = client.call_newer("searching", Repeat::Always, (), |_, _| {
+            calls.set(calls.get() + 1);
+            std::future::ready(match calls.get() <= older {
+                true => Err(Status::unimplemented("")),
+                false => Ok(Response::new(())),
+            })
+        });
+        (answer.await, calls.get())
+    }
+
+    #[tokio::test]
+    async fn a_newer_call_passes_over_older_nodes() {
+        assert!(matches!(asked(2).await, (Ok(()), 3)));
+        let (answer, calls) = asked(3).await;
+        let error = answer.unwrap_err();
+        assert_eq!((error.reason(), calls), ("NOT_YET", 3));
+        assert!(error.message().starts_with("searching must wait"));
     }
 }

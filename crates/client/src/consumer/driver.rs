@@ -373,7 +373,7 @@ impl Driver {
 /// Settles by receipt. What reached no node that could do it is asked again, unless the consumer is about to end.
 async fn settle(client: Client, queue: String, shared: Arc<Shared>, call: Call) {
     let is_last = shared.lock().closing;
-    let result = client.settle(queue, call.items).await;
+    let result = client.settle_because(queue, call.items).await;
     let again = !is_last && result.as_ref().is_err_and(may_settle_later);
     if again {
         tokio::time::sleep(SETTLE_PAUSE).await;
@@ -423,7 +423,7 @@ mod tests {
         let mut consumer = Consumer::holding(1);
         let (_, worked) = consumer.next().await.unwrap().unwrap().split();
         consumer.shared.lock().ledger.stream_broke();
-        assert!(worked.settle(Settlement::Ack, false));
+        assert!(worked.settle(Settlement::Ack, "", false));
         let call = consumer.shared.lock().ledger.next_call().unwrap();
         (consumer, call)
     }

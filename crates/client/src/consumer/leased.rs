@@ -1,5 +1,6 @@
 //! A delivery that a consumer holds, and the answer to its settlement.
 
+use std::fmt::Display;
 use std::future::Future;
 use std::ops::Deref;
 use std::pin::Pin;
@@ -70,6 +71,22 @@ impl Leased {
         self.settle(Settlement::Reject)
     }
 
+    /// As [`nack`](Self::nack), with the reason why the work failed, such as an error. Operators see its first 256 bytes with the
+    /// message.
+    pub fn nack_because(self, reason: impl Display) -> Settling {
+        self.settle_because(Settlement::Nack(None), reason)
+    }
+
+    /// As [`nack_after`](Self::nack_after), with a reason as in [`nack_because`](Self::nack_because).
+    pub fn nack_after_because(self, delay: Duration, reason: impl Display) -> Settling {
+        self.settle_because(Settlement::Nack(Some(delay)), reason)
+    }
+
+    /// As [`reject`](Self::reject), with a reason as in [`nack_because`](Self::nack_because).
+    pub fn reject_because(self, reason: impl Display) -> Settling {
+        self.settle_because(Settlement::Reject, reason)
+    }
+
     /// Not started: back to its old place, and not counted.
     pub fn release(self) -> Settling {
         self.settle(Settlement::Release)
@@ -85,12 +102,20 @@ impl Leased {
     /// bounds: the answer is `INVALID_FIELD` then.
     pub fn settle(mut self, settlement: Settlement) -> Settling {
         self.lease.settled = settlement.check().is_ok();
-        self.lease.settle_soon(settlement)
+        self.lease.settle_soon(settlement, "")
+    }
+
+    /// As [`settle`](Self::settle), with a reason as in [`nack_because`](Self::nack_because). Only a nack and a reject have a reason;
+    /// that of other settlements is left out.
+    pub fn settle_because(mut self, settlement: Settlement, reason: impl Display) -> Settling {
+        let reason = reason.to_string();
+        self.lease.settled = settlement.check().is_ok();
+        self.lease.settle_soon(settlement, &reason)
     }
 
     /// Not done yet: the lease lasts so long from now (1 ms..12 h).
     pub fn extend(&self, lease: Duration) -> Settling {
-        self.lease.settle_soon(Settlement::Extend(lease))
+        self.lease.settle_soon(Settlement::Extend(lease), "")
     }
 
     /// A token that is cancelled when the lease is lost: stop that work, since somebody else may begin with it.
@@ -109,7 +134,7 @@ impl Leased {
 }
 
 impl Lease {
-    fn settle_soon(&self, settlement: Settlement) -> Settling {
+    fn settle_soon(&self, settlement: Settlement, reason: &str) -> Settling {
         let (reply, answer) = oneshot::channel();
         if let Err(error) = settlement.check() {
             // There is somebody to hear of it: `answer` is still here.
@@ -118,7 +143,7 @@ impl Lease {
         }
         let asker = Asker::Caller(reply);
         let entry = PendingSettlement::new(self.key, self.receipt.clone(), settlement, asker);
-        self.shared.settle_soon(entry);
+        self.shared.settle_soon(entry.because(reason));
         Settling { answer }
     }
 }
@@ -150,23 +175,24 @@ impl Worked {
     }
 
     /// `false` where the lease was lost before, as in [`Shared::settle_worked`].
-    pub(crate) fn settle(mut self, settlement: Settlement, panicked: bool) -> bool {
-        self.settle_once(settlement, panicked)
+    pub(crate) fn settle(mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
+        self.settle_once(settlement, reason, panicked)
     }
 
-    fn settle_once(&mut self, settlement: Settlement, panicked: bool) -> bool {
+    fn settle_once(&mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
         self.0.settled = true;
         let Lease { key, receipt, .. } = &self.0;
         self.0
             .shared
-            .settle_worked(*key, receipt, settlement, panicked)
+            .settle_worked(*key, receipt, settlement, reason, panicked)
     }
 }
 
 impl Drop for Worked {
     fn drop(&mut self) {
         if !self.0.settled {
-            self.settle_once(Settlement::Nack(None), false);
+            let reason = "the worker stopped before its handler ended";
+            self.settle_once(Settlement::Nack(None), reason, false);
         }
     }
 }

@@ -18,6 +18,7 @@ use super::tally::WorkSummary;
 use crate::convert;
 use crate::delivery::{Delivery, Receipt};
 use crate::error::Result;
+use crate::failure_reason::FailureReason;
 use crate::receive::Settlement;
 
 pub(super) type Key = u64;
@@ -28,6 +29,7 @@ pub(super) struct PendingSettlement {
     pub(super) key: Key,
     pub(super) receipt: Receipt,
     pub(super) settlement: Settlement,
+    pub(super) reason: FailureReason,
     pub(super) asker: Asker,
     pub(super) asked: Instant,
 }
@@ -36,7 +38,7 @@ pub(super) struct PendingSettlement {
 #[derive(Debug)]
 pub(super) struct Call {
     pub(super) number: u64,
-    pub(super) items: Vec<(Receipt, Settlement)>,
+    pub(super) items: Vec<(Receipt, Settlement, String)>,
 }
 
 /// Who wants to know what became of a settlement.
@@ -80,9 +82,16 @@ impl PendingSettlement {
             key,
             receipt,
             settlement,
+            reason: FailureReason::default(),
             asker,
             asked,
         }
+    }
+
+    /// With the reason why the work failed.
+    pub(super) fn because(mut self, reason: &str) -> Self {
+        self.reason = FailureReason::new(self.settlement, reason);
+        self
     }
 }
 
@@ -228,7 +237,7 @@ impl Ledger {
         let ranges = ranges::merge(
             frame
                 .iter()
-                .map(|(id, entry)| (*id, self.as_known(entry.settlement)))
+                .map(|(id, entry)| (*id, self.as_known(entry.settlement), entry.reason.as_str()))
                 .collect(),
         );
         self.sent.push_back(frame);
@@ -249,7 +258,14 @@ impl Ledger {
         let number = self.next_call;
         let items = go
             .iter()
-            .map(|entry| (entry.receipt.clone(), self.as_known(entry.settlement)))
+            .map(|entry| {
+                let reason = entry.reason.as_str().to_owned();
+                (
+                    entry.receipt.clone(),
+                    self.as_known(entry.settlement),
+                    reason,
+                )
+            })
             .collect();
         self.calls.insert(number, go.into());
         Some(Call { number, items })

@@ -141,7 +141,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// A name for people, shown in statistics; up to 255 bytes.
+    /// A name for people, up to 255 bytes, which [`Client::list_consumers`] and `ticketrail queue show` show.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = name.into();

@@ -7,31 +7,34 @@ use crate::receive::Settlement;
 /// How many ranges one frame holds at most.
 pub(super) const RANGES_MAX: usize = 1_000;
 
-/// Merges settlements of neighbouring deliveries that are alike. Settlements of one delivery keep their
+/// Merges settlements of neighbouring deliveries that are alike, also in their reasons. Settlements of one delivery keep their
 /// order; otherwise the order is free, since each delivery stands alone.
-pub(super) fn merge(mut settlements: Vec<(u64, Settlement)>) -> Vec<SettleRange> {
-    settlements.sort_by_key(|(delivery_id, _)| *delivery_id);
+pub(super) fn merge(mut settlements: Vec<(u64, Settlement, &str)>) -> Vec<SettleRange> {
+    settlements.sort_by_key(|(delivery_id, ..)| *delivery_id);
     let mut ranges: Vec<(SettleRange, Settlement)> = Vec::new();
-    for (delivery_id, settlement) in settlements {
+    for (delivery_id, settlement, reason) in settlements {
         match ranges.last_mut() {
             Some((range, kind))
-                if *kind == settlement && range.last_delivery_id + 1 == delivery_id =>
+                if *kind == settlement
+                    && range.last_delivery_id + 1 == delivery_id
+                    && range.failure_reason == reason =>
             {
                 range.last_delivery_id = delivery_id;
             }
-            _ => ranges.push((range(delivery_id, settlement), settlement)),
+            _ => ranges.push((range(delivery_id, settlement, reason), settlement)),
         }
     }
     ranges.into_iter().map(|(range, _)| range).collect()
 }
 
-fn range(delivery_id: u64, settlement: Settlement) -> SettleRange {
+fn range(delivery_id: u64, settlement: Settlement, reason: &str) -> SettleRange {
     SettleRange {
         first_delivery_id: delivery_id,
         last_delivery_id: delivery_id,
         kind: settlement.kind().into(),
         delay: settlement.delay(),
         lease_duration: settlement.lease_duration(),
+        failure_reason: reason.to_owned(),
     }
 }
 
@@ -42,7 +45,12 @@ mod tests {
     use std::time::Duration;
 
     fn merged(settlements: &[(u64, Settlement)]) -> Vec<(u64, u64)> {
-        let ranges = merge(settlements.to_vec());
+        let ranges = merge(
+            settlements
+                .iter()
+                .map(|(id, how)| (*id, *how, ""))
+                .collect(),
+        );
         ranges
             .iter()
             .map(|range| (range.first_delivery_id, range.last_delivery_id))
@@ -71,16 +79,30 @@ mod tests {
     #[test]
     fn an_extension_stays_before_the_settlement_of_the_same_delivery() {
         let extend = Settlement::Extend(Duration::from_secs(1));
-        let ranges = merge(vec![(1, extend), (1, Settlement::Ack)]);
+        let ranges = merge(vec![(1, extend, ""), (1, Settlement::Ack, "")]);
         assert_eq!(ranges.len(), 2);
         assert_eq!(ranges[0].kind(), extend.kind());
         assert_eq!(ranges[1].kind(), Settlement::Ack.kind());
     }
 
+    #[test]
+    fn neighbours_with_different_reasons_stay_apart() {
+        let reasons = [(1, "no gas"), (2, "no gas"), (3, "no milk")];
+        let ranges = merge(
+            reasons
+                .map(|(id, why)| (id, Settlement::Reject, why))
+                .into(),
+        );
+        let ends = ranges
+            .iter()
+            .map(|one| (one.last_delivery_id, &*one.failure_reason));
+        assert_eq!(ends.collect::<Vec<_>>(), [(2, "no gas"), (3, "no milk")]);
+    }
+
     proptest! {
         #[test]
         fn ranges_hold_exactly_what_was_settled(ids in proptest::collection::btree_set(1..200_u64, 0..100)) {
-            let settlements: Vec<_> = ids.iter().rev().map(|id| (*id, Settlement::Ack)).collect();
+            let settlements: Vec<_> = ids.iter().rev().map(|id| (*id, Settlement::Ack, "")).collect();
             let mut covered = Vec::new();
             for range in merge(settlements) {
                 covered.extend(range.first_delivery_id..=range.last_delivery_id);

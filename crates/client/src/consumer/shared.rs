@@ -93,10 +93,12 @@ impl Shared {
         key: Key,
         receipt: &Receipt,
         settlement: Settlement,
+        reason: &str,
         panicked: bool,
     ) -> bool {
         // Made before the lock is taken: many handlers end at a time.
-        let entry = PendingSettlement::new(key, receipt.clone(), settlement, Asker::Worker);
+        let entry =
+            PendingSettlement::new(key, receipt.clone(), settlement, Asker::Worker).because(reason);
         let may_be_late = matches!(settlement, Settlement::Ack | Settlement::Reject);
         let mut state = self.lock();
         let is_held = state.ledger.leases().is_held(receipt);
@@ -162,7 +164,7 @@ mod tests {
             let (_, worked) = consumer.next().await.unwrap().unwrap().split();
             let shared = consumer.shared().clone();
             shared.lock().ledger.lost(&[1]);
-            assert!(!worked.settle(settlement, false), "{settlement:?}");
+            assert!(!worked.settle(settlement, "", false), "{settlement:?}");
             let mut state = shared.lock();
             assert!(state.ledger.next_frame().is_empty());
             let call = state.ledger.next_call().map(|call| call.items[0].1);

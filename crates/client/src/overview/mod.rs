@@ -31,6 +31,7 @@ mod ask;
 mod node;
 mod queue;
 mod watcher;
+mod workers;
 
 use std::time::Duration;
 
@@ -74,6 +75,10 @@ pub struct Overview {
     pub queues_error: Option<Error>,
     /// How long ago the queues were as they are shown.
     pub queues_age: Duration,
+    /// The nodes remember the consumers that left after this time. None if the cluster could not tell who works on its queues.
+    pub workers_known_since: Option<prost_types::Timestamp>,
+    /// The nodes that did not tell their consumers. The programs that call `Receive` there are missing.
+    pub workers_unanswered: Vec<u64>,
 }
 
 impl Overview {

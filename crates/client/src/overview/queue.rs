@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_proto::v1::{OverflowPolicy, Queue, QueueSettings, QueueStats};
+use ticketrail_proto::v1::{OverflowPolicy, Queue, QueueConsumers, QueueSettings, QueueStats};
 use tokio::time::Instant;
 
 use crate::convert::from_proto;
@@ -31,8 +31,10 @@ pub struct QueueRow {
     pub acknowledged_per_second: Option<f64>,
     /// Age of the oldest ready message; none where none is ready.
     pub oldest_ready_age: Option<Duration>,
-    /// Consumers that are attached.
+    /// Consumers with a stream, and the programs that call `Receive` if [`workers`](Self::workers) knows them.
     pub consumers: u32,
+    /// Who works on it, with the first three consumers, and who was the last one. None if the cluster could not tell at this look.
+    pub workers: Option<QueueConsumers>,
     /// Granting is stopped.
     pub paused: bool,
     /// It [refuses new messages](is_full).
@@ -63,6 +65,7 @@ impl QueueRow {
     pub(super) fn new(
         queue: Queue,
         stats: &QueueStats,
+        workers: Option<QueueConsumers>,
         before: Option<&Counted>,
         now: &Counted,
     ) -> Self {
@@ -71,6 +74,7 @@ impl QueueRow {
             let seconds = (now.at - before.at).as_secs_f64();
             (seconds > 0.0).then(|| count(now).saturating_sub(count(before)) as f64 / seconds)
         };
+        let receivers = workers.as_ref().map_or(0, |workers| workers.receiver_count);
         let settings = queue.settings.unwrap_or_default();
         Self {
             namespace: queue.namespace,
@@ -83,10 +87,11 @@ impl QueueRow {
             published_per_second: rate(|counted| counted.published),
             acknowledged_per_second: rate(|counted| counted.acknowledged),
             oldest_ready_age: from_proto(stats.oldest_ready_age),
-            consumers: stats.consumers,
+            consumers: stats.consumers.saturating_add(receivers),
+            workers,
             paused: queue.paused,
             full: is_full(&settings, stats),
-            stats: *stats,
+            stats: stats.clone(),
             labels: queue.labels,
             settings,
         }
@@ -156,11 +161,11 @@ mod tests {
             ..Default::default()
         };
         let stats = QueueStats::default();
-        let first = QueueRow::new(queue(), &stats, None, &counted(0, 100, 50));
+        let first = QueueRow::new(queue(), &stats, None, None, &counted(0, 100, 50));
         let rates = |row: &QueueRow| (row.published_per_second, row.acknowledged_per_second);
         assert_eq!(rates(&first), (None, None));
         let before = counted(0, 100, 50);
-        let second = QueueRow::new(queue(), &stats, Some(&before), &counted(2, 300, 50));
+        let second = QueueRow::new(queue(), &stats, None, Some(&before), &counted(2, 300, 50));
         assert_eq!(rates(&second), (Some(100.0), Some(0.0)));
     }
 }

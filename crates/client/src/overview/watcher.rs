@@ -4,7 +4,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use ticketrail_proto::v1::{Namespace, Queue, QueueStats};
+use ticketrail_proto::v1::{
+    ListConsumersRequest, ListConsumersResponse, Namespace, Queue, QueueStats,
+};
 use tokio::time::Instant;
 
 use super::Overview;
@@ -12,6 +14,7 @@ use super::answers::Answers;
 use super::ask::{NodeClients, for_a_look};
 use super::node::{NodeRow, NodeState};
 use super::queue::{Counted, QueueRow};
+use super::workers::Workers;
 use crate::client::Client;
 use crate::clock::Clock;
 use crate::error::Result;
@@ -91,13 +94,16 @@ impl Watcher {
     /// Looks once. It never fails: what could not be seen is told in the [`Overview`]. Nodes that hang or elect a leader hold
     /// it up for some seconds. A look that is dropped takes nothing back.
     pub async fn look(&mut self) -> Overview {
-        let (answers, queues) = tokio::join!(self.nodes.ask(), self.ask_queues());
+        // The rates are of the time at which the counts came, however long the other answers take.
+        let queues = async { (self.ask_queues().await, Instant::now()) };
+        let (answers, (queues, counted_at), workers) =
+            tokio::join!(self.nodes.ask(), queues, self.ask_workers());
         if self.note_nodes(&answers) {
             // There are nodes that were not asked.
             let answers = self.nodes.ask().await;
             self.note_nodes(&answers);
         }
-        self.note_queues(queues);
+        self.note_queues(queues, counted_at, workers);
         self.last.looked = true;
         self.last.clone()
     }
@@ -220,8 +226,23 @@ impl Watcher {
         Ok((counted.into_iter().flatten().collect(), more))
     }
 
-    fn note_queues(&mut self, queues: Result<(Vec<(Queue, QueueStats)>, bool)>) {
-        let now = Instant::now();
+    /// Who works on the queues. A look goes on without this answer: nodes older than release 0.3.0 never give it.
+    async fn ask_workers(&self) -> Option<ListConsumersResponse> {
+        let request = ListConsumersRequest {
+            all_namespaces: self.everywhere,
+            ..ListConsumersRequest::default()
+        };
+        let answer = self.queues.list_consumers(request).await;
+        let noted = answer.inspect_err(|error| tracing::debug!(%error, "consumers are not listed"));
+        noted.ok()
+    }
+
+    fn note_queues(
+        &mut self,
+        queues: Result<(Vec<(Queue, QueueStats)>, bool)>,
+        now: Instant,
+        workers: Option<ListConsumersResponse>,
+    ) {
         let seen = &mut self.last;
         let (queues, more) = match queues {
             Ok(queues) => queues,
@@ -233,10 +254,16 @@ impl Watcher {
         };
         let before = std::mem::take(&mut self.before);
         seen.queues.clear();
+        let told = workers.as_ref();
+        seen.workers_known_since = told.and_then(|told| told.known_since);
+        seen.workers_unanswered =
+            told.map_or_else(Vec::new, |told| told.unanswered_node_ids.clone());
+        let mut workers = Workers::new(workers);
         for (queue, stats) in queues {
             let key = queue.incarnation;
             let counted = Counted::new(now, &stats);
-            let row = QueueRow::new(queue, &stats, before.get(&key), &counted);
+            let workers = workers.take(&queue);
+            let row = QueueRow::new(queue, &stats, workers, before.get(&key), &counted);
             seen.queues.push(row);
             self.before.insert(key, counted);
         }
@@ -261,7 +288,7 @@ mod tests {
     use crate::client::ClientOptions;
     use crate::error::{CONNECT_FAILED, Error};
     use crate::overview::Answer;
-    use ticketrail_proto::v1::{GetClusterResponse, Node};
+    use ticketrail_proto::v1::{GetClusterResponse, Node, QueueConsumers};
     use tonic::Code;
 
     /// It knows node 1, and connects to nobody before it looks.
@@ -298,6 +325,31 @@ mod tests {
         let asked: Vec<_> = watcher.nodes.endpoints().collect();
         assert_eq!(asked, ["http://n1:7400", "http://n2:7400"]);
         assert!(!watcher.note_nodes(&of_node_1(Ok(cluster()))));
+    }
+
+    #[tokio::test]
+    async fn callers_of_receive_count_as_consumers_if_the_cluster_tells_them() {
+        let mut watcher = watcher();
+        let stats = QueueStats {
+            consumers: 1,
+            ..Default::default()
+        };
+        let mut consumers = |workers| {
+            let queues = vec![(Queue::default(), stats.clone())];
+            watcher.note_queues(Ok((queues, false)), Instant::now(), workers);
+            assert!(watcher.last.error().is_none());
+            let row = &watcher.last.queues[0];
+            (row.consumers, row.workers.is_some())
+        };
+        let told = ListConsumersResponse {
+            queues: vec![QueueConsumers {
+                receiver_count: 2,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        assert_eq!(consumers(Some(told)), (3, true));
+        assert_eq!(consumers(None), (1, false));
     }
 
     #[tokio::test]

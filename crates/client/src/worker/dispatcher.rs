@@ -139,18 +139,20 @@ async fn work<H, F>(
         Ok(Err(Failure::new(why)))
     });
     match ended {
-        Ok(Ok(())) => about.handled(worked.settle(Settlement::Ack, false)),
+        Ok(Ok(())) => about.handled(worked.settle(Settlement::Ack, "", false)),
         Ok(Err(failure)) => {
             let settlement = failure.settlement();
-            let is_settled = worked.settle(settlement, false);
+            let is_settled = worked.settle(settlement, &failure.chain(), false);
             match settlement {
                 Settlement::ReleaseAfter(delay) => about.postponed(&failure, delay, is_settled),
                 _ => about.failed(&failure, is_settled),
             }
         }
         Err(panic) => {
-            let is_settled = worked.settle(Settlement::Nack(None), true);
-            about.panicked(text_of(&*panic), is_settled);
+            let text = text_of(&*panic);
+            let reason = format!("panic: {text}");
+            let is_settled = worked.settle(Settlement::Nack(None), &reason, true);
+            about.panicked(text, is_settled);
         }
     }
 }

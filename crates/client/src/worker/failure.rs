@@ -12,6 +12,7 @@ type Cause = Box<dyn StdError + Send + Sync>;
 ///
 /// Every error becomes one with `?`, and so does text; the message is then given back as failed, to its old place after
 /// the queue's backoff, or to the dead letters after the queue's `max_deliveries`. The cause goes to the log.
+/// Its first 256 bytes also go to the cluster, where operators see them with the message, so keep secrets out of it.
 ///
 /// ```
 /// use std::time::Duration;
@@ -71,7 +72,7 @@ impl Failure {
         self.settlement
     }
 
-    /// The cause and what caused it, for the log.
+    /// The cause and what caused it, for the log and the cluster.
     pub(super) fn chain(&self) -> String {
         let mut text = self.cause.to_string();
         let mut source = self.cause.source();

@@ -53,6 +53,8 @@ pub use job::Job;
 /// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is given back as failed, and the handler dropped where it waits |
 /// | loses its lease | comes again; [`Job::lease_lost`] tells the handler. If it still returns `Ok` or rejects before somebody else got the message, that counts |
 ///
+/// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).
+///
 /// Each call runs in a task of its own, so that one that panics harms no other, unless the program is built with
 /// `panic = "abort"`; what blocks its thread belongs into
 /// `tokio::task::spawn_blocking`. A settlement is not waited for: the next delivery is taken as soon as a handler has

@@ -87,7 +87,22 @@ fn after_a_broken_stream_the_unanswered_goes_by_receipt() {
     frame(&mut ledger);
     ledger.stream_broke();
     let call = ledger.next_call().unwrap();
-    assert_eq!(call.items, [(a.1.receipt().clone(), Settlement::Ack)]);
+    assert_eq!(
+        call.items,
+        [(a.1.receipt().clone(), Settlement::Ack, String::new())]
+    );
+}
+
+#[test]
+fn a_reason_goes_with_its_settlement_on_the_stream_and_again_by_receipt() {
+    let mut ledger = opened(&[(1, "a")]);
+    let (key, delivery) = ledger.take().unwrap();
+    let receipt = delivery.receipt().clone();
+    let reject = PendingSettlement::new(key, receipt, Settlement::Reject, Asker::None);
+    ledger.settle_soon(reject.because("no gas"));
+    assert_eq!(ledger.next_frame()[0].failure_reason, "no gas");
+    ledger.stream_broke();
+    assert_eq!(ledger.next_call().unwrap().items[0].2, "no gas");
 }
 
 #[test]
