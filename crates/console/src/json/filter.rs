@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::Header;
-use ticketrail_client::{DeathReason, HeaderValue, MessageFilter};
+use ticketrail_client::{DeathReason, FailureKind, HeaderValue, MessageFilter};
 
-use super::message::{header_json, reason};
-use super::time;
+use super::message::{failure_kind, header_json, reason};
+use super::{text, time};
 
 /// A filter: what is not set is null, or empty.
 pub fn json(filter: &MessageFilter) -> Value {
@@ -13,7 +13,6 @@ pub fn json(filter: &MessageFilter) -> Value {
         let value = value(header).as_ref().map(header_json);
         (header.key.clone(), value.unwrap_or_default())
     });
-    let text = |text: &String| (!text.is_empty()).then(|| text.clone());
     json!({
         "message_ids": filter.message_ids,
         "offsets": filter.offsets,
@@ -23,6 +22,9 @@ pub fn json(filter: &MessageFilter) -> Value {
         "given_up_before": time(filter.died_before.as_ref()),
         "headers": headers.collect::<serde_json::Map<_, _>>(),
         "body_text": text(&filter.body_text),
+        "failure_kinds": failure_kinds(filter),
+        "failure_reason": filter.failure_reason,
+        "failure_pattern": filter.failure_pattern,
     })
 }
 
@@ -31,6 +33,13 @@ pub fn reasons(filter: &MessageFilter) -> Vec<&'static str> {
     let reasons = filter.reasons.iter();
     let known = reasons.filter_map(|reason| DeathReason::try_from(*reason).ok());
     known.map(reason).collect()
+}
+
+/// The words for its kinds of failure.
+pub fn failure_kinds(filter: &MessageFilter) -> Vec<&'static str> {
+    let kinds = filter.failure_kinds.iter();
+    let known = kinds.filter_map(|kind| FailureKind::try_from(*kind).ok());
+    known.map(failure_kind).collect()
 }
 
 /// The value that a header must have; none where any will do.

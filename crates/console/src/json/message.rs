@@ -3,10 +3,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
-use ticketrail_client::proto::{CorrectedFrom, PeekedMessage, Properties};
-use ticketrail_client::{DeathReason, DeathRecord, HeaderValue, Message};
+use ticketrail_client::proto::{
+    CorrectedFrom, MatchedPart, MessageEvent, MessageEventKind, MessageMatch, PeekedMessage,
+    Properties, RemovalOutcome,
+};
+use ticketrail_client::{DeathReason, DeathRecord, FailureKind, Failures, HeaderValue, Message};
 
-use super::{seconds, time};
+use super::{seconds, text, time};
 
 /// A message as it lies in its queue.
 pub fn peeked_json(peeked: &PeekedMessage, with_body: bool) -> Value {
@@ -30,12 +33,58 @@ pub fn peeked_json(peeked: &PeekedMessage, with_body: bool) -> Value {
         "redriven_by": (peeked.redriven_by != 0).then_some(peeked.redriven_by),
         "deaths": deaths_json(&peeked.deaths),
         "corrected_from": peeked.corrected_from.as_ref().map(corrected_from_json),
+        "failures": peeked.failures.as_ref().map(failures_json),
     });
     extend(&mut object, fields);
     Value::Object(object)
 }
 
-/// The dead letter that a message replaced.
+/// A message that a search found, without its body and its headers.
+pub fn match_json(found: &MessageMatch) -> Value {
+    let message = found.message.clone().unwrap_or_default();
+    json!({
+        "namespace": found.namespace,
+        "queue": found.queue,
+        "message_id": message.message_id,
+        "offset": message.offset,
+        "state": state(&message),
+        "published_at": time(message.published_at.as_ref()),
+        "routing_key": message.routing_key,
+        "body_bytes": message.body_bytes,
+        "failures": message.failures.as_ref().map(failures_json),
+        "part": part(found.part()),
+        "excerpt": found.excerpt,
+        "dead_letter": found.dead_letter,
+    })
+}
+
+/// Something that happened to a message. Fields that its kind does not have are null.
+pub fn event_json(event: &MessageEvent) -> Value {
+    json!({
+        "time": time(event.time.as_ref()),
+        "kind": event_kind(event.kind()),
+        "queue": event.queue,
+        "offset": event.offset,
+        "delivery_count": (event.delivery_count != 0).then_some(event.delivery_count),
+        "consumer_name": text(&event.consumer_name),
+        "client": text(&event.client),
+        "failure_kind": (event.failure_kind != 0).then(|| failure_kind(event.failure_kind())),
+        "failure_reason": text(&event.failure_reason),
+        "reason": (event.death_reason != 0).then(|| reason(event.death_reason())),
+        "to_queue": text(&event.to_queue),
+    })
+}
+
+/// The failed deliveries of a message.
+pub fn failures_json(failures: &Failures) -> Value {
+    json!({
+        "count": failures.count,
+        "kind": failure_kind(failures.kind()),
+        "reason": text(&failures.reason),
+    })
+}
+
+/// The message that another one replaced.
 pub fn corrected_from_json(letter: &CorrectedFrom) -> Value {
     json!({ "queue": letter.queue, "offset": letter.offset, "message_id": letter.message_id })
 }
@@ -138,6 +187,62 @@ pub fn reason(reason: DeathReason) -> &'static str {
         DeathReason::Expired => "expired",
         DeathReason::MaxDeliveries => "max_deliveries",
         DeathReason::MaxLength => "max_length",
+    }
+}
+
+/// How a delivery failed, in a word.
+pub fn failure_kind(kind: FailureKind) -> &'static str {
+    match kind {
+        FailureKind::Unspecified => "unknown",
+        FailureKind::Nacked => "nacked",
+        FailureKind::Rejected => "rejected",
+        FailureKind::LeaseExpired => "lease_expired",
+        FailureKind::ConsumerLost => "consumer_lost",
+    }
+}
+
+/// The kind that [`failure_kind`] names by this word.
+pub fn failure_kind_of(word: &str) -> Option<FailureKind> {
+    let mut kinds = (0..).map_while(|number| FailureKind::try_from(number).ok());
+    kinds.find(|kind| failure_kind(*kind) == word)
+}
+
+/// What happened to a message, in a word.
+pub fn event_kind(kind: MessageEventKind) -> &'static str {
+    match kind {
+        MessageEventKind::Unspecified => "unknown",
+        MessageEventKind::Delivered => "delivered",
+        MessageEventKind::Acknowledged => "acknowledged",
+        MessageEventKind::Failed => "failed",
+        MessageEventKind::Released => "released",
+        MessageEventKind::Parked => "parked",
+        MessageEventKind::DeadLettered => "dead_lettered",
+        MessageEventKind::Dropped => "dropped",
+        MessageEventKind::Moved => "moved",
+        MessageEventKind::Deleted => "deleted",
+    }
+}
+
+/// The part of a message that matched a search, in a word.
+pub fn part(part: MatchedPart) -> &'static str {
+    match part {
+        MatchedPart::Unspecified => "unknown",
+        MatchedPart::Id => "id",
+        MatchedPart::RoutingKey => "routing_key",
+        MatchedPart::CorrelationId => "correlation_id",
+        MatchedPart::Header => "header",
+        MatchedPart::Body => "body",
+    }
+}
+
+/// What became of a message that was to be deleted or moved, in a word.
+pub fn removal(outcome: RemovalOutcome) -> &'static str {
+    match outcome {
+        RemovalOutcome::Unspecified => "unknown",
+        RemovalOutcome::Ok => "ok",
+        RemovalOutcome::NotFound => "not_found",
+        RemovalOutcome::InFlight => "in_flight",
+        RemovalOutcome::TargetFull => "target_full",
     }
 }
 

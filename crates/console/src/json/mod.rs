@@ -2,6 +2,7 @@
 
 pub mod binding;
 pub mod change;
+pub mod consumer;
 pub mod dead_letter;
 pub mod exchange;
 pub mod filter;
@@ -31,6 +32,11 @@ pub fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
         "{}.{milliseconds:03}Z",
         seconds.trim_end_matches('Z')
     ))
+}
+
+/// A text of the protos, in which empty means none.
+pub fn text(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
 }
 
 /// Bytes as hexadecimal digits.

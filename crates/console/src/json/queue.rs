@@ -5,6 +5,7 @@ use ticketrail_client::overview::is_full;
 use ticketrail_client::proto::Queue;
 use ticketrail_client::{OverflowPolicy, QueueKind, QueueSettings, QueueStats, RejectPolicy};
 
+use super::message::failures_json;
 use super::{hex, seconds, time};
 
 /// A queue with its settings, and its counts where they are known.
@@ -98,6 +99,12 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "bytes": stats.bytes,
         "consumers": stats.consumers,
         "oldest_ready_age_seconds": seconds(stats.oldest_ready_age.as_ref()),
+        "failing": stats.failing,
+        "first_failing": stats.first_failing.as_ref().map(|first| json!({
+            "message_id": first.message_id,
+            "offset": first.offset,
+            "failures": first.failures.as_ref().map(failures_json),
+        })),
     })
 }
 

@@ -1,0 +1,50 @@
+//! Who works on a queue.
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
+
+use super::{hex, text, time};
+
+/// A consumer with a stream, or a program that calls `Receive`.
+pub fn json(consumer: &QueueConsumer) -> Value {
+    let has_stream = !consumer.session_id.is_empty();
+    json!({
+        "name": text(&consumer.name),
+        "kind": kind(consumer),
+        "program": text(program(consumer)),
+        "user_agent": text(&consumer.program),
+        "client": text(&consumer.client),
+        "node_id": consumer.node_id,
+        "session_id": has_stream.then(|| hex(&consumer.session_id)),
+        "since": time(consumer.since.as_ref()),
+        "until": time(consumer.until.as_ref()),
+        "delivered": consumer.delivered,
+        "delivered_per_second": consumer.delivered_per_second,
+        "in_flight": consumer.in_flight,
+        "prefetch": has_stream.then_some(consumer.prefetch),
+    })
+}
+
+/// All who work on one queue, and the one that left last.
+pub fn of_queue_json(queue: &QueueConsumers) -> Value {
+    json!({
+        "stream_count": queue.stream_count,
+        "receiver_count": queue.receiver_count,
+        "consumers": queue.consumers.iter().map(json).collect::<Vec<_>>(),
+        "last": queue.last.as_ref().map(json),
+    })
+}
+
+/// How it gets its messages, in a word.
+pub fn kind(consumer: &QueueConsumer) -> &'static str {
+    match consumer.session_id.is_empty() {
+        true => "receive",
+        false => "stream",
+    }
+}
+
+/// The first word of its user agent. The words after it name libraries.
+pub fn program(consumer: &QueueConsumer) -> &str {
+    let mut words = consumer.program.split_whitespace();
+    words.next().unwrap_or_default()
+}
