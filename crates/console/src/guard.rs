@@ -3,25 +3,28 @@
 //! A page of another site may send requests to whatever listens on this machine, and may have its own name lead here. So a request must
 //! name this machine as its host (or bring the token), come from our own pages where it is more than opening one, and say that it
 //! brings JSON where it changes something: that browsers send to strangers only when these agree, which we never do.
+//!
+//! The token's cookie is `SameSite=Strict`, so no request that another site causes has it. A link from there still leads to its view: see
+//! [`pages::locked`].
 
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::header::{
-    AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, LOCATION,
-    ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
+    ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST,
+    LOCATION, ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
-use crate::api;
+use crate::{api, pages};
 
 /// Nothing from elsewhere, nothing inline: text that somebody made of markup stays text even where we forget to make it so.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
-                      img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+                      worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// See the top of the file.
 pub(crate) struct Guard {
@@ -35,7 +38,7 @@ pub(crate) struct Guard {
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Welcome,
-    /// It brought the token in the address, which the browser shall not show and keep.
+    /// It brought the token in the address, which the browser shall not show and keep. This is the address without it.
     Enter(String),
     Refused(StatusCode, &'static str),
 }
@@ -51,6 +54,8 @@ pub(crate) async fn check(
     next: Next,
 ) -> Response {
     let is_api = api::is_one(request.uri().path());
+    let accepted = request.headers().get(ACCEPT).map(HeaderValue::as_bytes);
+    let wants_page = accepted.is_some_and(|kinds| kinds.starts_with(b"text/html"));
     let verdict = guard.judge(
         request.method(),
         request.uri().path(),
@@ -59,10 +64,13 @@ pub(crate) async fn check(
     );
     let mut response = match verdict {
         Verdict::Welcome => next.run(request).await,
-        Verdict::Enter(path) => guard.enter(&path),
+        Verdict::Enter(address) => guard.enter(&address),
         Verdict::Refused(code, message) if is_api => {
             let reason = "NOT_ALLOWED";
             (code, Json(json!({ "message": message, "reason": reason }))).into_response()
+        }
+        Verdict::Refused(code @ StatusCode::UNAUTHORIZED, message) if wants_page => {
+            (code, pages::locked(message)).into_response()
         }
         Verdict::Refused(code, message) => (code, format!("{message}\n")).into_response(),
     };
@@ -108,16 +116,20 @@ impl Guard {
                     "the console answers only to localhost and 127.0.0.1: open it by one of these names, or let it listen on another address",
                 );
             }
-            Some(token) if !self.is_known(token, &text) => {
-                return match given_token(query) {
-                    Some(given) if is_same(given, token) => Verdict::Enter(path.to_owned()),
-                    _ => Verdict::Refused(
+            Some(token) => {
+                let is_known = self.is_known(token, &text);
+                let is_given = given_token(query).is_some_and(|given| is_same(given, token));
+                if is_given && !(is_known && api::is_one(path)) {
+                    return Verdict::Enter(without_token(path, query));
+                }
+                if !is_known {
+                    return Verdict::Refused(
                         StatusCode::UNAUTHORIZED,
                         "open the address that the console printed at its start: it has the token in it",
-                    ),
-                };
+                    );
+                }
             }
-            _ => {}
+            None => {}
         }
         let site = text(HeaderName::from_static("sec-fetch-site"));
         let is_from_here = matches!(site, "" | "none" | "same-origin");
@@ -156,14 +168,14 @@ impl Guard {
             .any(|given| is_same(given, token))
     }
 
-    fn enter(&self, path: &str) -> Response {
+    fn enter(&self, address: &str) -> Response {
         let token = self.token.as_deref().unwrap_or_default();
         let cookie = format!("{}={token}; Path=/; HttpOnly; SameSite=Strict", self.cookie);
-        // A path that begins with two would lead to another host.
-        let path = format!("/{}", path.trim_start_matches('/'));
+        // A path that begins with two slashes would lead to another host. Browsers take a backslash for one.
+        let address = format!("/{}", address.trim_start_matches(['/', '\\']));
         (
             StatusCode::SEE_OTHER,
-            [(SET_COOKIE, cookie), (LOCATION, path)],
+            [(SET_COOKIE, cookie), (LOCATION, address)],
         )
             .into_response()
     }
@@ -173,6 +185,16 @@ fn given_token(query: &str) -> Option<&str> {
     query
         .split('&')
         .find_map(|pair| pair.strip_prefix("token="))
+}
+
+/// The address of a view with all that it says but the token.
+fn without_token(path: &str, query: &str) -> String {
+    let pairs = query.split('&');
+    let kept: Vec<&str> = pairs.filter(|pair| !pair.starts_with("token=")).collect();
+    match kept.is_empty() {
+        true => path.to_owned(),
+        false => format!("{path}?{}", kept.join("&")),
+    }
 }
 
 /// Compares all of it, so that the time tells nothing.
@@ -267,7 +289,25 @@ mod tests {
         let enter = |query| guard.judge(&Method::GET, "/queues", query, &headers(&[host]));
         assert_eq!(enter("token=5f0c"), Verdict::Enter("/queues".to_owned()));
         assert!(matches!(enter("token=5f0"), Verdict::Refused(..)));
-        let response = guard.enter("//evil.example");
-        assert_eq!(response.headers()[LOCATION], "/evil.example");
+        for elsewhere in ["//evil.example", "/\\evil.example"] {
+            assert_eq!(guard.enter(elsewhere).headers()[LOCATION], "/evil.example");
+        }
+    }
+
+    #[test]
+    fn the_token_leaves_the_address_and_the_rest_stays() {
+        let guard = Guard::new(Some("5f0c".to_owned()), 7700);
+        for cookie in ["", "ticketrail-7700=5f0c"] {
+            let headers = headers(&[("host", "broker.example"), ("cookie", cookie)]);
+            assert_eq!(
+                guard.judge(
+                    &Method::GET,
+                    "/search",
+                    "q=a%26b&token=5f0c&in=shop",
+                    &headers
+                ),
+                Verdict::Enter("/search?q=a%26b&in=shop".to_owned())
+            );
+        }
     }
 }

@@ -18,28 +18,62 @@ macro_rules! files {
     };
 }
 
+const HTML: &str = "text/html; charset=utf-8";
 const INDEX: &str = include_str!("../pages/index.html");
 const FILES: &[(&str, &str)] = files![
     "app.js",
+    "aside.js",
+    "bindings.js",
+    "body.js",
     "chart.js",
     "cluster.js",
+    "consumers.js",
     "dead-letters.js",
+    "direction.js",
     "dom.js",
     "exchange.js",
+    "failures.js",
+    "feed-worker.js",
+    "feed.js",
     "format.js",
+    "forms.css",
+    "forms.js",
     "icon.svg",
+    "import.js",
+    "jobs.js",
+    "knobs.js",
     "labels.js",
+    "letter-groups.js",
     "live.js",
+    "map-layout.js",
     "map.js",
+    "message-actions.js",
+    "message-list.js",
+    "message-past.js",
     "message.js",
+    "messages.css",
+    "needs.js",
+    "overview.css",
     "overview.js",
+    "play.js",
+    "playground.css",
     "playground.js",
+    "plot.js",
+    "publish.js",
+    "queue-ways.js",
+    "queue-actions.js",
     "queue.js",
+    "reader.js",
+    "route.js",
     "scene.js",
+    "search.js",
     "server.js",
     "settings.js",
+    "stage.js",
+    "stream.js",
     "style.css",
     "table.js",
+    "topology.js",
 ];
 
 pub(crate) fn routes() -> Router<Arc<Shared>> {
@@ -51,7 +85,18 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
 
 async fn index() -> Response {
     let page = newest("index.html", INDEX);
-    ([(CONTENT_TYPE, "text/html; charset=utf-8")], page).into_response()
+    ([(CONTENT_TYPE, HTML)], page).into_response()
+}
+
+/// The same page for a request that came without the token, with `why` in the place of its content.
+///
+/// A browser keeps the token's cookie back when a link on another site leads here, and sends it with what this page then asks for. So
+/// whoever has the cookie gets the scripts and sees the view. Everybody else gets no script and reads `why`, which must be no user's text.
+pub(crate) fn locked(why: &str) -> Response {
+    let page = newest("index.html", INDEX)
+        .replacen("<header>", "<header hidden>", 1)
+        .replacen("</main>", &format!("<p id=\"locked\">{why}</p></main>"), 1);
+    ([(CONTENT_TYPE, HTML)], page).into_response()
 }
 
 /// A file as it is embedded. In a build for developers as it is in the checkout now, so that a change is seen when the page is loaded again.
