@@ -10,6 +10,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod api;
+mod cache;
+pub mod dead_end;
 mod guard;
 pub mod json;
 pub mod letter;
@@ -17,11 +19,13 @@ pub mod line_ends;
 mod listener;
 mod live;
 mod pages;
+pub mod plan;
 mod playground;
+mod topology_file;
 
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,10 +34,12 @@ use ticketrail_client::{Client, Error};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
+use cache::Cache;
 use guard::Guard;
 use listener::Bounded;
 use live::Live;
 use playground::Playgrounds;
+pub use topology_file::{Declaration, TopologyFile};
 
 /// How long playgrounds may take to clean up at the end.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
@@ -66,6 +72,7 @@ pub struct Console {
     listen: SocketAddr,
     token: Option<String>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
+    topology_file: Option<&'static dyn TopologyFile>,
     client: Client,
 }
 
@@ -73,8 +80,10 @@ pub struct Console {
 struct Shared {
     client: Client,
     live: Live,
+    cache: Cache,
     playgrounds: Playgrounds,
     nodes: Option<mpsc::Sender<NodeOrder>>,
+    topology_file: Option<&'static dyn TopologyFile>,
 }
 
 impl Console {
@@ -90,6 +99,7 @@ impl Console {
             listener,
             listen,
             nodes: options.nodes,
+            topology_file: None,
             client,
             may_stay: || true,
         })
@@ -101,13 +111,36 @@ impl Console {
         Self { may_stay, ..self }
     }
 
-    /// What to open in a browser.
+    /// Lets the pages export and import topology files in this format. Without it they do neither.
+    #[must_use]
+    pub fn with_topology_file(self, format: &'static dyn TopologyFile) -> Self {
+        Self {
+            topology_file: Some(format),
+            ..self
+        }
+    }
+
+    /// What to open in a browser. A console that listens on all addresses gives the loopback one, and has a [`hint`](Self::hint).
     #[must_use]
     pub fn address(&self) -> String {
+        let ip = match self.listen.ip() {
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
+            ip => ip,
+        };
+        let mut at = self.listen;
+        at.set_ip(ip);
         match &self.token {
-            None => format!("http://{}", self.listen),
-            Some(token) => format!("http://{}/?token={token}", self.listen),
+            None => format!("http://{at}"),
+            Some(token) => format!("http://{at}/?token={token}"),
         }
+    }
+
+    /// How other machines open the console, if that is not by [`address`](Self::address) as it is.
+    #[must_use]
+    pub fn hint(&self) -> Option<&'static str> {
+        let hint = "from another machine, use this machine's name or address with the same port and token";
+        self.listen.ip().is_unspecified().then_some(hint)
     }
 
     /// Serves the pages until then.
@@ -119,13 +152,16 @@ impl Console {
         let guard = Guard::new(self.token, self.listen.port());
         let shared = Arc::new(Shared {
             live: Live::start(&self.client)?,
+            cache: Cache::default(),
             playgrounds: playgrounds.clone(),
             nodes: self.nodes,
+            topology_file: self.topology_file,
             client: self.client,
         });
         let routes = api::routes()
             .merge(pages::routes())
-            .with_state(shared)
+            .with_state(Arc::clone(&shared))
+            .layer(middleware::from_fn_with_state(shared, cache::forget))
             .layer(middleware::from_fn_with_state(
                 Arc::new(guard),
                 guard::check,

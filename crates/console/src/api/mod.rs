@@ -1,11 +1,20 @@
 //! What pages read and do, as JSON. Each answer comes from the cluster; nothing is known here that a program could not ask for.
 
+mod bindings;
 mod cluster;
+mod consumers;
 mod exchanges;
+mod headers;
+mod labels;
 mod letters;
 mod messages;
+mod needs;
+mod publish;
 mod queues;
+mod route;
+mod search;
 mod settings;
+mod topology;
 
 use std::sync::Arc;
 
@@ -27,6 +36,9 @@ const BODY_BYTES_MAX: usize = 24 << 20;
 /// So many exchanges, and so many bindings, are on a page: more would be no picture.
 const DRAWN_MAX: usize = 500;
 
+/// How far back a history goes unless the page says otherwise.
+const HISTORY_SPAN_MS: u64 = 3_600_000;
+
 pub(crate) type Answer = Result<Json<Value>, Refused>;
 
 /// Whether a path is one of these, and no page.
@@ -42,6 +54,14 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .merge(exchanges::routes())
         .merge(messages::routes())
         .merge(letters::routes())
+        .merge(bindings::routes())
+        .merge(labels::routes())
+        .merge(route::routes())
+        .merge(publish::routes())
+        .merge(topology::routes())
+        .merge(search::routes())
+        .merge(needs::routes())
+        .merge(consumers::routes())
         .merge(cluster::routes())
         .merge(playground::routes())
         .route("/api/{*rest}", get(unknown).post(unknown))
@@ -66,6 +86,11 @@ impl Shared {
     pub(crate) fn of(&self, namespace: &str) -> Client {
         self.client.with_namespace(namespace)
     }
+
+    /// The answer of `fetch`, or the one that another page just got for the same key. The key names the path and all of its parameters.
+    pub(crate) async fn cached(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
+        self.cache.answer(key, fetch).await
+    }
 }
 
 async fn live(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
@@ -76,10 +101,12 @@ async fn live(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
 struct HistoryOf {
     /// The queue's incarnation; absent: all queues together.
     id: Option<u64>,
+    /// How far back; absent: an hour.
+    span_ms: Option<u64>,
 }
 
 async fn history(State(shared): State<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Json<Value> {
-    Json(shared.live.history(of.id))
+    Json(shared.live.history(of.id, of.span_ms.unwrap_or(HISTORY_SPAN_MS)))
 }
 
 async fn unknown() -> Refused {
@@ -91,7 +118,7 @@ async fn unknown() -> Refused {
 }
 
 /// Why something was not done, for whoever asked.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Refused {
     code: StatusCode,
     told: Value,
