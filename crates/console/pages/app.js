@@ -1,20 +1,24 @@
-// The shell: which page an address means, and whether the cluster answers.
+// The shell: which page an address means, the search field, and whether the cluster answers.
 
 import { clusterPage } from "./cluster.js";
 import { deadLettersPage, lettersPage } from "./dead-letters.js";
-import { fill, h } from "./dom.js";
+import { isolated } from "./direction.js";
+import { fill, go, h, refill } from "./dom.js";
 import { exchangePage } from "./exchange.js";
-import { about } from "./format.js";
-import { connect, live, watch } from "./live.js";
-import { messagePage } from "./message.js";
+import { clock } from "./format.js";
+import { connect, live, outage, watch } from "./live.js";
+import { messagePage, pastMessagePage } from "./message.js";
 import { overviewPage, queuesPage } from "./overview.js";
 import { playgroundPage } from "./playground.js";
 import { queuePage } from "./queue.js";
+import { searchPage } from "./search.js";
+import { endReading } from "./server.js";
+import { topologyPage } from "./topology.js";
 
 /** @typedef {{title: string, element: Element, close: () => void}} Page */
 
-const main = /** @type {HTMLElement} */ (document.getElementById("main"));
-const connection = /** @type {HTMLElement} */ (document.getElementById("connection"));
+const byId = (/** @type {string} */ id) => /** @type {any} */ (document.getElementById(id));
+const [main, connection, search] = ["main", "connection", "search"].map(byId);
 /** @type {Page | null} */
 let page = null;
 
@@ -26,31 +30,44 @@ function pageOf(address) {
   } catch {
     return null;
   }
-  const [area, namespace, name, messages, id] = parts;
-  if (parts.length === 0) return overviewPage();
-  if (area === "queues" && parts.length === 1) return queuesPage();
-  if (area === "queues" && parts.length === 3) return queuePage(namespace, name);
-  if (area === "queues" && parts.length === 5 && messages === "messages") return messagePage(namespace, name, id, address.searchParams);
-  if (area === "exchanges" && parts.length === 3) return exchangePage(namespace, name);
-  if (area === "dead-letters" && parts.length === 1) return deadLettersPage();
-  if (area === "dead-letters" && parts.length === 3) return lettersPage(namespace, name);
+  const [[area, namespace, name, messages, id], params] = [parts, address.searchParams];
+  if (parts.length === 0) return overviewPage(params);
+  if (area === "queues" && parts.length === 1) return queuesPage(params);
+  if (area === "queues" && parts.length === 3) return queuePage(namespace, name, params);
+  if (area === "queues" && parts.length === 5 && messages === "messages") return messagePage(namespace, name, id, params);
+  if (area === "messages" && parts.length === 3) return pastMessagePage(namespace, name, params);
+  if (area === "search" && parts.length === 1) return searchPage(params);
+  if (area === "topology" && parts.length === 1) return topologyPage(params);
+  if (area === "exchanges" && parts.length === 3) return exchangePage(namespace, name, params);
+  if (area === "dead-letters" && parts.length === 1) return deadLettersPage(params);
+  if (area === "dead-letters" && parts.length === 3) return lettersPage(namespace, name, params);
   if (area === "cluster" && parts.length === 1) return clusterPage();
-  if (area === "playground" && parts.length === 1) return playgroundPage(address.searchParams);
+  // The server marks a page that came without the token's cookie: another site led here, and must not start anything.
+  if (area === "playground" && parts.length === 1) return playgroundPage(byId("locked") === null, params);
   return null;
+}
+
+function close() {
+  page?.close();
+  page = null;
+  endReading();
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
 }
 
 /** @param {boolean} byClick */
 function open(byClick) {
-  page?.close();
+  close();
   const address = new URL(location.href);
   const none = { title: "No such page", element: h("section", {}, h("h1", {}, "No such page"), h("p", {}, h("a", { href: "/" }, "To the overview"))), close: () => {} };
+  search.value = address.pathname === "/search" ? (address.searchParams.get("q") ?? "") : "";
   page = pageOf(address) ?? none;
-  document.title = `${page.title} · Ticketrail`;
-  fill(main, page.element);
-  for (const link of document.querySelectorAll("nav a")) {
+  document.title = `${isolated(page.title)} · Ticketrail`;
+  // Nothing that the reader did to the old page is carried over.
+  main.replaceChildren(page.element);
+  const here = address.pathname.replace(/^\/exchanges\//, "/topology/");
+  for (const link of document.querySelectorAll("header nav a")) {
     const at = /** @type {HTMLAnchorElement} */ (link).pathname;
-    const here = at === "/" ? address.pathname === "/" : address.pathname.startsWith(at);
-    if (here) link.setAttribute("aria-current", "page");
+    if (at === "/" ? here === "/" : here.startsWith(at)) link.setAttribute("aria-current", "page");
     else link.removeAttribute("aria-current");
   }
   if (byClick) {
@@ -62,26 +79,47 @@ function open(byClick) {
 document.addEventListener("click", (event) => {
   const link = /** @type {Element} */ (event.target).closest?.("a[href]");
   const href = link?.getAttribute("href") ?? "";
-  const isOurs = href.startsWith("/") && !href.startsWith("//") && !href.startsWith("/assets/") && !link?.hasAttribute("target");
-  if (!isOurs || event.button !== 0 || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
-  event.preventDefault();
-  history.pushState(null, "", href);
-  open(true);
+  if (!link || event.defaultPrevented || event.button !== 0 || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  if (href.startsWith("#")) {
+    // The browser would report this as another page.
+    event.preventDefault();
+    byId(href.slice(1))?.scrollIntoView();
+    byId(href.slice(1))?.focus({ preventScroll: true });
+  } else if (/^\/(?!\/|assets\/|api\/)/.test(href) && !link.hasAttribute("target") && !link.hasAttribute("download")) {
+    event.preventDefault();
+    go(href);
+  }
 });
 addEventListener("popstate", () => open(true));
-addEventListener("pagehide", () => page?.close());
+addEventListener("pagehide", close);
 addEventListener("pageshow", (event) => {
   if (event.persisted) open(false);
 });
 
-let since = Date.now();
-watch(() => {
-  if (live.connected && !live.cluster.error) since = Date.now();
-  const age = (Date.now() - since) / 1000;
-  const lost = !live.connected ? "The console does not answer: trying again" : live.cluster.error;
-  connection.className = lost ? "lost" : "";
-  fill(connection, lost ? `${lost}${age > 3 ? `, for ${about(age)}` : ""}` : "live");
+byId("find").addEventListener("submit", (/** @type {Event} */ event) => {
+  event.preventDefault();
+  const q = search.value.trim();
+  go(q ? `/search?${new URLSearchParams({ q })}` : "/search");
+});
+document.addEventListener("keydown", (event) => {
+  const isTyping = /** @type {Element} */ (event.target).closest?.("input:not([type=checkbox], [type=radio], [type=range]), textarea, select, dialog");
+  if (event.key !== "/" || isTyping || event.ctrlKey || event.metaKey) return;
+  event.preventDefault();
+  search.focus();
+  search.select();
 });
 
+/** When the figures were last those of the moment, by the cluster's clock. */
+let trueAt = 0;
+watch(() => {
+  const why = outage();
+  if (!why && live.connected) trueAt = live.at;
+  connection.className = why ? "lost" : "";
+  document.body.classList.toggle("stale", why !== null);
+  if (!why) fill(connection, live.connected ? "live" : "");
+  else refill(connection, why, trueAt ? ` The figures are from ${clock(trueAt)}.` : "", live.connected && [" ", h("a", { href: "/cluster" }, "See the nodes")]);
+});
+
+document.querySelector("header")?.removeAttribute("hidden");
 connect();
 open(false);

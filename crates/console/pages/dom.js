@@ -1,8 +1,16 @@
-// Elements, made so that whatever users typed stays text: children are nodes or text, never markup.
+// Elements, made so that whatever users typed stays text: children are nodes or text, never markup, and no text turns its
+// neighbours round.
+
+import { inert, isolated, runs } from "./direction.js";
+import { undisturbed } from "./reader.js";
 
 /** @typedef {Node | string | number | null | undefined | false} Child */
 
 const SVG = "http://www.w3.org/2000/svg";
+/** Attributes that people read. */
+const READ = new Set(["title", "aria-label", "aria-valuetext", "placeholder", "alt"]);
+/** What has a state or a listener, or is filled later: an old one cannot stand in for a new one that looks the same. */
+const ACTIVE = "button, input, select, textarea, form, details, canvas, [role=status], [data-listens], :empty:is(div, span, p, ul, ol, dl, tbody)";
 
 /**
  * An element. Names that begin with `on` are listeners, `style` is an object of properties, true and false set and leave out.
@@ -29,35 +37,73 @@ export function svg(name, attributes = {}, ...children) {
 /** @param {any} element @param {Record<string, any>} attributes @param {(Child | Child[])[]} children */
 function filled(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
-    if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
-    else if (name === "style") for (const [key, one] of Object.entries(value)) element.style.setProperty(key, String(one));
+    if (name.startsWith("on")) {
+      element.addEventListener(name.slice(2), value);
+      element.setAttribute("data-listens", "");
+    } else if (name === "style") for (const [key, one] of Object.entries(value)) element.style.setProperty(key, String(one));
     else if (name === "value" || name === "checked") element[name] = value;
     else if (value === true) element.setAttribute(name, "");
-    else if (value !== false && value !== null && value !== undefined) element.setAttribute(name, String(value));
+    else if (isThere(value)) element.setAttribute(name, READ.has(name) ? isolated(String(value)) : String(value));
   }
-  element.append(...nodes(children));
+  // The value of an option is its text as it was given, not as it is shown.
+  if (element.localName === "option" && !("value" in attributes)) element.value = children.flat(Infinity).filter(isThere).join("");
+  element.append(...nodes(element, children));
+  // A list can take its value only once it has its options.
+  if (element.localName === "select" && "value" in attributes) element.value = attributes.value;
   return element;
 }
 
-/** @param {(Child | Child[])[]} children @returns {(Node | string)[]} */
-function nodes(children) {
-  const all = children.flat(3).filter((child) => child !== null && child !== undefined && child !== false);
-  return all.map((child) => (child instanceof Node ? child : String(child)));
+/** @param {unknown} value */
+function isThere(value) {
+  return value !== null && value !== undefined && value !== false;
+}
+
+/** @param {Element} parent @param {any[]} children @returns {Node[]} */
+function nodes(parent, children) {
+  return children.flat(Infinity).filter(isThere).flatMap((child) => {
+    if (child instanceof DocumentFragment) return Array.from(child.childNodes);
+    return child instanceof Node ? child : textNodes(parent, String(child));
+  });
+}
+
+/** @param {Element} parent @param {string} text @returns {Node[]} */
+function textNodes(parent, text) {
+  // What somebody edits stays as it is.
+  if (parent.localName === "textarea") return [new Text(text)];
+  if (parent.localName === "bdi") return [new Text(inert(text))];
+  if (parent.namespaceURI === SVG || parent.localName === "option") return [new Text(isolated(text))];
+  return runs(text).flatMap((run, place) => (run === "" ? [] : place % 2 === 1 ? named(run) : new Text(run)));
+}
+
+/** A name or a text of a user, in its own direction and without effect on its neighbours. @param {string} text @returns {HTMLElement} */
+export function named(text) {
+  return h("bdi", {}, text);
 }
 
 /**
- * Puts these in the place of all that an element has. Where the same text or elements are there already, nothing changes: a reader's
- * selection and focus stay.
+ * Puts these in the place of all that an element has. The reader's selection and focus stay.
  * @param {Element} parent
  * @param {...(Child | Child[])} children
  */
 export function fill(parent, ...children) {
-  const wanted = nodes(children);
-  const is = Array.from(parent.childNodes);
-  const same = (/** @type {ChildNode} */ old, /** @type {Node | string} */ one) =>
-    old === one || (typeof one === "string" && old.nodeType === Node.TEXT_NODE && old.nodeValue === one);
-  if (is.length === wanted.length && wanted.every((one, place) => same(is[place], one))) return;
-  parent.replaceChildren(...wanted);
+  postponed.delete(parent);
+  put(parent, nodes(parent, children), (old, one) => old.nodeType === Node.TEXT_NODE && old.isEqualNode(one));
+}
+
+/** @param {Element} parent @param {Node[]} given @param {(old: Node, one: Node) => boolean} standsIn whether the old node may stay */
+function put(parent, given, standsIn) {
+  const [is, all] = [Array.from(parent.childNodes), new Set(given)];
+  const wanted = given.map((one, place) => (is[place] && !one.parentNode && !all.has(is[place]) && standsIn(is[place], one) ? is[place] : one));
+  if (is.length === wanted.length && wanted.every((one, place) => one === is[place])) return;
+  undisturbed(parent, () => {
+    const kept = new Set(wanted);
+    for (const old of is) if (!kept.has(old)) old.remove();
+    let next = parent.firstChild;
+    for (const one of wanted) {
+      if (one === next) next = one.nextSibling;
+      else parent.insertBefore(one, next);
+    }
+  });
 }
 
 /** What the mouse or a finger is on now; a click is lost where its element is replaced meanwhile. @type {Element | null} */
@@ -68,18 +114,18 @@ const postponed = new Map();
 addEventListener("pointerdown", (event) => {
   pressed = /** @type {Element} */ (event.target);
 }, { capture: true });
-for (const end of ["pointerup", "pointercancel"]) {
+// A context menu takes the release of the button for itself.
+for (const end of ["pointerup", "pointercancel", "contextmenu"]) {
   // The click comes right behind it.
   addEventListener(end, () => setTimeout(() => {
     pressed = null;
     for (const [parent, children] of postponed) refill(parent, ...children);
-    postponed.clear();
   }), { capture: true });
 }
 
 /**
- * Like `fill`, for what is shown anew again and again: whoever is about to press something there can, and the focus stays on the same link
- * or button.
+ * Like `fill`, for what is shown anew again and again: whoever is about to press something there can, and a child that only shows
+ * something stays while the new one is equal to it.
  * @param {Element} parent
  * @param {...(Child | Child[])} children
  */
@@ -88,16 +134,9 @@ export function refill(parent, ...children) {
     postponed.set(parent, children);
     return;
   }
-  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
-  fill(parent, ...children);
-  if (!focused || document.activeElement === focused) return;
-  const same = Array.from(parent.querySelectorAll("a, button, input")).find((one) => one === focused || sign(one) === sign(focused));
-  /** @type {any} */ (same)?.focus({ preventScroll: true });
-}
-
-/** @param {Element} element */
-function sign(element) {
-  return element.tagName + (element.getAttribute("href") ?? element.getAttribute("aria-label") ?? element.textContent);
+  postponed.delete(parent);
+  const isActive = (/** @type {Node} */ one) => one instanceof Element && (one.matches(ACTIVE) || one.querySelector(ACTIVE) !== null);
+  put(parent, nodes(parent, children), (old, one) => old.isEqualNode(one) && !isActive(one));
 }
 
 /**
@@ -106,6 +145,32 @@ function sign(element) {
  */
 export function path(...parts) {
   return `/${parts.map((part) => encodeURIComponent(String(part))).join("/")}`;
+}
+
+/** Opens a page of the console, as a click on a link does. @param {string} href */
+export function go(href) {
+  if (new URL(href, location.href).href !== location.href) history.pushState(null, "", href);
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
+/**
+ * Writes the state of a view into its address, so that Back and links keep it. Empty values are removed, and other names stay.
+ * @param {Record<string, string | number | boolean | null | undefined>} values
+ */
+export function remember(values) {
+  const address = new URL(location.href);
+  for (const [name, value] of Object.entries(values)) {
+    if (isThere(value) && value !== "") address.searchParams.set(name, String(value));
+    else address.searchParams.delete(name);
+  }
+  // Commas and colons need no escape, and read better without.
+  address.search = address.searchParams.toString().replaceAll("%2C", ",").replaceAll("%3A", ":");
+  if (address.href !== location.href) history.replaceState(null, "", address);
+}
+
+/** @param {unknown} error */
+function failure(error) {
+  return h("span", { class: "bad" }, error instanceof Error ? error.message : String(error));
 }
 
 /**
@@ -124,11 +189,84 @@ export function action(text, act, attributes = {}) {
       const answer = await act();
       if (typeof answer === "string") fill(said, answer);
     } catch (error) {
-      fill(said, h("span", { class: "bad" }, error instanceof Error ? error.message : String(error)));
+      fill(said, failure(error));
     }
     button.disabled = false;
   } }, text);
   return h("span", { class: "action" }, button, said);
+}
+
+/**
+ * Controls that Enter submits; in a text area it is Ctrl+Enter. What goes wrong is said below them.
+ * @param {(() => unknown) | null} onsubmit null: its primary button is pressed, or else that of its first `action`
+ * @param {...(Child | Child[])} children
+ * @returns {HTMLFormElement}
+ */
+export function form(onsubmit, ...children) {
+  const said = h("p", { class: "said failure", role: "status" });
+  const press = () => (element.querySelector("button.primary") ?? element.querySelector(".action button"))?.click();
+  let busy = false;
+  const submit = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    if (busy) return;
+    busy = true;
+    fill(said);
+    try {
+      await (onsubmit ?? press)();
+    } catch (error) {
+      fill(said, failure(error));
+    }
+    busy = false;
+  };
+  // A browser submits by itself only with a submit button, or with a single field.
+  const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+    if (event.key !== "Enter" || event.isComposing || event.defaultPrevented) return;
+    const isInput = event.target instanceof HTMLInputElement && event.target.type !== "file";
+    if (isInput || event.ctrlKey || event.metaKey) submit(event);
+  };
+  const element = h("form", { novalidate: true, onsubmit: submit, onkeydown }, ...children, said);
+  return element;
+}
+
+/**
+ * A row of buttons of which one is chosen.
+ * @template T
+ * @param {string} label
+ * @param {[T, string][]} values each with its words
+ * @param {T} chosen
+ * @param {(value: T) => void} onchoose
+ * @returns {HTMLElement}
+ */
+export function choices(label, values, chosen, onchoose) {
+  /** @type {HTMLElement[]} */
+  const buttons = values.map(([value, words], place) => h("button", { type: "button", "aria-pressed": String(value === chosen), onclick: () => {
+    buttons.forEach((button, other) => button.setAttribute("aria-pressed", String(other === place)));
+    onchoose(value);
+  } }, words));
+  return h("div", { class: "choices", role: "group", "aria-label": label }, buttons);
+}
+
+/**
+ * Puts text on the clipboard. Call it from a click.
+ * @param {string} text
+ * @returns {Promise<string>} what to tell the reader
+ */
+export async function copy(text) {
+  // The clipboard API exists only on loopback and HTTPS addresses, and may be denied there.
+  if (await navigator.clipboard?.writeText(text).then(() => true, () => false)) return "Copied.";
+  const oncopy = (/** @type {ClipboardEvent} */ event) => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
+  // Some browsers copy only while something is selected.
+  const [focused, holder] = [document.activeElement, h("textarea", { class: "unseen", readonly: true, value: text, oncopy })];
+  (document.querySelector("dialog[open]") ?? document.body).append(holder);
+  holder.select();
+  const isDone = document.execCommand("copy");
+  holder.remove();
+  /** @type {any} */ (focused)?.focus({ preventScroll: true });
+  if (!isDone) throw new Error("the browser does not let this page copy: select the text and press Ctrl+C");
+  return "Copied.";
 }
 
 /**

@@ -1,5 +1,7 @@
 // What the cluster does now, as the console's server tells it: all at first, then what changes. Whoever shows something of it subscribes.
 
+import { Feed, merge } from "./feed.js";
+
 /**
  * @typedef {object} Queue
  * @property {number} id @property {string} namespace @property {string} name
@@ -9,6 +11,9 @@
  * @property {string | null} dead_letter_queue @property {string | null} dead_letter_exchange
  * @property {number} acknowledged @property {number} dead_letters_in @property {number} dead_letters_out
  * @property {number} expired @property {number} dropped
+ * @property {import("./needs.js").Need[]} needs
+ * @property {string[] | null} workers the names of the first three; null if the cluster cannot tell
+ * @property {{name: string, until: number | null} | null} last_worker
  */
 /**
  * @typedef {object} ClusterNode
@@ -17,28 +22,38 @@
  * @property {number | null} lag_entries @property {number | null} disk_taken_bytes @property {number | null} disk_free_bytes
  */
 /** @typedef {{at: number, kind: string, text: string}} NodeEvent */
+/**
+ * @typedef {object} Live
+ * @property {Map<number, Queue>} queues
+ * @property {{id: string, leader: number | null, term: number, nodes: ClusterNode[], error: string | null, more_queues: boolean, publishes_refused: string | null}} cluster
+ * @property {NodeEvent[]} events the newest that this browser heard of
+ * @property {import("./needs.js").Needs} needs
+ * @property {number} at when the last look was made, by the cluster's clock; the browser's own may be days off
+ * @property {boolean} connected
+ * @property {import("./feed.js").Loss | null} lost why it is not connected; null before the first try has ended
+ */
 
-/** The server looks at least this often; who hears nothing for longer is not connected, whatever the browser thinks. */
-const SILENCE_MS = 15_000;
-const AGAIN_AFTER_MS = 1_000;
+/** Between two signs of life to the shared worker, which answers each. */
+const RENEW_EVERY_MS = 3_000;
+/** A worker that has not answered so many is dead, or never ran. */
+const UNANSWERED_MAX = 3;
 
+/** Besides these it has every other field of the server's looks, as it was told last. @type {Live & Record<string, any>} */
 export const live = {
-  /** @type {Map<number, Queue>} */
   queues: new Map(),
-  /** @type {{id: string, leader: number | null, term: number, nodes: ClusterNode[], error: string | null, more_queues: boolean, publishes_refused: string | null}} */
   cluster: { id: "", leader: null, term: 0, nodes: [], error: null, more_queues: false, publishes_refused: null },
-  /** Since this page was loaded. @type {NodeEvent[]} */
   events: [],
-  /** When the last look was made, by the cluster's clock. The browser's own may be days off. */
+  needs: { lines: [], more: 0, more_aside: 0 },
   at: 0,
   connected: false,
+  lost: null,
 };
 
 /** @type {Set<() => void>} */
 const readers = new Set();
 
 /**
- * Calls it now, and whenever there is something new.
+ * Calls it now, and whenever there is something new while the tab is in sight.
  * @param {() => void} reader
  * @returns {() => void} ends that
  */
@@ -48,53 +63,100 @@ export function watch(reader) {
   return () => readers.delete(reader);
 }
 
-function tell() {
-  for (const reader of readers) reader();
+/** @param {import("./feed.js").News} news */
+function take({ look, lost }) {
+  if (look) merge(live, look);
+  [live.connected, live.lost] = [Boolean(look), lost ?? null];
+  for (const reader of readers) {
+    try {
+      reader();
+    } catch (error) {
+      // The other readers go on.
+      reportError(error);
+    }
+  }
 }
 
-/** Ends the present connection. */
-let end = () => {};
-
-/** Connects, and does so again for as long as the page is open. A browser keeps a page that one left, with its connections, and has few of them. */
+/**
+ * Listens for as long as the page is open and in sight. A browser has six connections for one address, so all its tabs share one stream,
+ * which a worker holds. Where there is no such worker each tab in sight has a stream of its own.
+ */
 export function connect() {
-  end();
-  const source = new EventSource("/api/live");
-  let heard = Date.now();
-  let later = 0;
-  end = () => {
-    clearInterval(timer);
-    clearTimeout(later);
-    source.close();
+  /** @type {Feed | null} */
+  let own = null;
+  /** @type {MessagePort | null} */
+  let port = null;
+  let [unanswered, isShown] = [0, true];
+  const renew = () => {
+    const watches = isShown && !document.hidden;
+    if (own) return watches ? own.add(take) : own.remove(take);
+    return port?.postMessage(watches);
   };
-  const lost = () => {
-    end();
-    live.connected = false;
-    tell();
-    later = setTimeout(connect, AGAIN_AFTER_MS);
+  const alone = () => {
+    port?.postMessage(false);
+    port?.close();
+    [port, own] = [null, own ?? new Feed()];
+    renew();
   };
-  const timer = setInterval(() => {
-    if (Date.now() - heard > SILENCE_MS) lost();
-  }, 1_000);
-  source.onerror = lost;
-  source.onmessage = (message) => {
-    heard = Date.now();
-    take(JSON.parse(message.data));
-    tell();
-  };
+  try {
+    const worker = new SharedWorker("/assets/feed-worker.js", { type: "module", name: "ticketrail" });
+    worker.onerror = alone;
+    port = worker.port;
+    port.onmessage = ({ data }) => {
+      unanswered = 0;
+      if (data) take(data);
+    };
+  } catch {
+    alone();
+  }
+  setInterval(() => {
+    if (own || document.hidden) return;
+    unanswered += 1;
+    if (unanswered > UNANSWERED_MAX) alone();
+    else renew();
+  }, RENEW_EVERY_MS);
+  document.addEventListener("visibilitychange", renew);
+  for (const name of ["pagehide", "pageshow"]) {
+    addEventListener(name, () => {
+      isShown = name === "pageshow";
+      renew();
+    });
+  }
+  renew();
 }
 
-addEventListener("pagehide", () => end());
-addEventListener("pageshow", (event) => {
-  if (event.persisted) connect();
-});
+/** How many of the nodes that vote answer, and how many must. */
+export function majority() {
+  const voters = live.cluster.nodes.filter((node) => node.role !== "learner");
+  return { voters: voters.length, up: voters.filter((node) => node.up).length, needed: Math.floor(voters.length / 2) + 1 };
+}
 
-/** @param {any} told */
-function take(told) {
-  if (told.whole) live.queues = new Map();
-  for (const id of told.gone ?? []) live.queues.delete(id);
-  for (const queue of told.queues) live.queues.set(queue.id, queue);
-  live.events.push(...(told.events ?? []));
-  [live.cluster, live.at, live.connected] = [told.cluster, told.at, true];
+/** Why the figures are not those of now, in a sentence or two; null while they are. @returns {string | null} */
+export function outage() {
+  if (live.lost?.reason === "NOT_ALLOWED") return `The console no longer knows this browser: ${live.lost.message}.`;
+  if (live.lost) return "The console does not answer: trying again.";
+  const { nodes, leader, error } = live.cluster;
+  const { voters, up, needed } = majority();
+  if (nodes.length === 0) return error ? `No node answers: ${error}` : null;
+  if (up === 0) return "No node answers: they are down, or the console cannot reach them.";
+  // A leader that answers calls has its majority, also if the console reaches too few of the others.
+  if (leader !== null && !error) return null;
+  if (up < needed) {
+    const more = needed - up === 1 ? "one more is" : `${needed - up} more are`;
+    return `Only ${up} of ${voters} nodes ${up === 1 ? "answers" : "answer"}. Nothing can be published or delivered until ${more} back.`;
+  }
+  return leader === null ? "The nodes are electing a leader. Messages wait until they have one." : `The cluster does not tell its queues: ${error}`;
+}
+
+/** What a node does now, and whether that is as it should be. @param {ClusterNode} node @returns {{word: string, kind: "well" | "unwell" | "down"}} */
+export function standing(node) {
+  if (!node.up) return { word: "does not answer", kind: "down" };
+  const { up, needed } = majority();
+  if (up < needed && outage()) return { word: "waits for a majority", kind: "unwell" };
+  if (node.role === "candidate") return { word: "asks for votes", kind: "unwell" };
+  if (live.cluster.leader === null) return { word: "waits for a leader", kind: "unwell" };
+  const word = node.id === live.cluster.leader ? "leads" : node.role === "learner" ? "learns" : "follows";
+  return { word, kind: node.why_not_well ? "unwell" : "well" };
 }
 
 /** @param {string} namespace @param {string} name */

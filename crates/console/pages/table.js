@@ -1,6 +1,7 @@
 // A table that stays quick with 10,000 rows: only those in sight are there. It is a real table, for keyboards and screen readers.
+// Its order is `sort` in the address: a column's title, with `-` before it if the largest come first.
 
-import { h, refill } from "./dom.js";
+import { h, refill, remember } from "./dom.js";
 
 /** As high as the style sheet makes a row. */
 const ROW_PX = 37;
@@ -27,13 +28,16 @@ const SPARE = 10;
 export function table(label, columns, options = {}) {
   /** @type {T[]} */
   let rows = [];
-  let sort = options.sort ?? 0;
-  let falling = Boolean(columns[sort].number);
+  const asked = new URLSearchParams(location.search).get("sort") ?? "";
+  const chosen = columns.findIndex((column) => column.key && column.title === asked.replace(/^-/, ""));
+  let sort = chosen >= 0 ? chosen : (options.sort ?? 0);
+  let falling = chosen >= 0 ? asked.startsWith("-") : Boolean(columns[sort].number);
   const body = h("tbody");
   const heads = columns.map((column, place) => {
     const button = h("button", { type: "button", onclick: () => {
       falling = sort === place ? !falling : Boolean(column.number);
       sort = place;
+      remember({ sort: `${falling ? "-" : ""}${column.title}` });
       order();
     } }, column.title);
     return h("th", { scope: "col", class: classes(column) }, column.key ? button : column.title);
@@ -46,10 +50,8 @@ export function table(label, columns, options = {}) {
     const key = columns[sort].key;
     if (key) {
       const sign = falling ? -1 : 1;
-      rows.sort((one, other) => {
-        const [a, b] = [key(one), key(other)];
-        return a === b ? 0 : a < b ? -sign : sign;
-      });
+      const keyed = rows.map((row) => ({ row, by: key(row) }));
+      rows = keyed.sort((one, other) => (one.by === other.by ? 0 : one.by < other.by ? -sign : sign)).map(({ row }) => row);
     }
     heads.forEach((head, place) => {
       if (place === sort && key) head.setAttribute("aria-sort", falling ? "descending" : "ascending");
