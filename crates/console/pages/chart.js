@@ -1,84 +1,127 @@
-// Lines over the last hour, with what happened to the nodes on the same axis.
+// The charts of a queue, or of all queues together, over a time that the reader chooses.
 
-import { fill, h, svg } from "./dom.js";
-import { about, clock, count, rate } from "./format.js";
-import { live } from "./live.js";
+import { choices, fill, h, remember } from "./dom.js";
+import { clock } from "./format.js";
+import { live, outage, watch } from "./live.js";
+import { chart } from "./plot.js";
+import { get, poll } from "./server.js";
 
-const [WIDTH, HEIGHT] = [600, 120];
-const HOUR_MS = 3_600_000;
+const HISTORY_EVERY_MS = 10_000;
+/** So many looks are drawn as this page saw them. The server's samples are further apart. */
+const SEEN_MAX = 300;
+/** The spans by their names in the address. @type {Map<string, {words: string, ms: number}>} */
+const SPANS = new Map([
+  ["5m", { words: "5 min", ms: 300_000 }],
+  ["1h", { words: "1 h", ms: 3_600_000 }],
+  ["6h", { words: "6 h", ms: 21_600_000 }],
+  ["24h", { words: "24 h", ms: 86_400_000 }],
+]);
+const [SHORTEST, USUAL] = ["5m", "1h"];
 
-/** @typedef {{at: number, ready: number, in_flight: number, came: number, done: number, oldest: number}} Sample */
-/** @typedef {{name: string, of: (sample: Sample) => number, color: string}} Line */
+/** @typedef {import("./plot.js").Sample} Sample */
 
-/** How each kind of line is told. @type {Record<string, (value: number) => string>} */
-const UNITS = { messages: count, rate, age: about };
-
-/** @param {[number, number, number, number, number, number][]} samples as the server sends them @returns {Sample[]} */
-export function samples(samples) {
-  return samples.map(([at, ready, in_flight, came, done, oldest]) => ({ at, ready, in_flight, came, done, oldest }));
-}
+/** @type {Record<string, [string, "messages" | "rate" | "age", import("./plot.js").Line[]]>} */
+const KINDS = {
+  messages: ["Messages", "messages", [
+    { name: "waiting", of: (sample) => sample.ready, color: "blue" },
+    { name: "being worked on", of: (sample) => sample.in_flight, color: "violet" },
+  ]],
+  speed: ["Speed", "rate", [
+    { name: "coming", of: (sample) => sample.came, color: "blue" },
+    { name: "done", of: (sample) => sample.done, color: "green" },
+  ]],
+  oldest: ["Oldest waiting", "age", [{ name: "for", of: (sample) => sample.oldest, color: "amber" }]],
+};
 
 /**
- * A chart that can be drawn anew.
- * @param {string} title
- * @param {"messages" | "rate" | "age"} unit
- * @param {Line[]} lines
- * @returns {{element: HTMLElement, show: (samples: Sample[], events?: import("./live.js").NodeEvent[]) => void}}
+ * Charts with a choice of time, which is `span` in the address. They fetch and follow their figures by themselves.
+ * @param {string[]} [kinds] which of `messages`, `speed` and `oldest`
+ * @param {(events: import("./live.js").NodeEvent[]) => void} [onevents] hears what happened to the nodes in that time, the oldest first
+ * @returns {{element: HTMLElement, follow: (id: number | null) => void, close: () => void}} `follow` names the queue; null is all of them
  */
-export function chart(title, unit, lines) {
-  const told = UNITS[unit];
-  const figure = h("div", { class: "plot" });
-  const legend = h("figcaption");
-  const element = h("figure", { class: "chart" }, legend, figure);
+export function charts(kinds = Object.keys(KINDS), onevents = undefined) {
+  const asked = new URLSearchParams(location.search).get("span") ?? "";
+  /** Empty until the reader chooses. */
+  let chosen = SPANS.has(asked) ? asked : "";
+  /** @type {number | null | undefined} */
+  let id;
+  /** @type {{samples: Sample[], events: import("./live.js").NodeEvent[]}} */
+  let past = { samples: [], events: [] };
+  /** @type {Sample[]} */
+  let seen = [];
+  let [endPoll, pressed] = [() => {}, ""];
+  const [buttons, note] = [h("div"), h("span", { class: "note" })];
+  /** @type {ReturnType<typeof chart>[]} */
+  const all = kinds.map((kind) => chart(...KINDS[kind], (part) => all.forEach((one) => one.point(part))));
+  const msOf = (/** @type {string} */ span) => SPANS.get(span)?.ms ?? 0;
+
+  function fetchAnew() {
+    endPoll();
+    if (id === undefined) return;
+    const wanted = [id, chosen];
+    endPoll = poll(HISTORY_EVERY_MS, async () => {
+      // The banner says what is wrong.
+      const told = await get("history", { id, span_ms: msOf(chosen || USUAL) }).catch(() => null);
+      if (!told || wanted[0] !== id || wanted[1] !== chosen) return;
+      const samples = told.samples.map((/** @type {number[]} */ [at, ready, in_flight, came, done, oldest]) => ({ at, ready, in_flight, came, done, oldest }));
+      past = { samples, events: told.events };
+      show();
+    });
+  }
+
+  function choose(/** @type {string} */ span) {
+    [chosen, pressed] = [span, span];
+    remember({ span });
+    fetchAnew();
+    show();
+  }
+
+  function show() {
+    const now = id === undefined || !live.connected || outage() ? null : sampleOf(id);
+    if (now && now.at > (seen.at(-1)?.at ?? 0)) {
+      // A tab that was hidden has a gap, which the server's samples fill.
+      seen = now.at - (seen.at(-1)?.at ?? 0) > HISTORY_EVERY_MS ? [now] : [...seen.slice(1 - SEEN_MAX), now];
+    }
+    const samples = [...past.samples.filter((sample) => sample.at < (seen[0]?.at ?? Infinity)), ...seen];
+    const since = samples[0]?.at ?? live.at;
+    const span = chosen || (live.at - since < msOf(SHORTEST) ? SHORTEST : USUAL);
+    if (pressed !== span) fill(buttons, choices("Time in the charts", [...SPANS].map(([name, { words }]) => [name, words]), span, choose));
+    pressed = span;
+    fill(note, samples.length > 0 && since > live.at - msOf(span) ? `Known since ${clock(since)}.` : "");
+    const known = new Map([...past.events, ...live.events].map((event) => [`${event.at} ${event.text}`, event]));
+    const events = [...known.values()].filter((event) => event.at >= live.at - msOf(span)).sort((one, other) => one.at - other.at);
+    for (const one of all) one.show(samples, events, msOf(span));
+    onevents?.(events);
+  }
+
+  const endWatch = watch(show);
   return {
-    element,
-    show(all, events = []) {
-      const end = all.at(-1)?.at ?? live.at;
-      const begin = Math.max(end - HOUR_MS, Math.min(all[0]?.at ?? end, end - 60_000));
-      const most = Math.max(1, ...all.flatMap((sample) => lines.map((line) => line.of(sample))));
-      const x = (/** @type {number} */ at) => ((Math.max(at, begin) - begin) / (end - begin)) * WIDTH;
-      const y = (/** @type {number} */ value) => HEIGHT - (value / most) * (HEIGHT - 4) - 2;
-      const drawn = lines.map((line) => {
-        const points = all.map((sample) => `${x(sample.at).toFixed(1)},${y(line.of(sample)).toFixed(1)}`);
-        return svg("polyline", { points: points.join(" "), class: `line ${line.color}` });
-      });
-      const marks = events.filter((event) => event.at >= begin).map((event) => {
-        const at = x(event.at).toFixed(1);
-        const mark = svg("line", { x1: at, x2: at, y1: 0, y2: HEIGHT, class: `mark ${event.kind}` });
-        mark.append(svg("title", {}, `${clock(event.at)} ${event.text}`));
-        return mark;
-      });
-      const now = all.at(-1);
-      const summary = lines.map((line) => `${line.name} ${now ? told(line.of(now)) : "unknown"}`).join(", ");
-      fill(legend, h("b", {}, title), lines.map((line) =>
-        h("span", { class: `key ${line.color}` }, `${line.name} `, h("b", {}, now ? told(line.of(now)) : "–"))));
-      fill(figure,
-        svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}: ${summary}` }, marks, drawn),
-        h("span", { class: "top" }, told(most)),
-        h("span", { class: "begin" }, clock(begin)),
-        h("span", { class: "end" }, clock(end)));
+    element: h("div", {}, h("div", { class: "span" }, buttons, note), h("div", { class: "charts" }, all.map((one) => one.element))),
+    follow(wanted) {
+      if (wanted === id) return;
+      [id, past, seen] = [wanted, { samples: [], events: [] }, []];
+      fetchAnew();
+      show();
+    },
+    close() {
+      id = undefined;
+      endWatch();
+      endPoll();
     },
   };
 }
 
-/** The three charts of a queue, or of all of them. */
-export function charts() {
-  const all = [
-    chart("Messages", "messages", [
-      { name: "waiting", of: (sample) => sample.ready, color: "blue" },
-      { name: "being worked on", of: (sample) => sample.in_flight, color: "violet" },
-    ]),
-    chart("Speed", "rate", [
-      { name: "coming", of: (sample) => sample.came, color: "blue" },
-      { name: "done", of: (sample) => sample.done, color: "green" },
-    ]),
-    chart("Oldest waiting", "age", [{ name: "for", of: (sample) => sample.oldest, color: "amber" }]),
-  ];
-  return {
-    element: h("div", { class: "charts" }, all.map((one) => one.element)),
-    /** @param {Sample[]} samples @param {import("./live.js").NodeEvent[]} events */
-    show(samples, events) {
-      for (const one of all) one.show(samples, events);
-    },
-  };
+/** A queue, or all of them together, at the last look. @param {number | null} id @returns {Sample | null} */
+function sampleOf(id) {
+  const one = id === null ? null : live.queues.get(id);
+  if (one === undefined) return null;
+  const sum = { at: live.at, ready: 0, in_flight: 0, came: 0, done: 0, oldest: 0 };
+  for (const queue of one ? [one] : live.queues.values()) {
+    sum.ready += queue.ready;
+    sum.in_flight += queue.in_flight;
+    sum.came += queue.came;
+    sum.done += queue.done;
+    sum.oldest = Math.max(sum.oldest, queue.oldest_at ? (live.at - queue.oldest_at) / 1000 : 0);
+  }
+  return sum;
 }

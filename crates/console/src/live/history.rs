@@ -1,13 +1,19 @@
-//! The last hour, so that a page which is opened now shows how it came to this.
+//! The last day, so that a page which is opened now shows how it came to this.
+//!
+//! The last hour is kept in fine samples, and the day in coarse ones. With more queues both are further apart, so that there are never
+//! more than about 1.5 million samples of 32 bytes.
 
 use std::collections::{HashMap, VecDeque};
 
 use super::look::{Look, NodeEvent, Queue};
 
 const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
 /// Between two samples; longer where there are many queues, so that all hours together stay small.
 const INTERVAL_MS: u64 = 10_000;
 const QUEUES_PER_INTERVAL: u64 = 2_000;
+/// So many fine samples make a coarse one.
+const FINE_PER_COARSE: u32 = 24;
 /// So many events are kept.
 const EVENTS_MAX: usize = 500;
 
@@ -18,12 +24,22 @@ type Sample = (u64, u32, u32, f32, f32, u32);
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// All queues together are number 0, which no queue has.
-    samples: HashMap<u64, VecDeque<Sample>>,
+    samples: HashMap<u64, Series>,
     /// What had come to each queue, and was done, at its last sample: bursts between two of them count, too.
     counted: HashMap<u64, (u64, u64)>,
     counted_at: u64,
     events: VecDeque<NodeEvent>,
     next_at: u64,
+}
+
+/// The samples of one queue.
+#[derive(Debug, Default)]
+struct Series {
+    hour: VecDeque<Sample>,
+    day: VecDeque<Sample>,
+    /// The next coarse sample: the peaks of its fine ones, and the sums of their rates.
+    gathered: Sample,
+    gathered_count: u32,
 }
 
 impl History {
@@ -54,17 +70,31 @@ impl History {
             (all.3, all.4) = (all.3 + sample.3, all.4 + sample.4);
             all.5 = all.5.max(sample.5);
             let samples = before.remove(&queue.id).unwrap_or_default();
-            self.samples.insert(queue.id, with(samples, sample));
+            self.samples.insert(queue.id, samples.with(sample));
         }
         all.0 = look.at;
         let samples = before.remove(&0).unwrap_or_default();
-        self.samples.insert(0, with(samples, all));
+        self.samples.insert(0, samples.with(all));
     }
 
-    /// Of a queue, or of all of them.
+    /// The last hour of a queue, or of all of them.
+    #[cfg(test)]
     pub(super) fn samples(&self, incarnation: Option<u64>) -> Vec<Sample> {
-        let samples = self.samples.get(&incarnation.unwrap_or_default());
-        samples.into_iter().flatten().copied().collect()
+        self.over(incarnation, HOUR_MS)
+    }
+
+    /// The last `span_ms` of a queue, or of all of them, with one sample before it so that a line leads into it.
+    pub(super) fn over(&self, incarnation: Option<u64>, span_ms: u64) -> Vec<Sample> {
+        let Some(series) = self.samples.get(&incarnation.unwrap_or_default()) else {
+            return Vec::new();
+        };
+        let fine_from = series.hour.front().map_or(u64::MAX, |first| first.0);
+        let coarse = series.day.iter().take_while(|old| old.0 < fine_from);
+        let mut all: Vec<Sample> = coarse.chain(&series.hour).copied().collect();
+        let begin = self.counted_at.saturating_sub(span_ms);
+        let before = all.partition_point(|sample| sample.0 <= begin);
+        all.drain(..before.saturating_sub(1));
+        all
     }
 
     pub(super) fn events(&self) -> Vec<NodeEvent> {
@@ -72,8 +102,31 @@ impl History {
     }
 }
 
-/// Adds a sample, and forgets what is too old. Where nothing changes, two of them say so.
-fn with(mut samples: VecDeque<Sample>, sample: Sample) -> VecDeque<Sample> {
+impl Series {
+    fn with(mut self, sample: Sample) -> Self {
+        keep(&mut self.hour, sample, HOUR_MS);
+        let (_, ready, in_flight, came, done, age) = self.gathered;
+        self.gathered = (
+            sample.0,
+            ready.max(sample.1),
+            in_flight.max(sample.2),
+            came + sample.3,
+            done + sample.4,
+            age.max(sample.5),
+        );
+        self.gathered_count += 1;
+        if self.gathered_count == FINE_PER_COARSE {
+            let mut coarse = std::mem::take(&mut self.gathered);
+            let count = std::mem::take(&mut self.gathered_count) as f32;
+            (coarse.3, coarse.4) = (coarse.3 / count, coarse.4 / count);
+            keep(&mut self.day, coarse, DAY_MS);
+        }
+        self
+    }
+}
+
+/// Adds a sample, and forgets what is older than `span_ms`. Where nothing changes, two of them say so.
+fn keep(samples: &mut VecDeque<Sample>, sample: Sample, span_ms: u64) {
     let is_same = |old: &Sample| {
         (old.1, old.2, old.3, old.4, old.5) == (sample.1, sample.2, sample.3, sample.4, sample.5)
     };
@@ -81,12 +134,11 @@ fn with(mut samples: VecDeque<Sample>, sample: Sample) -> VecDeque<Sample> {
         samples.pop_back();
     }
     samples.push_back(sample);
-    let begin = sample.0.saturating_sub(HOUR_MS);
-    // One before the hour, so that a line leads into it.
+    let begin = sample.0.saturating_sub(span_ms);
+    // One before the span, so that a line leads into it.
     while samples.get(1).is_some_and(|second| second.0 <= begin) {
         samples.pop_front();
     }
-    samples
 }
 
 fn sample(at: u64, queue: &Queue) -> Sample {
@@ -112,12 +164,55 @@ mod tests {
     fn an_idle_hour_is_two_samples() {
         let mut samples = VecDeque::new();
         for minute in 0..120 {
-            samples = with(samples, (60_000 * minute, 7, 0, 0.0, 0.0, 0));
+            keep(&mut samples, (60_000 * minute, 7, 0, 0.0, 0.0, 0), HOUR_MS);
         }
         assert_eq!(samples.len(), 2);
         for minute in 120..240 {
-            samples = with(samples, (60_000 * minute, minute as u32, 0, 0.0, 0.0, 0));
+            keep(
+                &mut samples,
+                (60_000 * minute, minute as u32, 0, 0.0, 0.0, 0),
+                HOUR_MS,
+            );
         }
         assert_eq!(samples.len(), 61);
+    }
+
+    /// Two days of one queue, with a sample every `interval_ms`. No two samples are equal.
+    fn two_days(interval_ms: u64) -> History {
+        let mut series = Series::default();
+        let last = 2 * DAY_MS / interval_ms;
+        for number in 1..=last {
+            let came = 8.0 * (number % 2) as f32;
+            series = series.with((number * interval_ms, number as u32, 0, came, 1.0, 0));
+        }
+        History {
+            samples: HashMap::from([(7, series)]),
+            counted_at: last * interval_ms,
+            ..History::default()
+        }
+    }
+
+    #[test]
+    fn a_span_is_fine_in_its_last_hour_and_coarse_before() {
+        let history = two_days(INTERVAL_MS);
+        assert_eq!(history.over(Some(7), 300_000).len(), 31);
+        assert_eq!(history.over(Some(7), HOUR_MS).len(), 361);
+        let day = history.over(Some(7), DAY_MS);
+        assert_eq!(day.len(), 23 * 15 + 361);
+        assert!(day.is_sorted_by(|one, other| one.0 < other.0));
+        // The peak of what waited, and the means of the rates.
+        assert_eq!(day[0], (DAY_MS, 8_640, 0, 4.0, 1.0, 0));
+        assert_eq!(history.over(Some(7), u64::MAX), day);
+        assert_eq!(history.over(Some(8), DAY_MS), []);
+    }
+
+    #[test]
+    fn all_queues_together_have_a_bounded_number_of_samples() {
+        for queues in [1_999, 3_999, 19_999, 20_000] {
+            let history = two_days(INTERVAL_MS * (1 + queues / QUEUES_PER_INTERVAL));
+            let series = &history.samples[&7];
+            let samples = queues * (series.hour.len() + series.day.len()) as u64;
+            assert!(samples < 1_500_000, "{samples} for {queues} queues");
+        }
     }
 }
