@@ -1,17 +1,18 @@
 // The playground: turn something, and see within seconds what it does to real messages in real queues.
 
-import { chart } from "./chart.js";
-import { action, field, fill, h } from "./dom.js";
-import { about, count, many, rate } from "./format.js";
+import { action, copy, field, fill, form, h, refill } from "./dom.js";
+import { about, count, pairs, rate } from "./format.js";
+import { knobs, readSettings, rememberSettings } from "./knobs.js";
+import { play } from "./play.js";
+import { chart } from "./plot.js";
+import { LEGEND } from "./scene.js";
 import { get, post } from "./server.js";
-import { LEGEND, Scene } from "./scene.js";
+import { Stage } from "./stage.js";
 
 const DRAWN_PER_SECOND = 200;
-const WORKERS_MAX = 12;
-const RATES = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000];
-const TIMES = [0, 10, 50, 100, 200, 500, 1000, 2000, 5000];
 const TURN_AFTER_MS = 250;
-const AGAIN_AFTER_MS = 1_000;
+/** A tab that nobody sees stops playing after so long. */
+const UNSEEN_MS = 30_000;
 /** Figures of the last minutes are in the charts. */
 const SAMPLES_MAX = 300;
 /** So many messages are remembered that were taken before their confirm was heard of. */
@@ -19,16 +20,13 @@ const TAKEN_MAX = 2_000;
 /** The speed is that of so many seconds. */
 const REACHED_OVER = 5;
 
-/** @typedef {{ms: number, fails: number}} Worker */
-/** @typedef {{exchange: string, rate: number, workers: Worker[], ttl_ms: number | null, limit: number | null, overflow: string, prefetch: number}} Settings */
-
-/** The exchanges to choose from, and how many queues a message reaches on average. @type {Record<string, {label: string, copies: number}>} */
+/** The exchanges to choose from: how each routes, and a key or headers to try by hand. @type {Record<string, {label: string, rule: string, example?: string}>} */
 const EXCHANGES = {
-  default: { label: "by the queue's name", copies: 1 },
-  direct: { label: "by the key", copies: 1 },
-  fanout: { label: "a copy for each", copies: 2 },
-  topic: { label: "by patterns", copies: 4 / 3 },
-  headers: { label: "by headers", copies: 4 / 3 },
+  default: { label: "by the queue's name", rule: "The default exchange puts a message into the queue that its key names." },
+  direct: { label: "by the key", rule: "A direct exchange follows each binding whose key equals the message's key.", example: "invoice" },
+  fanout: { label: "a copy for each", rule: "A fanout exchange follows every binding, whatever the key is.", example: "anything" },
+  topic: { label: "by patterns", rule: "A topic exchange follows each binding whose pattern fits the key: * is one word, # is any number of words.", example: "kern.disk.error" },
+  headers: { label: "by headers", rule: "A headers exchange follows each binding whose headers the message has. The key does not count.", example: "format=gif, size=large" },
 };
 
 /** Worth a try: each shows one thing. */
@@ -40,252 +38,209 @@ const TRIES = [
   ["A full queue refuses", "rate=20&workers=100:0&limit=20"],
   ["A full queue drops the oldest", "rate=20&workers=100:0&limit=20&overflow=drop"],
   ["One message for many queues", "exchange=fanout&rate=10&workers=50:0,50:0"],
+  ["A key that no binding takes", "exchange=direct&rate=1"],
+  ["Patterns choose the queues", "exchange=topic&rate=1"],
+  ["Headers choose the queues", "exchange=headers&rate=1"],
 ];
 
-/** @param {URLSearchParams} query @returns {Settings} */
-function read(query) {
-  const number = (/** @type {string} */ name, /** @type {any} */ other) => (query.get(name) ? Number(query.get(name)) : other);
-  const workers = (query.get("workers") ?? "200:0,200:0").split(",").filter(Boolean).map((worker) => {
-    const [ms, fails] = worker.split(":").map(Number);
-    return { ms: ms || 0, fails: fails || 0 };
-  });
-  return {
-    exchange: query.get("exchange") ?? "default", rate: number("rate", 5), workers: workers.slice(0, WORKERS_MAX), ttl_ms: number("ttl", null),
-    limit: number("limit", null), overflow: query.get("overflow") ?? "reject", prefetch: number("prefetch", 1),
-  };
-}
+/** @param {boolean} begins false: it waits for a click @param {URLSearchParams} query */
+export function playgroundPage(begins, query) {
+  const settings = readSettings(query);
+  const [stage, figures, urgent, code] = [new Stage(), figuresOf(settings), urgentMessages(), codeOf(settings)];
+  const [paused, said] = [h("p", { class: "paused", role: "status" }), h("p", { role: "status", class: "said" })];
+  const [rule, own, note] = [h("p"), h("div"), h("p", { class: "note" })];
+  let [id, turnTimer, unseenTimer, resumes] = [0, 0, 0, false];
+  /** @type {(() => void) | null} */
+  let end = null;
 
-/** As an address keeps them. @param {Settings} settings */
-function written(settings) {
-  const workers = settings.workers.map((worker) => `${worker.ms}:${worker.fails}`).join(",");
-  const pairs = { exchange: settings.exchange, rate: settings.rate, workers, ttl: settings.ttl_ms, limit: settings.limit, overflow: settings.overflow, prefetch: settings.prefetch };
-  return Object.entries(pairs).filter(([, value]) => value !== null).map(([name, value]) => `${name}=${value}`).join("&");
-}
+  function start() {
+    end?.();
+    resumes = false;
+    fill(paused);
+    end = play(() => settings, take, (why, isOver) => (isOver ? stop(why) : fill(paused, why)));
+  }
 
-/** @param {URLSearchParams} query */
-export function playgroundPage(query) {
-  const settings = read(query);
-  const stage = h("div", { class: "stage" });
-  const canvas = h("canvas", { "aria-hidden": "true" });
-  /** @type {Map<string, any>} */
-  const boxes = new Map();
-  const scene = new Scene(canvas, (name) => boxes.get(name));
-  const [said, note, losses, code] = [h("p", { role: "status", class: "said" }), h("p", { class: "note" }), h("dl", { class: "totals" }), h("div")];
-  const speed = chart("Messages", "rate", [
-    { name: "coming", of: (sample) => sample.came, color: "blue" }, { name: "done", of: (sample) => sample.done, color: "green" },
-  ]);
-  const waits = chart("Waiting time of 95 in 100", "age", [{ name: "up to", of: (sample) => sample.oldest, color: "amber" }]);
-  /** @type {import("./chart.js").Sample[]} */
-  let samples = [];
-  let [id, closed, copies] = [0, false, 1];
-  const short = h("p", { class: "note", role: "status" });
-  /** @type {any} */
-  let before = null;
-  /** @type {EventSource | null} */
-  let source = null;
+  function stop(/** @type {string} */ why) {
+    end?.();
+    [end, id] = [null, 0];
+    stage.scene.clear();
+    fill(paused, why, " ", h("button", { type: "button", class: "primary", onclick: start }, "Play here"));
+  }
 
-  function play() {
-    if (closed) return;
-    const asked = new URLSearchParams({ settings: JSON.stringify(settings) });
-    source = new EventSource(`/api/playground?${asked}`);
-    source.onmessage = (message) => take(JSON.parse(message.data));
-    source.onerror = async () => {
-      source?.close();
-      const why = await get("console").then(() => "", (error) => error.message);
-      fill(said, why || "The playground begins again.");
-      setTimeout(play, AGAIN_AFTER_MS);
-    };
+  function onvisibility() {
+    clearTimeout(unseenTimer);
+    if (!document.hidden && resumes) start();
+    if (!document.hidden || !end) return;
+    unseenTimer = setTimeout(() => {
+      stop("It is paused, because nobody looked.");
+      resumes = true;
+    }, UNSEEN_MS);
   }
 
   function take(/** @type {any} */ told) {
     for (const event of told.events) {
       if (event[0] === "began") begin(event[1]);
-      else scene.take(event);
-      noteUrgent(event);
+      else stage.take(event);
+      urgent.take(event, figures.median());
     }
-    if (told.counts) show(told);
+    if (!told.counts) return;
+    stage.show(told, settings.rate);
+    figures.show(told);
+    fill(said, told.trouble ? `Waiting for the cluster: ${told.trouble}` : urgent.said());
   }
 
-  /** When messages with priority were sent, and taken. Both are heard of in any order. */
-  const taken = new Map();
-  let [urgentSaid, urgentAt] = ["", 0];
-  function noteUrgent(/** @type {any[]} */ [what, number, , isUrgent]) {
-    if (what === "received" && !taken.has(number)) taken.set(number, Date.now());
-    if (taken.size > TAKEN_MAX) taken.delete(taken.keys().next().value);
-    if (what === "published" && isUrgent) urgent = number;
-    if (urgent && taken.has(urgent)) {
-      const others = before?.p50 ? `, while half of the others waited ${about(before.p50 / 1000)} and longer` : "";
-      urgentSaid = `The message with priority was taken after ${about(Math.max(0, taken.get(urgent) - urgentAt) / 1000)}${others}.`;
-      urgent = 0;
-    }
-  }
-  let urgent = 0;
-
-  function begin(/** @type {any} */ told) {
-    [id, before, samples] = [told.id, null, []];
-    copies = EXCHANGES[settings.exchange].copies;
-    const box = (/** @type {string} */ name, /** @type {string} */ title, /** @type {string} */ kind) => {
-      const element = h("div", { class: `actor ${kind}` }, h("b", {}, title), h("span", { class: "held" }));
-      boxes.set(name, element);
-      return element;
-    };
-    boxes.clear();
-    fill(stage,
-      h("div", {}, box("producer", "Producer", "producer")),
-      h("div", {}, box("exchange", told.exchange ?? "default exchange", "exchange")),
-      h("div", {}, told.queues.map((/** @type {string} */ queue, /** @type {number} */ place) => box(`queue ${place}`, queue, "queue")), box("dead", "dead letters", "dead")),
-      h("div", { class: "workers" }),
-      h("div", {}, box("done", "done", "done")), canvas);
-    drawWorkers();
-    scene.clear();
-    fill(said, "");
+  function begin(/** @type {import("./stage.js").Plan} */ plan) {
+    const isFirst = id !== plan.id;
+    id = plan.id;
+    stage.begin(plan, settings.workers);
+    figures.clear();
+    fill(paused);
+    fill(rule, EXCHANGES[plan.type].rule);
+    fill(own, plan.exchange !== null && ownMessage(plan));
+    // What was turned while it began has not reached it.
+    if (isFirst) tell();
   }
 
-  function drawWorkers() {
-    const column = stage.querySelector(".workers");
-    if (!column) return;
-    fill(column, settings.workers.map((worker, place) => {
-      const element = h("div", { class: "actor worker" }, h("b", {}, `worker ${place + 1}`), h("span", { class: "held" }, `${worker.ms} ms`));
-      boxes.set(`worker ${place}`, element);
-      return element;
-    }), settings.workers.length === 0 ? h("p", {}, "nobody works") : null);
-    scene.measure();
+  function tell() {
+    if (id) post("playground/settings", { id, settings }).catch((error) => fill(said, error.message));
   }
 
-  function show(/** @type {any} */ told) {
-    const held = (/** @type {string} */ name, /** @type {string} */ words) => {
-      const element = boxes.get(name)?.querySelector(".held");
-      if (element) fill(element, words);
-    };
-    told.queues.forEach((/** @type {any} */ queue, /** @type {number} */ place) =>
-      held(`queue ${place}`, `${count(queue.ready)} waiting${queue.delayed > 0 ? `, ${count(queue.delayed)} come again` : ""}`));
-    const { counts } = told;
-    held("dead", count(told.dead));
-    held("done", count(counts.done));
-    held("producer", rate(settings.rate));
-    const now = Date.now();
-    const past = before;
-    if (!past || now - past.at >= 1_000) {
-      const seconds = past ? (now - past.at) / 1000 : 1;
-      const per = (/** @type {string} */ name) => (past ? (counts[name] - past.counts[name]) / seconds : 0);
-      samples.push({ at: now, ready: 0, in_flight: 0, came: per("copies"), done: per("done"), oldest: (told.waited_ms.p95 ?? 0) / 1000 });
-      samples.splice(0, samples.length - SAMPLES_MAX);
-      before = { at: now, counts, p50: told.waited_ms.p50 };
-      const reached = samples.slice(-REACHED_OVER);
-      const came = reached.reduce((all, sample) => all + sample.came, 0) / reached.length / copies;
-      const isShort = reached.length === REACHED_OVER && came < 0.8 * settings.rate && counts.refused === 0;
-      fill(short, isShort ? `Of ${rate(settings.rate)} that are wanted the cluster stores ${rate(came)}: this machine is at its limit.` : "");
-      speed.show(samples);
-      waits.show(samples);
-    }
-    const figures = [
-      ["half wait less than", told.waited_ms.p50 === null ? "–" : about(told.waited_ms.p50 / 1000)], ["refused", count(counts.refused)], ["failed", count(counts.failed)],
-      ["expired", count(counts.expired)], ["over the limit", count(counts.over_limit + counts.dropped)], ["given up", count(counts.gave_up)],
-    ];
-    fill(losses, figures.map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
-    fill(said, told.trouble ? `Waiting for the cluster: ${told.trouble}` : urgentSaid);
-  }
-
-  let timer = 0;
   function turned() {
-    history.replaceState(null, "", `/playground?${written(settings)}`);
     fill(note, settings.rate > DRAWN_PER_SECOND ? `Drawn is one message of ${count(settings.rate / DRAWN_PER_SECOND)}; all are counted.` : "");
-    clearTimeout(timer);
-    timer = setTimeout(async () => {
-      drawWorkers();
-      showCode();
-      if (id) await post("playground/settings", { id, settings }).catch((error) => fill(said, error.message));
+    clearTimeout(turnTimer);
+    turnTimer = setTimeout(() => {
+      rememberSettings(settings);
+      stage.employ(settings.workers);
+      code.show();
+      tell();
     }, TURN_AFTER_MS);
   }
 
-  async function showCode() {
-    const told = await get("playground/code", { settings: JSON.stringify(settings) }).catch(() => null);
-    if (!told || closed) return;
-    const one = (/** @type {string} */ title, /** @type {string} */ text) => h("details", {}, h("summary", {}, title),
-      action("Copy", async () => navigator.clipboard.writeText(text).then(() => "Copied.")), h("pre", { tabindex: 0, "aria-label": title }, text));
-    const open = Array.from(code.querySelectorAll("details"), (details) => details.open);
-    fill(code, one("In Python, for the folder examples/python", told.python), one("On the command line", told.shell));
-    code.querySelectorAll("details").forEach((details, place) => {
-      details.open = open[place] ?? false;
-    });
-  }
-
-  const calm = matchMedia("(prefers-reduced-motion: reduce)");
-  scene.still = calm.matches;
+  const { scene } = stage;
+  scene.still = matchMedia("(prefers-reduced-motion: reduce)").matches;
   const motion = h("input", { type: "checkbox", checked: !scene.still, onchange: () => {
     scene.still = !motion.checked;
     if (scene.still) scene.clear();
   } });
   const element = h("section", { class: "playground" }, h("h1", {}, "Playground"),
-    h("p", {}, "Real messages in real queues, in a namespace of their own that goes away with this page. Turn something:"),
-    controls(settings, turned),
-    h("p", { class: "bar" }, action("Send priority", () => {
-      urgentAt = Date.now();
-      return post("playground/priority", { id }).then(() => "");
-    }, { class: "gold" }), field("Movement", motion), said),
-    stage, h("ul", { class: "legend" }, LEGEND.map(([name, words]) => h("li", { class: name }, words))), note, short,
-    losses, h("div", { class: "charts" }, speed.element, waits.element),
-    h("h2", {}, "Worth a try"), h("ul", { class: "tries" }, TRIES.map(([name, settings]) => h("li", {}, h("a", { href: `/playground?${settings}` }, name)))),
-    h("h2", {}, "The same as a program"), code);
+    h("p", {}, "Real messages in real queues, which go away with this page."), paused,
+    h("div", { class: "board" },
+      h("div", { class: "view" }, stage.element, h("ul", { class: "legend" }, LEGEND.map(([name, words]) => h("li", { class: name }, words))), rule, own,
+        h("div", { class: "bar" }, action("Send priority", () => {
+          urgent.sent();
+          return post("playground/priority", { id }).then(() => "");
+        }, { class: "gold" }), h("label", { class: "field inline" }, h("span", {}, "Movement"), motion)), said, note),
+      knobs(settings, Object.entries(EXCHANGES).map(([type, { label }]) => [type, `${type}: ${label}`]), turned)),
+    figures.element,
+    h("h2", {}, "Worth a try"), h("ul", { class: "tries" }, TRIES.map(([name, tried]) => h("li", {}, h("a", { href: `/playground?${tried}` }, name)))),
+    h("h2", {}, "The same as a program"), code.element);
   turned();
-  play();
-  return { title: "Playground", element, scene, close: () => {
-    closed = true;
-    source?.close();
-    clearTimeout(timer);
+  if (!begins) stop("A link from another site led here, so nothing runs yet.");
+  else if (document.hidden) resumes = true;
+  else start();
+  document.addEventListener("visibilitychange", onvisibility);
+  return { title: "Playground", element, close: () => {
+    end?.();
+    clearTimeout(turnTimer);
+    clearTimeout(unseenTimer);
+    document.removeEventListener("visibilitychange", onvisibility);
     scene.close();
   } };
 }
 
-/** @param {Settings} settings changed in place @param {() => void} turned */
-function controls(settings, turned) {
-  const choice = (/** @type {string} */ label, /** @type {keyof Settings} */ name, /** @type {[any, string][]} */ values) => {
-    const select = h("select", { onchange: () => {
-      /** @type {any} */ (settings)[name] = values[select.selectedIndex][0];
-      turned();
-    } }, values.map(([value, words]) => h("option", { selected: settings[name] === value }, words)));
-    return field(label, select);
+/** Sends one message with the reader's key or headers, and says which bindings took it. @param {import("./stage.js").Plan} plan */
+function ownMessage(plan) {
+  const byHeaders = plan.type === "headers";
+  const [input, said] = [h("input", { value: EXCHANGES[plan.type].example, spellcheck: "false" }), h("p", { class: "said", role: "status" })];
+  const send = async () => {
+    fill(said);
+    const text = input.value.trim();
+    const { queues } = await post("playground/send", byHeaders ? { id: plan.id, headers: pairs(text) } : { id: plan.id, key: text });
+    const ways = queues.map((/** @type {number} */ place, /** @type {number} */ nth) =>
+      [nth > 0 && " and to ", h("b", {}, plan.queues[place]), plan.rules[place] && [" by ", h("code", {}, plan.rules[place])]]);
+    fill(said, text ? h("code", {}, text) : "It", ways.length > 0 ? [" went to ", ways, "."]
+      : " fits no binding, so it was dropped. An alternate exchange would keep it, and a mandatory message would be refused.");
   };
-  /** A slider over stops that are far apart. */
-  const slider = (/** @type {string} */ label, /** @type {number[]} */ stops, /** @type {number} */ value, /** @type {(value: number) => void} */ set, /** @type {(value: number) => string} */ told) => {
-    const at = stops.reduce((best, stop, place) => (Math.abs(stop - value) < Math.abs(stops[best] - value) ? place : best), 0);
-    const shown = h("output", {}, told(value));
-    const input = h("input", { type: "range", min: 0, max: stops.length - 1, value: at, "aria-valuetext": told(value), oninput: () => {
-      const chosen = stops[Number(input.value)];
-      set(chosen);
-      fill(shown, told(chosen));
-      input.setAttribute("aria-valuetext", told(chosen));
-      turned();
-    } });
-    return h("label", { class: "field" }, h("span", {}, label, " ", shown), input);
+  return form(send, field(byHeaders ? "Try your own headers" : "Try your own key", input), h("button", { type: "submit" }, "Send one"), said);
+}
+
+/** Follows the messages with priority, and says how soon the last one was taken. */
+function urgentMessages() {
+  /** When messages were taken. Confirms and deliveries are heard of in any order. @type {Map<number, number>} */
+  const taken = new Map();
+  let [words, sentAt, id] = ["", 0, 0];
+  return {
+    said: () => words,
+    sent() {
+      sentAt = Date.now();
+    },
+    /** @param {any[]} event @param {number | null} medianMs how long the others wait */
+    take([what, number, , marks], medianMs) {
+      if (what === "received" && !taken.has(number)) taken.set(number, Date.now());
+      if (taken.size > TAKEN_MAX) taken.delete(taken.keys().next().value ?? number);
+      if (what === "published" && marks.is_urgent) id = number;
+      const takenAt = taken.get(id);
+      if (takenAt === undefined) return;
+      const others = medianMs ? `, while half of the others waited ${about(medianMs / 1000)} and longer` : "";
+      [words, id] = [`The message with priority was taken after ${about(Math.max(0, takenAt - sentAt) / 1000)}${others}.`, 0];
+    },
   };
-  const workers = h("div", { class: "crew" });
-  const draw = () => fill(workers, settings.workers.map((worker, place) => h("fieldset", {}, h("legend", {}, `Worker ${place + 1}`),
-    slider("takes", TIMES, worker.ms, (ms) => {
-      worker.ms = ms;
-    }, (ms) => about(ms / 1000)),
-    slider("fails", [0, 5, 10, 20, 40, 60, 80, 100], worker.fails, (fails) => {
-      worker.fails = fails;
-    }, (fails) => `${fails} %`),
-    h("button", { type: "button", "aria-label": `remove worker ${place + 1}`, onclick: () => {
-      settings.workers.splice(place, 1);
-      draw();
-      turned();
-    } }, "Remove"))),
-  h("button", { type: "button", disabled: settings.workers.length >= WORKERS_MAX, onclick: () => {
-    settings.workers.push({ ms: 200, fails: 0 });
-    draw();
-    turned();
-  } }, "Add a worker"));
-  draw();
-  return h("div", { class: "controls" },
-    choice("Exchange", "exchange", Object.entries(EXCHANGES).map(([type, { label }]) => [type, `${type}: ${label}`])),
-    slider("Messages", RATES, settings.rate, (value) => {
-      settings.rate = value;
-    }, rate),
-    choice("Messages expire", "ttl_ms", [[null, "never"], [1000, "after 1 s"], [2000, "after 2 s"], [5000, "after 5 s"], [30000, "after 30 s"]]),
-    choice("A queue holds", "limit", [[null, "any number"], [10, "10 messages"], [20, "20 messages"], [100, "100 messages"], [1000, "1,000 messages"]]),
-    choice("When it is full", "overflow", [["reject", "it refuses new ones"], ["drop", "it drops the oldest"], ["dead_letter", "the oldest are dead letters"]]),
-    choice("A worker takes ahead", "prefetch", [[1, "1 message"], [5, "5 messages"], [20, "20 messages"], [100, "100 messages"]]),
-    workers);
+}
+
+/** The counts and charts below the picture. @param {import("./knobs.js").Settings} settings */
+function figuresOf(settings) {
+  const [short, losses] = [h("p", { class: "note", role: "status" }), h("dl", { class: "totals" })];
+  const speed = chart("Messages", "rate", [
+    { name: "coming", of: (sample) => sample.came, color: "blue" }, { name: "done", of: (sample) => sample.done, color: "green" },
+  ]);
+  const waits = chart("Waiting time of 95 in 100", "age", [{ name: "up to", of: (sample) => sample.oldest, color: "amber" }]);
+  /** `confirmed` counts messages, and `came` their copies. @type {(import("./plot.js").Sample & {confirmed: number})[]} */
+  let samples = [];
+  /** @type {{at: number, told: any} | null} */
+  let before = null;
+
+  function sample(/** @type {any} */ told) {
+    const [at, past] = [Date.now(), before];
+    if (past && at - past.at < 1_000) return;
+    const per = (/** @type {string} */ name) => (past ? ((told.counts[name] - past.told.counts[name]) * 1000) / (at - past.at) : 0);
+    const oldest = (told.waited_ms.p95 ?? 0) / 1000;
+    samples = [...samples.slice(1 - SAMPLES_MAX), { at, ready: 0, in_flight: 0, came: per("copies"), done: per("done"), confirmed: per("confirmed"), oldest }];
+    before = { at, told };
+    const came = samples.slice(-REACHED_OVER).reduce((all, one) => all + one.confirmed, 0) / REACHED_OVER;
+    const isShort = samples.length > REACHED_OVER && came < 0.8 * settings.rate - 1 && told.counts.refused === 0 && !told.trouble;
+    fill(short, isShort ? `Of ${rate(settings.rate)} that are wanted the cluster stores ${rate(came)}: this machine is at its limit.` : "");
+    speed.show(samples);
+    waits.show(samples);
+  }
+
+  return {
+    element: h("div", {}, short, losses, h("div", { class: "charts" }, speed.element, waits.element)),
+    /** @returns {number | null} */
+    median: () => before?.told.waited_ms.p50 ?? null,
+    clear() {
+      [samples, before] = [[], null];
+    },
+    show(/** @type {any} */ told) {
+      sample(told);
+      const { counts, waited_ms: { p50 } } = told;
+      refill(losses, [
+        ["half wait less than", p50 === null ? "–" : about(p50 / 1000)], ["refused", count(counts.refused)], ["reached no queue", count(counts.unroutable)],
+        ["failed", count(counts.failed)], ["expired", count(counts.expired)], ["over the limit", count(counts.over_limit + counts.dropped)], ["given up", count(counts.gave_up)],
+      ].map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
+    },
+  };
+}
+
+/** The same setup as a program and as commands. @param {import("./knobs.js").Settings} settings */
+function codeOf(settings) {
+  const element = h("div");
+  const one = (/** @type {string} */ title, /** @type {string} */ text) =>
+    h("details", {}, h("summary", {}, title), action("Copy", () => copy(text)), h("pre", { tabindex: 0, "aria-label": title }, text));
+  return {
+    element,
+    async show() {
+      const told = await get("playground/code", { settings: JSON.stringify(settings) }).catch(() => null);
+      if (told) fill(element, one("In Python, for the folder examples/python", told.python), one("On the command line", told.shell));
+    },
+  };
 }

@@ -1,8 +1,14 @@
 // Messages as they move: dots on a canvas, between boxes that are ordinary elements. Each dot follows what the server said of its message,
-// one leg after the other; one that lags behind the truth moves faster.
+// one leg after the other; one that lags behind the truth moves faster. Some carry their key or headers on a label, and take their time
+// until they are in a queue.
+
+import { inert } from "./direction.js";
 
 /** How long a leg takes, at leisure. */
 const LEG_MS = 420;
+/** How long a leg takes with a label, and how long it is between two labels: few enough to be read. */
+const [LABELLED_LEG_MS, LABEL_EVERY_MS] = [1_000, 1_500];
+const LABEL_FONT = '12px ui-monospace, "DejaVu Sans Mono", monospace';
 /** So many dots are there at most; the oldest of those that wait go first. */
 const DOTS_MAX = 1_500;
 const [RADIUS, SLOT_PX] = [4, 10];
@@ -12,17 +18,31 @@ const SLOTS_MAX = 60;
 /** What the colors mean; the style sheet has them for light and dark. */
 export const LEGEND = [
   ["sent", "sent"], ["waiting", "routed, waiting"], ["working", "being worked on"], ["done", "acknowledged"],
-  ["failed", "failed or refused"], ["expired", "expired or dropped"], ["dead", "dead letter"], ["urgent", "priority"],
+  ["failed", "failed, refused or unroutable"], ["expired", "expired or dropped"], ["dead", "dead letter"], ["urgent", "priority"],
 ];
 
-/** @typedef {{to: string, color: string, then?: "wait" | "vanish"}} Leg */
-/** @typedef {{x: number, y: number, fromX: number, fromY: number, part: number, color: string, urgent: boolean, legs: Leg[], at: string}} Dot */
+/** @typedef {{to: string, color: string, then?: "wait" | "vanish", routes?: boolean}} Leg `routes`: it is on the way to a queue */
+/** @typedef {{x: number, y: number, fromX: number, fromY: number, part: number, color: string, urgent: boolean, label: string, own: boolean, legs: Leg[], at: string}} Dot */
+/** @typedef {{label: string, is_urgent: boolean, is_own: boolean}} Marks */
+
+/** The way from the producer into a queue. @param {number} queue @returns {Leg[]} */
+function wayTo(queue) {
+  return [
+    { to: "exchange", color: "sent", routes: true },
+    { to: `rule ${queue}`, color: "waiting", routes: true },
+    { to: `queue ${queue}`, color: "waiting", then: "wait" },
+  ];
+}
 
 export class Scene {
-  /** @param {HTMLCanvasElement} canvas @param {(name: string) => Element | undefined} box */
-  constructor(canvas, box) {
+  /** @param {HTMLCanvasElement} canvas @param {(name: string) => Element | undefined} box @param {() => void} onmeasure the boxes may have moved */
+  constructor(canvas, box, onmeasure) {
     this.canvas = canvas;
     this.box = box;
+    this.onmeasure = onmeasure;
+    /** The labels that were drawn, the one that is due first; and when the last one was. @type {Set<string>} */
+    this.labels = new Set();
+    this.labelledAt = 0;
     /** @type {Map<string, Dot>} */
     this.dots = new Map();
     /** @type {Map<string, {x: number, y: number, width: number, height: number}>} */
@@ -31,13 +51,12 @@ export class Scene {
     this.waiting = new Map();
     /** Copies that were delivered and not published yet, as far as this page heard. @type {Set<string>} */
     this.early = new Set();
+    /** @type {Record<string, string>} */
     this.colors = {};
-    this.frames = 0;
     this.last = 0;
     this.stray = 0;
     this.still = false;
     this.sizes = new ResizeObserver(() => this.measure());
-    this.sizes.observe(canvas);
     this.scheme = matchMedia("(prefers-color-scheme: dark)");
     this.scheme.onchange = () => this.paint();
     this.paint();
@@ -53,7 +72,15 @@ export class Scene {
   /** Reads the colors of the present scheme. */
   paint() {
     const style = getComputedStyle(document.documentElement);
-    this.colors = Object.fromEntries(LEGEND.map(([name]) => [name, style.getPropertyValue(`--${name}`).trim()]));
+    const names = [...LEGEND.map(([name]) => name), "paper", "ink"];
+    this.colors = Object.fromEntries(names.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
+  }
+
+  /** Measures again whenever one of these boxes changes its size. @param {Iterable<Element>} boxes */
+  follow(boxes) {
+    this.sizes.disconnect();
+    for (const element of [this.canvas, ...boxes]) this.sizes.observe(element);
+    this.measure();
   }
 
   /** Other boxes, or other sizes: forgets where they were. */
@@ -63,9 +90,12 @@ export class Scene {
     [this.canvas.width, this.canvas.height] = [Math.round(width * scale), Math.round(height * scale)];
     this.places.clear();
     for (const at of this.waiting.keys()) this.line(at);
+    this.onmeasure();
+    this.draw(0);
   }
 
   clear() {
+    this.labels.clear();
     this.early.clear();
     this.dots.clear();
     this.waiting.clear();
@@ -89,37 +119,51 @@ export class Scene {
     if (this.still) return;
     const [what, id, ...rest] = event;
     if (what === "published") {
-      const [queues, urgent] = rest;
-      for (const queue of queues) {
-        const key = `${id} ${queue}`;
-        const dot = this.dots.get(key);
-        if (dot) dot.urgent = urgent;
-        // It was delivered before its producer heard of the confirm, and is on its way.
-        if (this.early.delete(key)) continue;
-        this.go(key, urgent, { to: "exchange", color: "sent" }, { to: `queue ${queue}`, color: "waiting", then: "wait" });
-      }
+      this.publish(id, rest[0], rest[1]);
     } else if (what === "refused") {
-      this.go(`stray ${this.stray++}`, false, { to: "exchange", color: "sent" }, { to: "producer", color: "failed", then: "vanish" });
+      this.go(`stray ${this.stray++}`, { to: "exchange", color: "sent" }, { to: "producer", color: "failed", then: "vanish" });
     } else if (what === "received") {
       const [queue, worker, attempt] = rest;
       const key = `${id} ${queue}`;
-      /** @type {Leg[]} */
-      const way = [{ to: "exchange", color: "sent" }, { to: `queue ${queue}`, color: "waiting" }];
       const isEarly = attempt === 1 && !this.dots.has(key);
       if (isEarly) this.early.add(key);
-      this.go(key, false, ...(isEarly ? way : []), { to: `worker ${worker}`, color: "working", then: "wait" });
+      if (this.early.size > DOTS_MAX) this.early.delete(this.early.values().next().value ?? key);
+      this.go(key, ...(isEarly ? wayTo(queue) : []), { to: `worker ${worker}`, color: "working", then: "wait" });
     } else if (what === "done" || what === "failed") {
       const key = this.keyAt(id, rest[0]);
       if (!key) return;
       const back = { to: `queue ${key.split(" ")[1]}`, color: "failed", then: /** @type {const} */ ("wait") };
-      this.go(key, false, what === "done" ? { to: "done", color: "done", then: "vanish" } : back);
+      this.go(key, what === "done" ? { to: "done", color: "done", then: "vanish" } : back);
     } else if (what === "died") {
       const [queue, reason] = rest;
       const color = reason === "expired" || reason === "max_length" ? "expired" : "dead";
-      this.go(`${id} ${queue}`, false, { to: "dead", color, then: "vanish" });
+      this.go(`${id} ${queue}`, { to: "dead", color, then: "vanish" });
     } else if (what === "dropped") {
-      for (const key of [...this.waiting.values()].flat().slice(0, id)) this.go(key, false, { to: "dead", color: "expired", then: "vanish" });
+      for (const key of [...this.waiting.values()].flat().slice(0, id)) this.go(key, { to: "dead", color: "expired", then: "vanish" });
     }
+  }
+
+  /** @param {number} id @param {number[]} queues @param {Marks} marks */
+  publish(id, queues, marks) {
+    const label = marks.is_own || this.isDue(marks.label) ? marks.label : "";
+    const keys = queues.length > 0 ? queues.map((queue) => `${id} ${queue}`) : [`stray ${this.stray++}`];
+    keys.forEach((key, place) => {
+      if (queues.length === 0) this.go(key, { to: "exchange", color: "sent", routes: true }, { to: "lost", color: "failed", then: "vanish", routes: true });
+      // One that was delivered before its producer heard of the confirm is on its way already.
+      else if (!this.early.delete(key)) this.go(key, ...wayTo(queues[place]));
+      Object.assign(this.dots.get(key) ?? {}, { urgent: marks.is_urgent, own: marks.is_own, label });
+    });
+  }
+
+  /** Whether a message gets its label. The kinds take turns, and one that does not come is not waited for. @param {string} label */
+  isDue(label) {
+    const passed = performance.now() - this.labelledAt;
+    const isTurn = !this.labels.has(label) || this.labels.values().next().value === label;
+    if (passed < (isTurn ? 1 : 2) * LABEL_EVERY_MS) return false;
+    this.labels.delete(label);
+    this.labels.add(label);
+    this.labelledAt = performance.now();
+    return true;
   }
 
   /** The copy of a message that a worker has, or will have. @param {number} id @param {number} worker */
@@ -131,13 +175,13 @@ export class Scene {
     return null;
   }
 
-  /** Sends a dot on, which begins at the producer. @param {string} key @param {boolean} urgent @param {...Leg} legs */
-  go(key, urgent, ...legs) {
+  /** Sends a dot on, which begins at the producer. @param {string} key @param {...Leg} legs */
+  go(key, ...legs) {
     let dot = this.dots.get(key);
     if (!dot) {
       // It was sent before this page drew anything.
       const begin = this.center(legs[0].to === "exchange" ? "producer" : legs[0].to);
-      dot = { ...begin, fromX: begin.x, fromY: begin.y, part: 0, color: legs[0].color, urgent, legs: [], at: "" };
+      dot = { ...begin, fromX: begin.x, fromY: begin.y, part: 0, color: legs[0].color, urgent: false, label: "", own: false, legs: [], at: "" };
       this.dots.set(key, dot);
       if (this.dots.size > DOTS_MAX) this.forget(this.dots.keys().next().value ?? key);
     }
@@ -200,9 +244,15 @@ export class Scene {
 
   /** @param {number} now */
   animate(now) {
-    const passed = Math.min(now - this.last, 100);
+    this.draw(Math.min(now - this.last, 100));
     this.last = now;
-    this.frames += 1;
+    this.frame = requestAnimationFrame((next) => this.animate(next));
+  }
+
+  /** Moves the dots on by so many milliseconds, and draws them. @param {number} passed */
+  draw(passed) {
+    /** @type {Dot[]} */
+    const labelled = [];
     const pen = /** @type {CanvasRenderingContext2D} */ (this.canvas.getContext("2d"));
     const scale = devicePixelRatio || 1;
     pen.setTransform(scale, 0, 0, scale, 0, 0);
@@ -211,17 +261,34 @@ export class Scene {
       const [leg] = dot.legs;
       if (leg) {
         const to = this.center(leg.to);
-        dot.part += (passed / LEG_MS) * dot.legs.length;
+        const isRead = leg.routes && dot.label !== "";
+        if (isRead) labelled.push(dot);
+        dot.part += isRead ? passed / LABELLED_LEG_MS : (passed / LEG_MS) * dot.legs.length;
         const part = Math.min(dot.part, 1);
-        const eased = part * part * (3 - 2 * part);
+        const eased = isRead ? part : part * part * (3 - 2 * part);
         [dot.x, dot.y, dot.color] = [dot.fromX + (to.x - dot.fromX) * eased, dot.fromY + (to.y - dot.fromY) * eased, leg.color];
         if (part === 1) this.arrive(key, dot, leg);
       }
       pen.beginPath();
-      pen.arc(dot.x, dot.y, dot.urgent ? RADIUS + 2 : RADIUS, 0, 7);
+      pen.arc(dot.x, dot.y, dot.urgent || dot.own ? RADIUS + 2 : RADIUS, 0, 7);
       pen.fillStyle = dot.urgent ? this.colors.urgent : this.colors[dot.color];
       pen.fill();
     }
-    this.frame = requestAnimationFrame((next) => this.animate(next));
+    for (const dot of labelled) this.drawLabel(pen, dot, this.canvas.width / scale);
+  }
+
+  /** @param {CanvasRenderingContext2D} pen @param {Dot} dot @param {number} room the width of the picture */
+  drawLabel(pen, dot, room) {
+    const text = inert(dot.label);
+    pen.font = LABEL_FONT;
+    const width = Math.min(pen.measureText(text).width + 10, room);
+    const [x, y] = [Math.max(0, Math.min(dot.x - width / 2, room - width)), dot.y - 27];
+    pen.beginPath();
+    pen.roundRect(x, y, width, 19, 5);
+    [pen.fillStyle, pen.strokeStyle, pen.lineWidth] = [this.colors[dot.own ? "ink" : "paper"], this.colors[dot.color], 1.5];
+    pen.fill();
+    pen.stroke();
+    pen.fillStyle = this.colors[dot.own ? "paper" : "ink"];
+    pen.fillText(text, x + 5, y + 14, width - 10);
   }
 }

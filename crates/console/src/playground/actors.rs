@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use ticketrail_client::proto::{PeekRequest, PeekedMessage};
-use ticketrail_client::{Client, ClientOptions, Error, Message, Reason, Result, last_death};
+use ticketrail_client::{Client, ClientOptions, Message, Publication, Reason, Result, last_death};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::names::{DEAD, DRAWN, SENT_MS};
+use super::names::{DEAD, DRAWN, REASONS, SENT_MS, worker_name};
+use super::plan::label;
 use super::session::Play;
-use super::tally::{Drawn, Held};
+use super::tally::{Drawn, Held, Marks};
 use crate::json::message::reason;
 
 /// So many messages a second are drawn.
@@ -28,11 +29,10 @@ const URGENT: u32 = 9;
 /// Publishes at the wanted rate, and urgent messages when they are wished for.
 pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> Result<()> {
     let ways = play.plan.messages.iter().map(async |sent| {
-        let publication = play.plan.publication(sent, Message::default());
-        let way = play.client.explain_route(&publication).await?;
-        let queues = play.plan.queues.iter().enumerate();
-        let reached = queues.filter(|(_, queue)| way.queues.iter().any(|name| name == *queue));
-        Ok::<_, Error>(reached.map(|(place, _)| place).collect::<Vec<usize>>())
+        let publication = play
+            .plan
+            .publication(sent.key, sent.headers, Message::default());
+        reached(&play, &publication).await
     });
     let ways: Arc<Vec<Vec<usize>>> = Arc::new(try_join_all(ways).await?);
     let quick = ClientOptions::new()
@@ -43,7 +43,7 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
     let mut ticks = interval(SEND_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut under_way = JoinSet::new();
-    let (mut number, mut due, mut drawn, mut last) = (0_u64, 0.0, 0.0, Instant::now());
+    let (mut number, mut due, mut last) = (0_u64, 0.0, Instant::now());
     loop {
         let mut is_urgent = false;
         tokio::select! {
@@ -60,11 +60,8 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
         due = f64::min(due + rate * (now - last).as_secs_f64(), rate.max(1.0));
         last = now;
         while is_urgent || (due >= 1.0 && under_way.len() < UNDER_WAY_MAX) {
-            drawn += f64::min(1.0, DRAWN_PER_SECOND / rate.max(1.0));
-            let is_drawn = is_urgent || drawn >= 1.0;
-            if drawn >= 1.0 {
-                drawn -= 1.0;
-            }
+            // By chance: every second message would be of the same kinds.
+            let is_drawn = is_urgent || rand::random::<f64>() * rate < DRAWN_PER_SECOND;
             if !is_urgent {
                 due -= 1.0;
             }
@@ -80,6 +77,43 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
     }
 }
 
+/// The places of the queues that the cluster would put a message into.
+async fn reached(play: &Play, publication: &Publication) -> Result<Vec<usize>> {
+    let way = play.client.explain_route(publication).await?;
+    let queues = play.plan.queues.iter().enumerate();
+    let reached = queues.filter(|(_, queue)| way.queues.iter().any(|name| name == *queue));
+    Ok(reached.map(|(place, _)| place).collect())
+}
+
+/// A message with the headers by which it is followed.
+fn stamped(play: &Play, body: String, is_drawn: bool) -> Message {
+    let sent_ms = i64::try_from(play.began.elapsed().as_millis()).unwrap_or_default();
+    Message::new(body)
+        .header(SENT_MS, sent_ms)
+        .header(DRAWN, is_drawn)
+}
+
+/// Publishes a message with a key and headers that somebody chose. Tells the places of the queues that it reached.
+pub(super) async fn send_own(
+    play: &Play,
+    key: &str,
+    headers: &[(&str, &str)],
+) -> Result<Vec<usize>> {
+    let message = stamped(play, "sent by hand".to_owned(), true);
+    let publication = play.plan.publication(key, headers, message);
+    let queues = reached(play, &publication).await?;
+    let published = play.client.publish([publication]).await?;
+    let id = published.first().map_or(0, |one| one.message_id);
+    let marks = Marks {
+        label: label(key, headers),
+        is_urgent: false,
+        is_own: true,
+    };
+    play.tally
+        .confirmed(Drawn { id, is_drawn: true }, &queues, &marks);
+    Ok(queues)
+}
+
 /// A message to be sent.
 #[derive(Clone, Copy)]
 struct One {
@@ -90,15 +124,18 @@ struct One {
 
 /// Publishes a message until it is stored or refused, whatever dies meanwhile.
 async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: One) -> Result<()> {
-    let kind = (one.number % ways.len() as u64) as usize;
-    let sent_ms = i64::try_from(play.began.elapsed().as_millis()).unwrap_or_default();
-    let mut message = Message::new(format!("message {}", one.number))
-        .header(SENT_MS, sent_ms)
-        .header(DRAWN, one.is_drawn);
+    let mut kind = (one.number % ways.len() as u64) as usize;
+    let mut message = stamped(&play, format!("message {}", one.number), one.is_drawn);
     if one.is_urgent {
-        message = message.priority(URGENT);
+        (kind, message) = (0, message.priority(URGENT));
     }
-    let publication = play.plan.publication(&play.plan.messages[kind], message);
+    let sent = &play.plan.messages[kind];
+    let publication = play.plan.publication(sent.key, sent.headers, message);
+    let marks = Marks {
+        label: sent.label(),
+        is_urgent: one.is_urgent,
+        is_own: false,
+    };
     let request_id = format!(
         "{:x}-{:x}-{}",
         play.id,
@@ -114,7 +151,7 @@ async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: On
                     .map_or(0, |published| published.message_id);
                 let is_drawn = one.is_drawn;
                 play.tally
-                    .confirmed(Drawn { id, is_drawn }, &ways[kind], one.is_urgent);
+                    .confirmed(Drawn { id, is_drawn }, &ways[kind], &marks);
                 return Ok(());
             }
             Err(error) if error.is(Reason::QueueFull) => {
@@ -135,7 +172,10 @@ async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: On
 pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()> {
     let queue = worker % play.plan.queues.len();
     let consumer = play.client.consumer(play.plan.queues[queue]);
-    let consumer = consumer.prefetch(prefetch).name("playground").start();
+    let consumer = consumer
+        .prefetch(prefetch)
+        .name(worker_name(worker))
+        .start();
     let mut consumer = consumer.await?;
     // A worker goes on with the next message while it is stored that he is done with the last one.
     let mut settled = JoinSet::new();
@@ -166,8 +206,9 @@ pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()>
         sleep(Duration::from_millis(habits.ms).mul_f64(part)).await;
         // That a lease was lost only means that the message comes again.
         if rand::random_range(0..100) < habits.fails {
-            play.tally.failed(message, worker);
-            let nack = delivery.nack();
+            let reason = REASONS[rand::random_range(0..REASONS.len())];
+            play.tally.failed(message, worker, reason);
+            let nack = delivery.nack_because(reason);
             settled.spawn(async move { nack.await.map(drop) });
         } else {
             let (ack, tally) = (delivery.ack(), Arc::clone(&play.tally));
@@ -193,7 +234,9 @@ pub(super) async fn look(play: Play) -> Result<()> {
         let stats = |name: &str| {
             let mut queues = page.queues.iter();
             let queue = queues.find(|queue| queue.name == name);
-            queue.and_then(|queue| queue.stats).unwrap_or_default()
+            queue
+                .and_then(|queue| queue.stats.clone())
+                .unwrap_or_default()
         };
         let all = play.plan.queues.iter().map(|name| stats(name));
         let all: Vec<_> = all.collect();
@@ -231,5 +274,7 @@ fn note_death(play: &Play, letter: PeekedMessage) {
     let why = reason(death.reason());
     let message = Message::from(letter.message.unwrap_or_default());
     let message = drawn(letter.message_id, &message);
-    play.tally.died(message, queue.unwrap_or_default(), why);
+    let failure = letter.failures.unwrap_or_default().reason;
+    play.tally
+        .died(message, queue.unwrap_or_default(), why, &failure);
 }

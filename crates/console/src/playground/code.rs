@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::names::DEAD;
+use super::names::{DEAD, REASONS};
 use super::plan::{BACKOFF_MS, MAX_DELIVERIES, Plan, Rule, Sent};
 use super::settings::{Overflow, Settings};
 
@@ -66,7 +66,7 @@ def work(delivery):
     """Takes its time, and fails now and then: then the message comes again."""
     time.sleep({seconds})
     if random.randrange(100) < {fails}:
-        raise RuntimeError("this is one of {fails} %")
+        raise RuntimeError("{reason}")
 
 
 if sys.argv[1:2] == ["work"]:
@@ -82,6 +82,7 @@ else:
         settings = python_settings(settings),
         items = items.join(",\n        "),
         prefetch = settings.prefetch,
+        reason = REASONS[0],
     )
 }
 
@@ -185,7 +186,11 @@ pub(super) fn shell(settings: &Settings) -> String {
             None => format!("ticketrail publish {} 'hello'", sent.key),
             Some(exchange) => {
                 let key = if sent.key.is_empty() { "''" } else { sent.key };
-                format!("ticketrail publish --exchange {exchange} {key} 'hello'{headers}")
+                let lost = match sent.is_lost {
+                    true => " --optional    # it reaches no queue",
+                    false => "",
+                };
+                format!("ticketrail publish --exchange {exchange} {key} 'hello'{headers}{lost}")
             }
         });
     }

@@ -12,7 +12,7 @@ mod session;
 mod settings;
 mod tally;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -35,6 +35,8 @@ use settings::Settings;
 
 /// So many pages play at the same time.
 const SESSIONS_MAX: usize = 8;
+/// A message that is sent by hand has so many bytes of key and headers at most: they are drawn on it.
+const LABEL_BYTES_MAX: usize = 100;
 
 /// All sessions.
 #[derive(Clone)]
@@ -109,6 +111,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/playground", get(play))
         .route("/api/playground/settings", post(turn))
         .route("/api/playground/priority", post(send_urgent))
+        .route("/api/playground/send", post(send_own))
         .route("/api/playground/code", get(show_code))
 }
 
@@ -132,7 +135,8 @@ async fn play(
     Query(wanted): Query<Wanted>,
 ) -> Result<Response, Refused> {
     let Some(playing) = shared.playgrounds.begin(wanted.read()?) else {
-        let message = format!("{SESSIONS_MAX} pages play already: close one");
+        let message =
+            format!("{SESSIONS_MAX} pages play on this console already: close one of them");
         let code = StatusCode::TOO_MANY_REQUESTS;
         return Err(Refused::new(code, "TOO_MANY_PLAYGROUNDS", &message));
     };
@@ -165,6 +169,33 @@ struct SessionId {
 async fn send_urgent(State(shared): State<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
     shared.playgrounds.of(of.id)?.send_urgent();
     Ok(Json(json!({})))
+}
+
+#[derive(Deserialize)]
+struct Own {
+    id: u64,
+    #[serde(default)]
+    key: String,
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+}
+
+/// Sends one message through the playground's exchange, and tells the places of the queues that it reached.
+async fn send_own(State(shared): State<Arc<Shared>>, Json(own): Json<Own>) -> Answer {
+    let headers = own.headers.iter();
+    let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));
+    if plan::label(&own.key, &headers).len() > LABEL_BYTES_MAX {
+        let field = if headers.is_empty() { "key" } else { "headers" };
+        let message = format!("`{field}` must be {LABEL_BYTES_MAX} bytes at most");
+        return Err(Refused::field(field, &message));
+    }
+    let play = shared.playgrounds.of(own.id)?.play();
+    let Some(play) = play.filter(|play| play.plan.exchange.is_some()) else {
+        let message = "this playground has no exchange yet: choose a type of exchange first";
+        return Err(Refused::new(StatusCode::CONFLICT, "NO_EXCHANGE", message));
+    };
+    let queues = actors::send_own(&play, &own.key, &headers).await?;
+    Ok(Json(json!({ "queues": queues })))
 }
 
 async fn show_code(Query(wanted): Query<Wanted>) -> Answer {

@@ -1,5 +1,6 @@
 //! The ready-made topology for each type of exchange, and the messages that go through it.
 
+use serde_json::{Value, json};
 use ticketrail_client::proto::{DeclaredExchange, DeclaredQueue, Topology};
 use ticketrail_client::{
     Binding, ExchangeSettings, ExchangeType, Message, OverflowPolicy, Publication, QueueSettings,
@@ -25,7 +26,7 @@ pub(super) struct Plan {
     pub(super) kind: ExchangeType,
     pub(super) queues: &'static [&'static str],
     pub(super) bindings: &'static [Rule],
-    /// The kinds of messages, which come by turns.
+    /// The kinds of messages, which come by turns. The first one reaches a queue.
     pub(super) messages: &'static [Sent],
 }
 
@@ -40,6 +41,8 @@ pub(super) struct Rule {
 pub(super) struct Sent {
     pub(super) key: &'static str,
     pub(super) headers: &'static [(&'static str, &'static str)],
+    /// No binding takes it: it shows what becomes of such a message.
+    pub(super) is_lost: bool,
 }
 
 const fn rule(queue: &'static str, key: &'static str) -> Rule {
@@ -51,7 +54,25 @@ const fn rule(queue: &'static str, key: &'static str) -> Rule {
 }
 
 const fn sent(key: &'static str) -> Sent {
-    Sent { key, headers: &[] }
+    Sent {
+        key,
+        headers: &[],
+        is_lost: false,
+    }
+}
+
+const fn with(headers: &'static [(&'static str, &'static str)]) -> Sent {
+    Sent {
+        headers,
+        ..sent("")
+    }
+}
+
+const fn lost(sent: Sent) -> Sent {
+    Sent {
+        is_lost: true,
+        ..sent
+    }
 }
 
 static DEFAULT: Plan = Plan {
@@ -67,7 +88,12 @@ static DIRECT: Plan = Plan {
     kind: ExchangeType::Direct,
     queues: &["cards", "invoices"],
     bindings: &[rule("cards", "card"), rule("invoices", "invoice")],
-    messages: &[sent("card"), sent("invoice"), sent("card")],
+    messages: &[
+        sent("card"),
+        sent("invoice"),
+        sent("card"),
+        lost(sent("cash")),
+    ],
 };
 
 static FANOUT: Plan = Plan {
@@ -83,7 +109,12 @@ static TOPIC: Plan = Plan {
     kind: ExchangeType::Topic,
     queues: &["kernel", "errors"],
     bindings: &[rule("kernel", "kern.#"), rule("errors", "*.error")],
-    messages: &[sent("kern.info"), sent("kern.error"), sent("mail.error")],
+    messages: &[
+        sent("kern.info"),
+        sent("kern.error"),
+        sent("mail.error"),
+        lost(sent("mail.info")),
+    ],
 };
 
 static HEADERS: Plan = Plan {
@@ -103,18 +134,10 @@ static HEADERS: Plan = Plan {
         },
     ],
     messages: &[
-        Sent {
-            key: "",
-            headers: &[("format", "png"), ("size", "small")],
-        },
-        Sent {
-            key: "",
-            headers: &[("format", "jpeg"), ("size", "large")],
-        },
-        Sent {
-            key: "",
-            headers: &[("format", "png"), ("size", "large")],
-        },
+        with(&[("format", "png"), ("size", "small")]),
+        with(&[("format", "jpeg"), ("size", "large")]),
+        with(&[("format", "png"), ("size", "large")]),
+        lost(with(&[("format", "jpeg"), ("size", "small")])),
     ],
 };
 
@@ -161,16 +184,55 @@ impl Plan {
         }
     }
 
-    /// A message of this kind, on its way.
-    pub(super) fn publication(&self, sent: &Sent, message: Message) -> Publication {
-        let message = sent.headers.iter().fold(message, |message, (key, value)| {
+    /// A message with this key and these headers, on its way.
+    pub(super) fn publication(
+        &self,
+        key: &str,
+        headers: &[(&str, &str)],
+        message: Message,
+    ) -> Publication {
+        let message = headers.iter().fold(message, |message, (key, value)| {
             message.header(*key, *value)
         });
         match self.exchange {
-            None => Publication::to_queue(sent.key, message),
-            Some(exchange) => Publication::to_exchange(exchange, sent.key, message),
+            None => Publication::to_queue(key, message),
+            Some(exchange) => Publication::to_exchange(exchange, key, message).optional(),
         }
     }
+
+    /// What the page needs to draw it: for each queue the rule that leads there, and the labels of the messages.
+    pub(super) fn picture(&self) -> Value {
+        let rule = |queue: &&str| match self.bindings.iter().find(|rule| rule.queue == *queue) {
+            Some(rule) => label(rule.key, rule.header.as_slice()),
+            None => (*queue).to_owned(),
+        };
+        let mut labels = Vec::new();
+        for label in self.messages.iter().map(Sent::label) {
+            if !labels.contains(&label) {
+                labels.push(label);
+            }
+        }
+        json!({
+            "exchange": self.exchange,
+            "type": self.exchange.map_or("default", |_| self.kind.word()),
+            "queues": self.queues,
+            "rules": Vec::from_iter(self.queues.iter().map(rule)),
+            "labels": labels,
+        })
+    }
+}
+
+impl Sent {
+    pub(super) fn label(&self) -> String {
+        label(self.key, self.headers)
+    }
+}
+
+/// What an exchange looks at, as it is written on a message or a binding: `kern.error`, or `format=png, size=large`.
+pub(super) fn label(key: &str, headers: &[(&str, &str)]) -> String {
+    let key = (!key.is_empty()).then(|| key.to_owned());
+    let headers = headers.iter().map(|(key, value)| format!("{key}={value}"));
+    Vec::from_iter(key.into_iter().chain(headers)).join(", ")
 }
 
 fn seconds(seconds: i64) -> Option<prost_types::Duration> {

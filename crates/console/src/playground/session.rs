@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use ticketrail_client::proto::ApplyTopologyRequest;
 use ticketrail_client::{CancellationToken, Client, ClientOptions, Result};
 use tokio::sync::{Mutex, mpsc, watch};
@@ -29,6 +28,8 @@ const USE_EVERY: Duration = Duration::from_secs(20);
 pub(super) struct Session {
     settings: watch::Sender<Settings>,
     urgent: mpsc::Sender<()>,
+    /// None until its queues are there.
+    play: watch::Receiver<Option<Play>>,
     tally: Arc<Tally>,
     ticks: Mutex<(Interval, u32)>,
     stop: CancellationToken,
@@ -50,11 +51,13 @@ impl Session {
     pub(super) fn start(client: &Client, id: u64, settings: Settings) -> Self {
         let (settings, turned) = watch::channel(settings);
         let (urgent, wishes) = mpsc::channel(16);
+        let (begun, current) = watch::channel(None);
         let mut ticks = interval(TELL_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let session = Self {
             settings,
             urgent,
+            play: current,
             tally: Arc::default(),
             ticks: Mutex::new((ticks, 0)),
             stop: CancellationToken::new(),
@@ -67,7 +70,7 @@ impl Session {
             let wishes = Arc::new(Mutex::new(wishes));
             let playing = async {
                 loop {
-                    let played = play(&client, &namespace, id, &turned, &wishes, &tally);
+                    let played = play(&client, &namespace, id, &turned, &wishes, &tally, &begun);
                     if let Err(error) = played.await {
                         tally.trouble(error.message());
                     }
@@ -91,6 +94,11 @@ impl Session {
     pub(super) fn send_urgent(&self) {
         // With so many of them waiting, one more would not be seen.
         let _ = self.urgent.try_send(());
+    }
+
+    /// Its queues and its exchange, once they are there.
+    pub(super) fn play(&self) -> Option<Play> {
+        self.play.borrow().clone()
     }
 
     /// What is new for the page; none once the session ends.
@@ -124,6 +132,7 @@ async fn play(
     turned: &watch::Receiver<Settings>,
     wishes: &Arc<Mutex<mpsc::Receiver<()>>>,
     tally: &Arc<Tally>,
+    begun: &watch::Sender<Option<Play>>,
 ) -> Result<()> {
     let client = ClientOptions::new()
         .timeout(Duration::from_secs(5))
@@ -139,6 +148,8 @@ async fn play(
     let mut turned = turned.clone();
     let (mut senders, mut workers) = (JoinSet::new(), JoinSet::new());
     let mut before: Option<Settings> = None;
+    // Workers that start later measure waiting times from the same moment as the producer.
+    let mut began = Instant::now();
     loop {
         let settings = turned.borrow_and_update().clone();
         let plan = Plan::of(settings.exchange);
@@ -157,18 +168,22 @@ async fn play(
         } else {
             declare_again(&client, plan, &settings).await?
         };
+        if emptied {
+            began = Instant::now();
+        }
         let play = Play {
             client: client.clone(),
             id,
             plan,
             settings: turned.clone(),
             tally: Arc::clone(tally),
-            began: Instant::now(),
+            began,
         };
         if emptied {
-            tally.begin(json!({
-                "id": id, "namespace": namespace, "exchange": plan.exchange, "queues": plan.queues,
-            }));
+            let mut told = plan.picture();
+            (told["id"], told["namespace"]) = (id.into(), namespace.into());
+            begun.send_replace(Some(play.clone()));
+            tally.begin(told);
             senders.shutdown().await;
             senders.spawn(send(play.clone(), Arc::clone(wishes)));
             senders.spawn(look(play.clone()));

@@ -48,6 +48,8 @@ struct Counts {
     confirmed: u64,
     copies: u64,
     refused: u64,
+    /// Confirmed and dropped, because no binding took them.
+    unroutable: u64,
     received: u64,
     done: u64,
     failed: u64,
@@ -74,22 +76,33 @@ pub(super) struct Drawn {
     pub(super) is_drawn: bool,
 }
 
+/// What a message is drawn with.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(super) struct Marks {
+    /// Its key or its headers.
+    pub(super) label: String,
+    pub(super) is_urgent: bool,
+    /// Somebody sent it by hand.
+    pub(super) is_own: bool,
+}
+
 impl Tally {
     fn lock(&self) -> MutexGuard<'_, Inner> {
         // What it guards is changed by single calls that do not panic halfway.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A message is stored, in these queues.
-    pub(super) fn confirmed(&self, message: Drawn, queues: &[usize], is_urgent: bool) {
+    /// A message is stored in these queues, or in none.
+    pub(super) fn confirmed(&self, message: Drawn, queues: &[usize], marks: &Marks) {
         let mut inner = self.lock();
         inner.trouble.clear();
         inner.counts.confirmed += 1;
         inner.counts.copies += queues.len() as u64;
+        inner.counts.unroutable += u64::from(queues.is_empty());
         for queue in queues {
             inner.follow((message.id, *queue), Followed::Confirmed);
         }
-        inner.draw(message, json!(["published", message.id, queues, is_urgent]));
+        inner.draw(message, json!(["published", message.id, queues, marks]));
     }
 
     /// A message was refused, since a queue was full.
@@ -130,15 +143,15 @@ impl Tally {
         inner.draw(message, json!(["done", message.id, worker]));
     }
 
-    /// A worker failed.
-    pub(super) fn failed(&self, message: Drawn, worker: usize) {
+    /// A worker failed, and said why.
+    pub(super) fn failed(&self, message: Drawn, worker: usize, reason: &str) {
         let mut inner = self.lock();
         inner.counts.failed += 1;
-        inner.draw(message, json!(["failed", message.id, worker]));
+        inner.draw(message, json!(["failed", message.id, worker, reason]));
     }
 
-    /// It is a dead letter now, for this reason.
-    pub(super) fn died(&self, message: Drawn, queue: usize, reason: &str) {
+    /// It is a dead letter now, for this reason. `failure` is what the cluster remembers of its last worker's words.
+    pub(super) fn died(&self, message: Drawn, queue: usize, reason: &str, failure: &str) {
         let mut inner = self.lock();
         let counts = &mut inner.counts;
         match reason {
@@ -147,7 +160,7 @@ impl Tally {
             _ => counts.gave_up += 1,
         }
         inner.followed.remove(&(message.id, queue));
-        inner.draw(message, json!(["died", message.id, queue, reason]));
+        inner.draw(message, json!(["died", message.id, queue, reason, failure]));
     }
 
     /// What the queues hold, and how many messages they dropped.
@@ -242,13 +255,13 @@ mod tests {
             id,
             is_drawn: id == 1,
         };
-        tally.confirmed(message(1), &[0, 1], false);
+        tally.confirmed(message(1), &[0, 1], &Marks::default());
         // This one is delivered before its producer hears of the confirm.
         tally.received(message(2), (0, 0), 1, 5);
-        tally.confirmed(message(2), &[0], false);
+        tally.confirmed(message(2), &[0], &Marks::default());
         assert_eq!(tally.take(true)["not_received"], 2);
         tally.received(message(1), (0, 0), 1, 5);
-        tally.died(message(1), 1, "expired");
+        tally.died(message(1), 1, "expired", "");
         let state = tally.take(true);
         assert_eq!(state["not_received"], 0);
         assert_eq!(state["counts"]["expired"], 1);
