@@ -31,6 +31,7 @@ mod spans;
 pub mod standard_error;
 mod stopping;
 mod tcp_watch;
+mod when_woken;
 
 pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,

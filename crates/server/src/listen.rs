@@ -23,6 +23,7 @@ use crate::host::files::{self, Caller, Lent, Loan};
 use crate::limits;
 use crate::metrics::{self, Connections};
 use crate::tcp_watch::TcpWatch;
+use crate::when_woken::WhenWoken;
 
 /// The HTTP/2 preface and an empty SETTINGS frame: the least that a client says at first. A peer's pipeline says more, too.
 const GREETING_BYTES: usize = 24 + 9;
@@ -33,7 +34,7 @@ pub(crate) struct Guarded {
     /// Before the stream, so that it is dropped first.
     _loan: Option<Loan>,
     stream: TcpStream,
-    killed: Pin<Box<WaitForCancellationFutureOwned>>,
+    killed: WhenWoken<WaitForCancellationFutureOwned>,
     greeting: Option<Greeting>,
     watch: TcpWatch,
     connection: Connection,
@@ -158,7 +159,7 @@ impl Lobby {
         Some(Guarded {
             _loan: lent.map(|lent| lent.lend(stream.as_raw_fd(), kill.clone())),
             stream,
-            killed: Box::pin(kill.cancelled_owned()),
+            killed: WhenWoken::new(kill.cancelled_owned()),
             greeting: Some(Greeting { bytes: 0, deadline }),
             watch,
             connection: Connection {
@@ -229,7 +230,7 @@ impl Guarded {
     }
 
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if self.killed.as_mut().poll(cx).is_ready() {
+        if Pin::new(&mut self.killed).poll(cx).is_ready() {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         if let Some(greeting) = &mut self.greeting

@@ -60,7 +60,11 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Proposal {
     pub(crate) forward: Forward,
     /// The same commands, in the same order. Whoever hands them over has them in this form anyway, and to decode one costs more than to judge it.
-    pub(crate) decoded: Vec<StoredCommand>,
+    #[expect(
+        clippy::vec_box,
+        reason = "a command is large, and passes through two channels"
+    )]
+    pub(crate) decoded: Vec<Box<StoredCommand>>,
     /// The share of the bytes that may wait here, where another node forwarded it.
     pub(crate) _share: Option<Share>,
 }
@@ -256,7 +260,7 @@ impl Proposer {
         let (mut bytes, mut effort) = (0, 0);
         let effort_of = |command: &StoredCommand| self.effort(command, stamps.lease_now);
         // A command that comes alone goes whatever it is, and is spared the look.
-        let mut first = None;
+        let mut first: Option<Box<StoredCommand>> = None;
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
             if next.forward.term < reign.term {
                 continue;

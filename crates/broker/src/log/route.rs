@@ -75,7 +75,7 @@ pub(crate) struct Outgoing {
     pub(crate) correlation: u64,
     pub(crate) command: Bytes,
     /// See [`Proposal::decoded`].
-    pub(crate) decoded: StoredCommand,
+    pub(crate) decoded: Box<StoredCommand>,
     pub(crate) urgency: Urgency,
     /// Its share of the bytes that may wait on this node.
     pub(crate) _share: Option<Arc<Share>>,
@@ -272,11 +272,11 @@ mod tests {
             let outgoing = Outgoing {
                 correlation,
                 command: Bytes::from(vec![0; bytes]),
-                decoded: StoredCommand {
+                decoded: Box::new(StoredCommand {
                     origin: None,
                     command: Command::SetVersion(SetVersion { version: 1 }),
                     messages: Vec::new(),
-                },
+                }),
                 urgency: Urgency::Now,
                 _share: None,
             };

@@ -118,11 +118,11 @@ impl Log {
         };
         let may_repeat = finds_itself(command);
         let lane = Lane::of(command);
-        let decoded = StoredCommand {
+        let decoded = Box::new(StoredCommand {
             origin: Some(origin),
             command: command.clone(),
             messages: messages.to_vec(),
-        };
+        });
         let command = stored::encode_command(command, Some(origin), messages);
         let waiting = async {
             // Bounds what waits on this node, by bytes; held until the answer, and until the

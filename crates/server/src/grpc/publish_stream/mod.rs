@@ -26,6 +26,7 @@ use crate::clients::Client;
 use crate::limits;
 use crate::node::SharedNode;
 use crate::spans::Publishing;
+use crate::when_woken::WhenWoken;
 
 type Frames = Streaming<v1::PublishStreamRequest>;
 type Out = Outbox<v1::PublishStreamResponse>;
@@ -248,8 +249,9 @@ impl Session {
         let (mut open, mut leaving, mut refused) = (true, false, None);
         let (quorum_loss, stopping) = (self.node.quorum_loss.clone(), self.node.stopping.clone());
         // Made once: each takes a lock to begin and one to end.
-        let (ends, drains, is_alone) = (stopping.ends(), stopping.drains(), quorum_loss.begins());
-        tokio::pin!(ends, drains, is_alone);
+        let mut ends = WhenWoken::new(stopping.ends());
+        let mut drains = WhenWoken::new(stopping.drains());
+        let mut is_alone = WhenWoken::new(quorum_loss.begins());
         loop {
             if let Some(told) = self.refuse() {
                 outbox.push(frame(publish_stream_response::Frame::Confirm(told)));
