@@ -25,6 +25,12 @@ pub(crate) const DEAD_BYTES_LEAST: u64 = 64 << 20;
 
 /// The name that a consumer gives itself.
 pub(crate) const CONSUMER_NAME_BYTES_MAX: usize = 255;
+/// Consumers of one queue that `ListConsumers` lists at most, and by default for a queue that it names.
+pub(crate) const CONSUMERS_LISTED_MAX: u32 = 1_000;
+/// Its default for each of many queues.
+pub(crate) const CONSUMERS_LISTED_DEFAULT: u32 = 3;
+/// How long another node is given to report its consumers.
+pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Longest name that a client gives a batch.
 pub(crate) const REQUEST_ID_BYTES_MAX: usize = 128;

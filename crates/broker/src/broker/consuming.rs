@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::Broker;
 use crate::consuming::consume::{ConsumeRequest, Consumer};
 use crate::consuming::deliver::Deliveries;
+use crate::consuming::reasons::FailureReasons;
 use crate::consuming::receive::ReceiveRequest;
 use crate::consuming::settle::Settled;
 use crate::log::route::Urgency;
@@ -58,9 +59,24 @@ impl Broker {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Settled, Problem> {
+        self.settle_with_reasons(ranges, &FailureReasons::default(), urgency, deadline)
+            .await
+    }
+
+    /// The same for ranges that name reasons.
+    ///
+    /// # Errors
+    /// As [`Self::settle`].
+    pub async fn settle_with_reasons(
+        &self,
+        ranges: Vec<SettleRange>,
+        reasons: &FailureReasons,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<Settled, Problem> {
         self.parts
             .deliverer
-            .settle(None, ranges, urgency, deadline)
+            .settle(None, ranges, reasons, urgency, deadline)
             .await
     }
 

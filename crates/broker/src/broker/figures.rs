@@ -4,7 +4,6 @@ use std::sync::atomic::Ordering;
 
 use ticketrail_core::WallTime;
 use ticketrail_raft::HistogramCounts;
-use tokio::time::Instant;
 
 use super::Broker;
 use crate::hub::recent_losses::Losses;
@@ -58,17 +57,14 @@ impl Broker {
     /// The median of the nodes' wall clocks as far as known here, UTC in milliseconds since 1970.
     #[must_use]
     pub fn wall_median_ms(&self) -> u64 {
-        let (mut clocks, _) = self.log().peers.wall_clocks(Instant::now());
-        clocks.sort_unstable();
-        let median = clocks.get(clocks.len().saturating_sub(1) / 2).copied();
-        median.unwrap_or_default()
+        self.log().wall_median_ms()
     }
 
     /// The time of day as the cluster would say it now: that median, never behind replicated time,
     /// which itself stands still while nothing is written.
     #[must_use]
     pub fn wall_now_ms(&self) -> u64 {
-        self.log().hub.wall_now().0.max(self.wall_median_ms())
+        self.log().wall_now().0
     }
 
     /// What was lost in the last 15 minutes, by the entries that this process has applied.

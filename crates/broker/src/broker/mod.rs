@@ -1,12 +1,13 @@
 //! [`Broker`], the one handle that a protocol needs. It contains the parts of the folders before this one, and no part knows it.
 //!
-//! The calls here pass on to a part (`consuming`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
+//! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
 //! state of their own. They add their calls to [`Broker`], and build them from those in `state`.
 
 mod cluster;
 mod consuming;
 pub(crate) mod figures;
 pub(crate) mod state;
+mod workers;
 
 use std::sync::Arc;
 

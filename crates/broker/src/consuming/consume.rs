@@ -26,6 +26,7 @@ use self::auto_ack::acknowledge;
 use self::detach::{Detach, detach_in_background};
 pub use self::handle::ConsumerHandle;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
+use super::workers::entered::EnteredStream;
 use crate::bodies::Entry;
 use crate::hub::sessions::SessionEvent;
 
@@ -68,6 +69,7 @@ pub struct Consumer {
     pub resumed: bool,
     /// Commit position of the attachment.
     pub position: Position,
+    entered: EnteredStream,
     events: mpsc::Receiver<SessionEvent>,
     grants: VecDeque<(Grant, Seen, bool)>,
     attached_at: u64,
@@ -88,6 +90,14 @@ pub struct Consumer {
 impl Consumer {
     /// The next event. Cancel safe: what was begun goes on with the next call.
     pub async fn next(&mut self) -> ConsumerEvent {
+        let event = self.next_event().await;
+        if let ConsumerEvent::Deliveries(batch) = &event {
+            self.entered.got(batch);
+        }
+        event
+    }
+
+    async fn next_event(&mut self) -> ConsumerEvent {
         loop {
             if let Some(acknowledging) = &mut self.acknowledging {
                 let acknowledged = acknowledging.await;
@@ -159,6 +169,7 @@ impl Consumer {
             count: grant.count,
             first_fence: grant.first_fence,
             kind: SettleKind::Release { delay_ms: 0 },
+            reason: None,
         };
         let unstarted: VecDeque<(Grant, Seen, bool)> = unstarted;
         unstarted.into_iter().map(range).collect()
@@ -245,6 +256,7 @@ impl Consumer {
         if let Some((grant, seen)) = cold {
             self.wait = seen.pause(&deliverer, &grant, &batch).map(backlog::pause);
         }
+        deliverer.add_failures(&mut batch);
         Ok(batch)
     }
 

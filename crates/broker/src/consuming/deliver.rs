@@ -4,8 +4,10 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ticketrail_core::limits::REASON_BYTES_MAX;
 use ticketrail_core::{
-    BodyRef, Death, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, WallTime,
+    BodyRef, Death, Failures, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, State,
+    WallTime,
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::Bodies as EntryBodies;
@@ -37,6 +39,8 @@ pub struct Delivery {
     pub position: Position,
     /// Death history, oldest first; empty but for dead letters.
     pub deaths: Vec<Death>,
+    /// For a dead letter, its failed deliveries. Boxed, since few messages have any.
+    pub failures: Option<Box<Failures>>,
     /// Sent before to the same session, which has come back.
     pub resent: bool,
     /// The exchange that it was published to; empty for the default one.
@@ -51,6 +55,8 @@ pub struct Delivery {
 const DELIVERY_BYTES: usize = 192;
 /// The same of one line of a death history.
 const DEATH_BYTES: usize = 96;
+/// The same of the failures of a dead letter. Always the most: they are looked up after the answer is filled, and may change.
+const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
 impl Delivery {
     /// The most that it takes of an answer, on any protocol. The same each time, so that a repeated attempt gets the same
@@ -63,7 +69,30 @@ impl Delivery {
             DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published)
         };
         let deaths: usize = self.deaths.iter().map(death).sum();
-        DELIVERY_BYTES + self.message.len() + published + deaths
+        let failures = if deaths > 0 { FAILURES_BYTES } else { 0 };
+        DELIVERY_BYTES + self.message.len() + published + deaths + failures
+    }
+
+    fn failures_in(&self, state: &State) -> Option<Failures> {
+        let message = state.peek(self.queue, None, self.offset, 1).pop()?;
+        // A message that was redriven keeps its deaths, but is no dead letter.
+        let is_letter = message.offset == self.offset && message.redriven_by.is_none();
+        message.failures.filter(|_| is_letter)
+    }
+}
+
+impl Deliverer {
+    /// Gives dead letters their failures, which no grant carries. A batch without dead letters does not lock the state.
+    pub(super) fn add_failures(&self, batch: &mut [Delivery]) {
+        let has_died = |delivery: &Delivery| !delivery.deaths.is_empty();
+        if !batch.iter().any(has_died) {
+            return;
+        }
+        self.log.replica.with_state(|state| {
+            for letter in batch.iter_mut().filter(|delivery| has_died(delivery)) {
+                letter.failures = letter.failures_in(state).map(Box::new);
+            }
+        });
     }
 }
 
@@ -192,6 +221,7 @@ pub(crate) fn take(
     (batch_bytes, bytes_max): (&mut usize, usize),
 ) -> Result<bool, Problem> {
     let lease_left = seen.left(grant.deadline);
+    batch.reserve(BATCH_MESSAGES_MAX.min(grant.count as usize));
     while grant.count > 0 {
         if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= bytes_max {
             return Ok(false);
@@ -232,6 +262,7 @@ fn first(
         published_at: grant.published_at,
         position: grant.body.position,
         deaths: grant.deaths.clone(),
+        failures: None,
         resent,
         exchange,
         routing_key,

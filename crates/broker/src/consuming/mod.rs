@@ -2,7 +2,7 @@
 //!
 //! The state machine decides who is granted which messages. This folder turns grants into deliveries (`deliver`), on a stream (`consume`) or as
 //! the answer to a long poll (`receive`). Settlements go the other way (`settle`); a client names its deliveries by number (`delivery_ids`) or by
-//! receipt (`receipts`).
+//! receipt (`receipts`), and may say why they failed (`reasons`). `workers` knows who consumes.
 //!
 //! Start at `consume`.
 
@@ -10,18 +10,21 @@ pub(crate) mod consume;
 pub(crate) mod deliver;
 pub mod delivery_ids;
 pub(crate) mod farewell;
+pub(crate) mod reasons;
 pub(crate) mod receipts;
 pub(crate) mod receive;
 pub(crate) mod sessions;
 pub(crate) mod settle;
 pub(crate) mod unseen;
+pub(crate) mod workers;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{Owner, SessionId};
 
 use self::farewell::Farewell;
+use self::workers::roster::Roster;
 use crate::bodies::{Bodies, DELIVERED_BYTES_MAX};
 use crate::log::Log;
 use crate::overload::Admission;
@@ -34,6 +37,7 @@ pub(crate) struct Deliverer {
     /// Messages on their way to consumers.
     bodies: Bodies,
     pub(crate) farewell: Farewell,
+    roster: Mutex<Roster>,
     next_connection: AtomicU64,
     entropy: Entropy,
     enclose: Enclose,
@@ -48,6 +52,7 @@ impl Deliverer {
     ) -> Self {
         Self {
             bodies: Bodies::new(log.replica.clone(), &enclose, DELIVERED_BYTES_MAX),
+            roster: Mutex::new(Roster::new(log.wall_now())),
             log,
             admission,
             farewell: Farewell::default(),
@@ -55,6 +60,11 @@ impl Deliverer {
             entropy,
             enclose,
         }
+    }
+
+    /// The workers that this node serves. Whoever needs the state, too, locks that first.
+    pub(crate) fn roster(&self) -> MutexGuard<'_, Roster> {
+        self.roster.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A fresh connection of this process.

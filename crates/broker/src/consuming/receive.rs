@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
 use super::unseen::{GIVE_BACK_MAX, Unseen};
+use super::workers::entered::EnteredCall;
 use crate::hub::Hub;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::{stopped, unexpected};
@@ -39,6 +40,10 @@ pub struct ReceiveRequest {
     pub attempt: Vec<u8>,
     /// Where the client connects from, for operators.
     pub client: Option<SocketAddr>,
+    /// The name that the client gives itself, for operators; may be empty.
+    pub consumer_name: String,
+    /// The client's program, as its protocol tells it; may be empty.
+    pub program: String,
 }
 
 struct Look {
@@ -47,6 +52,8 @@ struct Look {
     promised: u64,
     /// Who waits here must say so within this time, or the queue is taken for unused.
     use_within: Option<Duration>,
+    /// The queue belongs to one stream, so the call will be refused.
+    is_exclusive: bool,
 }
 
 impl Look {
@@ -98,8 +105,12 @@ impl Deliverer {
             self.log.read_barrier(deadline).await?;
             (ask, fresh) = (self.was_answered(&request), true);
         }
+        let mut entered = None;
         loop {
             let look = self.look(&request);
+            if let Some(look) = look.as_ref().filter(|look| !look.is_exclusive) {
+                self.enter(&mut entered, look.id, &request);
+            }
             let promises = look.as_ref().is_some_and(|look| look.has(1));
             // Not even for no time where no batch is asked for: a timer takes a millisecond at least.
             if !ask
@@ -113,6 +124,12 @@ impl Deliverer {
             }
             if ask || promises {
                 let (position, deliveries) = self.receive_once(&request, deadline).await?;
+                // This node may not have known the queue before it applied the grant.
+                if let Some(first) = deliveries.first()
+                    && let Some(call) = self.enter(&mut entered, first.queue, &request)
+                {
+                    call.got(&deliveries);
+                }
                 // What an attempt was answered with may be settled or expired since: that is its
                 // answer for as long as it is remembered, whatever else is ready.
                 if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(&request)
@@ -148,6 +165,21 @@ impl Deliverer {
         }
     }
 
+    /// Enters a call as work on this incarnation of its queue, unless it is entered there already. A call that leases nothing is no work.
+    fn enter<'a, 'b>(
+        &'a self,
+        entered: &'b mut Option<EnteredCall<'a>>,
+        queue: QueueId,
+        request: &ReceiveRequest,
+    ) -> Option<&'b EnteredCall<'a>> {
+        let is_entered = entered.as_ref().is_some_and(|call| call.queue() == queue);
+        if !is_entered && request.lease != Some(Duration::ZERO) {
+            let caller = self.new_worker(&request.consumer_name, &request.program, request.client);
+            *entered = Some(EnteredCall::new(self, queue, caller));
+        }
+        entered.as_ref()
+    }
+
     fn receive_command(&self, request: &ReceiveRequest) -> Command {
         let attempt = if request.attempt.is_empty() {
             (self.entropy)().to_be_bytes().to_vec()
@@ -163,6 +195,7 @@ impl Deliverer {
                 .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
             attempt,
             client: request.client,
+            consumer_name: request.consumer_name.clone(),
         })
     }
 
@@ -195,6 +228,7 @@ impl Deliverer {
                     false => 0,
                 },
                 use_within: left,
+                is_exclusive: view.exclusive,
             })
         })
     }
@@ -257,7 +291,8 @@ impl Deliverer {
         for share in from_disk.iter_mut().chain([&mut share]) {
             share.shrink_to(answer.bytes());
         }
-        let (deliveries, rest) = answer.finish(self, seen, until).await;
+        let (mut deliveries, rest) = answer.finish(self, seen, until).await;
+        self.add_failures(&mut deliveries);
         let share = Some(share);
         Ok((Deliveries { deliveries, share }, rest))
     }

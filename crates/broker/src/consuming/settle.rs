@@ -1,5 +1,7 @@
 //! Settling leases by receipt, on any node.
 
+use std::collections::BTreeSet;
+
 use futures::future::join_all;
 use ticketrail_core::command::{Settle, SettleRange};
 use ticketrail_core::limits::{PREFETCH_MAX, SETTLE_RANGES_MAX, SETTLED_PER_COMMAND_MAX};
@@ -10,6 +12,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::Deliverer;
+use super::reasons::FailureReasons;
 use crate::input::limits::SETTLEMENT_MESSAGES_MAX;
 use crate::log::route::Urgency;
 use crate::log::submit::{RETRY_AFTER, unexpected};
@@ -17,6 +20,8 @@ use crate::log::submit::{RETRY_AFTER, unexpected};
 /// Messages that the ranges of one settle may name, repetitions included. Many of them take several commands.
 pub const SETTLE_MESSAGES_MAX: u64 = 4 * PREFETCH_MAX as u64;
 const _: () = assert!(2 * SETTLEMENT_MESSAGES_MAX <= SETTLE_MESSAGES_MAX);
+/// Different reasons in one command, so that they take no more than a batch of deliveries does. More of them take several commands.
+const REASONS_PER_COMMAND_MAX: usize = 1_000;
 
 /// What became of a settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +38,7 @@ impl Deliverer {
         &self,
         session: Option<SessionId>,
         ranges: Vec<SettleRange>,
+        reasons: &FailureReasons,
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Settled, Problem> {
@@ -44,9 +50,12 @@ impl Deliverer {
         }
         // A program that does not know it would pass over it, and decide otherwise than the others.
         let session = session.filter(|_| self.log.hub.state_version() >= CAREFUL_DELIVERY);
-        let settle = |ranges| self.settle_at_once(Settle { session, ranges }, urgency, deadline);
-        // Too many ranges are for the state machine to refuse.
-        if messages <= u64::from(SETTLED_PER_COMMAND_MAX) || ranges.len() > SETTLE_RANGES_MAX {
+        let settle =
+            |ranges| self.settle_at_once(reasons.command(session, ranges), urgency, deadline);
+        let fits = messages <= u64::from(SETTLED_PER_COMMAND_MAX)
+            && reasons.len() <= REASONS_PER_COMMAND_MAX;
+        // No ranges, or too many, are for the state machine to refuse.
+        if fits || ranges.is_empty() || ranges.len() > SETTLE_RANGES_MAX {
             return settle(ranges).await;
         }
         // All parts go at once, so that a later settlement does not overtake them.
@@ -99,12 +108,16 @@ impl Deliverer {
 /// Cuts ranges into those of several commands. Each part comes with the place of the range that it begins in.
 fn parts(ranges: Vec<SettleRange>) -> Vec<(u32, Vec<SettleRange>)> {
     let (mut parts, mut left) = (Vec::new(), 0);
+    let mut reasons = BTreeSet::new();
     for (place, mut range) in (0..).zip(ranges) {
         loop {
-            if left == 0 {
+            let is_new = range.reason.is_some_and(|index| !reasons.contains(&index));
+            if left == 0 || is_new && reasons.len() == REASONS_PER_COMMAND_MAX {
+                reasons.clear();
                 parts.push((place, Vec::new()));
                 left = SETTLED_PER_COMMAND_MAX;
             }
+            reasons.extend(range.reason);
             let count = range.count.min(left);
             let (_, part) = parts.last_mut().expect("one was begun");
             part.push(SettleRange { count, ..range });
@@ -118,4 +131,37 @@ fn parts(ranges: Vec<SettleRange>) -> Vec<(u32, Vec<SettleRange>)> {
         }
     }
     parts
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::command::SettleKind;
+    use ticketrail_core::{Fence, Offset, QueueId};
+
+    use super::*;
+
+    #[test]
+    fn many_reasons_take_several_commands_each_with_its_own() {
+        let mut reasons = FailureReasons::default();
+        let text = |offset: u64| format!("order {} is unknown", offset / 2);
+        let reject = |offset| SettleRange {
+            queue: QueueId(1),
+            first_offset: Offset(offset),
+            count: 1,
+            first_fence: Fence(offset + 1),
+            kind: SettleKind::Reject,
+            reason: reasons.add(&text(offset)),
+        };
+        let ranges = (0..4_200).map(reject).collect();
+        let mut sizes = Vec::new();
+        for (place, part) in parts(ranges) {
+            let command = reasons.command(None, part);
+            for range in &command.ranges {
+                let reason = command.reason(range.reason.unwrap());
+                assert_eq!(reason, text(range.first_offset.0));
+            }
+            sizes.push((place, command.reasons.len()));
+        }
+        assert_eq!(sizes, [(0, 1_000), (2_000, 1_000), (4_000, 100)]);
+    }
 }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Deliverer;
 use super::farewell::Detaching;
+use super::reasons::FailureReasons;
 use crate::log::route::Urgency;
 
 /// How long it is tried to give leases back. After that they end by their time.
@@ -68,9 +69,10 @@ fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinH
     let enclose = Arc::clone(&deliverer.enclose);
     let task = async move {
         let deadline = Instant::now() + GIVE_BACK_MAX;
+        let reasons = FailureReasons::default();
         let released = releasing
             .deliverer()
-            .settle(None, leases, Urgency::Now, deadline);
+            .settle(None, leases, &reasons, Urgency::Now, deadline);
         if let Err(problem) = released.await {
             tracing::debug!(%problem, "messages that no client has seen are left to their leases");
         }
@@ -95,6 +97,7 @@ fn leased(grants: &[Grant]) -> Vec<SettleRange> {
                 count: grant.count,
                 first_fence: grant.first_fence,
                 kind: SettleKind::Release { delay_ms: 0 },
+                reason: None,
             }),
         }
     }

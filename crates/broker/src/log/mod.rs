@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_core::{Command, NodeId};
+use ticketrail_core::{Command, NodeId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::{self, StoredCommand};
 use ticketrail_raft::{Leadership, Replica, Watcher};
@@ -130,6 +130,19 @@ impl Log {
         self.replica.now().saturating_sub(since)
     }
 
+    /// The median of the nodes' wall clocks as far as known here, UTC in milliseconds since 1970.
+    pub(crate) fn wall_median_ms(&self) -> u64 {
+        let (mut clocks, _) = self.peers.wall_clocks(Instant::now());
+        clocks.sort_unstable();
+        let median = clocks.get(clocks.len().saturating_sub(1) / 2).copied();
+        median.unwrap_or_default()
+    }
+
+    /// That median, but never behind replicated time.
+    pub(crate) fn wall_now(&self) -> WallTime {
+        self.hub.wall_now().max(WallTime(self.wall_median_ms()))
+    }
+
     /// Bytes of commands that wait on this node for their outcome.
     pub(crate) fn waiting_bytes(&self) -> usize {
         let used = self.waiting.reserved.used() + self.waiting.publish.used();
@@ -165,7 +178,8 @@ impl Log {
             return Err(LinkError::NotTaken);
         }
         // Once committed a command must decode on every node, or it stops them all.
-        let decoded = forward.commands.iter().cloned().map(stored::decode_command);
+        let decode = |command: &bytes::Bytes| stored::decode_command(command.clone()).map(Box::new);
+        let decoded = forward.commands.iter().map(decode);
         let decoded = decoded.collect::<Result<Vec<_>, _>>().map_err(|error| {
             tracing::error!(%error, "a forwarded command does not decode and was not proposed");
             LinkError::NotTaken
@@ -199,7 +213,7 @@ impl Log {
         };
         let proposal = Proposal {
             forward,
-            decoded: commands.into_iter().map(decoded).collect(),
+            decoded: commands.into_iter().map(decoded).map(Box::new).collect(),
             _share: None,
         };
         // An error: this node stops.
@@ -208,7 +222,7 @@ impl Log {
 }
 
 /// The lane of a forwarded batch; a route forwards only commands of one.
-fn lane_of(commands: &[StoredCommand]) -> Lane {
+fn lane_of(commands: &[Box<StoredCommand>]) -> Lane {
     let mut lanes = commands.iter().map(|stored| Lane::of(&stored.command));
     let publish = lanes.find(|lane| *lane == Lane::Publish);
     publish.unwrap_or(Lane::Reserved)

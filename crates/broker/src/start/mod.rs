@@ -21,7 +21,7 @@ use crate::cluster::health;
 use crate::cluster::lost_nodes::watch_for_lost_nodes;
 use crate::cluster::upgrade::raise_version;
 use crate::cluster::{Cluster, members};
-use crate::consuming::{Deliverer, sessions};
+use crate::consuming::{Deliverer, sessions, workers};
 use crate::dead_letters;
 use crate::hub::{Hub, given_up_log};
 use crate::log::Log;
@@ -102,6 +102,8 @@ impl Broker {
         spawn("watch over admission", watch.boxed());
         let sessions = sessions::keep_true(Arc::clone(&log));
         spawn("watch over sessions", sessions.boxed());
+        let workers = workers::report::keep_current(Arc::clone(&deliverer));
+        spawn("watch over workers", workers.boxed());
         let changes = members::finish_changes(Arc::clone(&cluster));
         spawn("watch over changes of the members", changes.boxed());
         let upgrade = raise_version(Arc::clone(&cluster), Arc::clone(&admission));

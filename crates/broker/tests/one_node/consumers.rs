@@ -32,6 +32,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         prefetch: 10,
         lease_ms: None,
         client: None,
+        consumer_name: String::new(),
     });
     let term = node.broker.leadership().borrow().term;
     let command = encode_command(&attach, None, &[]);
@@ -174,6 +175,7 @@ async fn neighbours_are_acknowledged_before_they_are_delivered_each_under_its_ow
         count: 1,
         first_fence: batch[0].fence,
         kind: SettleKind::Release { delay_ms: 0 },
+        reason: None,
     };
     let settled = node
         .broker

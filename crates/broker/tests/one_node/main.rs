@@ -290,6 +290,7 @@ fn ack(delivery: &Delivery) -> SettleRange {
         count: 1,
         first_fence: delivery.fence,
         kind: SettleKind::Ack,
+        reason: None,
     }
 }
 
@@ -319,6 +320,8 @@ fn consume(session: Option<SessionId>, auto_ack: bool) -> ConsumeRequest {
         session,
         auto_ack,
         client: None,
+        consumer_name: String::new(),
+        program: String::new(),
         exclusive: false,
     }
 }
@@ -334,5 +337,7 @@ fn receive_one() -> ReceiveRequest {
         lease: Some(Duration::from_secs(600)),
         attempt: Vec::new(),
         client: None,
+        consumer_name: String::new(),
+        program: String::new(),
     }
 }

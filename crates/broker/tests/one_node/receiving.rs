@@ -24,6 +24,8 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
         lease: None,
         attempt: b"once".to_vec(),
         client: None,
+        consumer_name: String::new(),
+        program: String::new(),
     };
     let (_, first) = node.broker.receive(ask(), soon()).await.unwrap();
     let receipt = SettleRange {
@@ -32,6 +34,7 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
         count: 1,
         first_fence: first[0].fence,
         kind: SettleKind::Release { delay_ms: 0 },
+        reason: None,
     };
     node.broker
         .settle(vec![receipt], Urgency::Now, soon())
@@ -64,6 +67,8 @@ async fn a_receiver_that_hears_of_its_leases_when_they_are_over_gets_others() {
         lease: None,
         attempt: Vec::new(),
         client: None,
+        consumer_name: String::new(),
+        program: String::new(),
     };
     let mut receiving = Box::pin(node.broker.receive(request, Instant::now() + PATIENCE));
     assert!((&mut receiving).now_or_never().is_none(), "it asks the log");
@@ -157,6 +162,8 @@ async fn what_does_not_fit_into_an_answer_is_ready_again_and_was_not_delivered()
             lease: Some(Duration::from_secs(600)),
             attempt: attempt.as_bytes().to_vec(),
             client: None,
+            consumer_name: String::new(),
+            program: String::new(),
         };
         let (_, received) = node.broker.receive(request, soon()).await.unwrap();
         assert!(received.iter().all(|delivery| delivery.delivery_count == 1));

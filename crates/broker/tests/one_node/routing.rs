@@ -236,6 +236,8 @@ async fn who_waits_for_a_queue_that_serves_one_at_a_time_writes_nothing() {
         lease: Some(Duration::from_secs(600)),
         attempt: Vec::new(),
         client: None,
+        consumer_name: String::new(),
+        program: String::new(),
     };
     let first = node.broker.receive(receive(Duration::ZERO), soon()).await;
     let (_, first) = first.unwrap();

@@ -3,7 +3,8 @@ use std::time::Duration;
 
 use ticketrail_broker::limits::SETTLE_ITEMS_MAX;
 use ticketrail_broker::{
-    Bound, Receipts, ReceiveRequest, Urgency, check, namespace_or_default, read_receipt,
+    Bound, FailureReasons, Receipts, ReceiveRequest, Urgency, check, namespace_or_default,
+    read_receipt,
 };
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{SettleStatus, limits as core};
@@ -14,15 +15,32 @@ use ticketrail_proto::v1::consumer_service_server::ConsumerService;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::call::{AnswerShare, Deadline, MessageShares, client_of};
-use super::consume_stream;
+use super::call::{AnswerShare, Deadline, MessageShares, caller, client_of};
 use super::convert::{self, Checked, duration_to_proto};
 use super::stream::{Frames, Outbox};
+use super::{consume_stream, consumer_list};
 use crate::limits;
 use crate::node::SharedNode;
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) SharedNode);
+
+/// What the connection of a consumer says about it.
+pub(super) struct Connected {
+    pub(super) address: Option<SocketAddr>,
+    /// Its user agent.
+    pub(super) program: String,
+}
+
+impl Connected {
+    fn of<T>(request: &Request<T>) -> Self {
+        let program = caller(request).map(|client| client.program().to_owned());
+        Self {
+            address: client_of(request),
+            program: program.unwrap_or_default(),
+        }
+    }
+}
 
 #[tonic::async_trait]
 impl ConsumerService for Consumer {
@@ -35,7 +53,7 @@ impl ConsumerService for Consumer {
         self.0.check_forward(&request)?;
         self.0.check_serving()?;
         let place = self.0.broker.admission().place(Bound::Consumers)?;
-        let (client, shares) = (client_of(&request), MessageShares::of(&request));
+        let (client, shares) = (Connected::of(&request), MessageShares::of(&request));
         let (outbox, frames) = Outbox::new();
         let (node, request) = (self.0.clone(), request.into_inner());
         let serve = consume_stream::serve(node, client, request, shares, outbox);
@@ -66,6 +84,14 @@ impl ConsumerService for Consumer {
     ) -> Result<Response<v1::PeekResponse>, Status> {
         self.peek_page(request).await.map_err(Status::from)
     }
+
+    async fn list_consumers(
+        &self,
+        request: Request<v1::ListConsumersRequest>,
+    ) -> Result<Response<v1::ListConsumersResponse>, Status> {
+        let (request, deadline) = self.0.taken(request)?;
+        Ok(consumer_list::list(&self.0, &request, deadline).await?)
+    }
 }
 
 impl Consumer {
@@ -74,7 +100,7 @@ impl Consumer {
         request: Request<v1::ReceiveRequest>,
     ) -> Checked<Response<v1::ReceiveResponse>> {
         self.0.check_forward(&request)?;
-        let (deadline, client) = (Deadline::of(&request), client_of(&request));
+        let (deadline, client) = (Deadline::of(&request), Connected::of(&request));
         let request = request.into_inner();
         let asked = receive_request(&request, client)?;
         let receipts = Receipts::new(self.0.cluster_id, &request.namespace, &request.queue);
@@ -124,7 +150,7 @@ impl Consumer {
         let settled = self
             .0
             .broker
-            .settle(batch.ranges.clone(), Urgency::Now, deadline)
+            .settle_with_reasons(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline)
             .await?;
         Ok(v1::SettleResponse {
             results: batch.results(&settled.exceptions),
@@ -171,10 +197,7 @@ impl Consumer {
     }
 }
 
-fn receive_request(
-    request: &v1::ReceiveRequest,
-    client: Option<SocketAddr>,
-) -> Checked<ReceiveRequest> {
+fn receive_request(request: &v1::ReceiveRequest, client: Connected) -> Checked<ReceiveRequest> {
     check::queue(&request.namespace, &request.queue, "queue")?;
     if !request.group.is_empty() {
         return Err(Problem::not_yet("group"));
@@ -197,6 +220,8 @@ fn receive_request(
         core::ATTEMPT_ID_BYTES_MAX,
         "receive_attempt_id",
     )?;
+    let name_bytes = request.consumer_name.len();
+    check::at_most(name_bytes, limits::CONSUMER_NAME_BYTES_MAX, "consumer_name")?;
     Ok(ReceiveRequest {
         namespace: request.namespace.clone(),
         queue: request.queue.clone(),
@@ -205,13 +230,16 @@ fn receive_request(
         batch_wait: batch_wait.unwrap_or_default(),
         lease,
         attempt: request.receive_attempt_id.clone().into_bytes(),
-        client,
+        client: client.address,
+        consumer_name: request.consumer_name.clone(),
+        program: client.program,
     })
 }
 
 /// The ranges of a unary settle, and which items they stand for.
 struct SettleBatch {
     ranges: Vec<SettleRange>,
+    reasons: FailureReasons,
     /// For each range, its first item.
     first_items: Vec<usize>,
     items: Vec<Option<Duration>>,
@@ -229,6 +257,7 @@ impl SettleBatch {
         }
         let mut batch = Self {
             ranges: Vec::new(),
+            reasons: FailureReasons::default(),
             first_items: Vec::new(),
             items: Vec::new(),
         };
@@ -236,12 +265,14 @@ impl SettleBatch {
             let prefix = format!("items[{place}].");
             let lease = item.lease_duration.as_ref();
             let kind = convert::kind(item.kind, item.delay.as_ref(), lease, &prefix)?;
+            let reason = convert::failure_reason(&item.failure_reason, kind, &prefix)?;
+            let reason = batch.reasons.add(reason);
             let receipt = read(&item.receipt, format!("{prefix}receipt"))?;
             batch.items.push(convert::extension(kind));
             match batch.ranges.last_mut() {
                 Some(last)
                     if last.queue == receipt.queue
-                        && last.kind == kind
+                        && (last.kind, last.reason) == (kind, reason)
                         && last.first_offset.plus(u64::from(last.count)) == receipt.offset
                         && last.first_fence.0 + u64::from(last.count) == receipt.fence.0 =>
                 {
@@ -255,6 +286,7 @@ impl SettleBatch {
                         count: 1,
                         first_fence: receipt.fence,
                         kind,
+                        reason,
                     });
                 }
             }

@@ -25,6 +25,7 @@ const SERVING: &[&str] = &[
     "ticketrail.v1.TopologyService",
     "ticketrail.v1.QueueAdminService",
     "ticketrail.v1.DeadLetterService",
+    "ticketrail.v1.MessageService",
     "ticketrail.v1.ClusterService",
 ];
 

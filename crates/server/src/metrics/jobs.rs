@@ -97,6 +97,7 @@ mod tests {
             lease_ms: None,
             attempt: b"a".to_vec(),
             client: None,
+            consumer_name: String::new(),
         };
         let reject = SettleRange {
             queue: ORDERS,
@@ -104,10 +105,12 @@ mod tests {
             count: 1,
             first_fence: Fence(1),
             kind: SettleKind::Reject,
+            reason: None,
         };
         let settle = Settle {
             session: None,
             ranges: vec![reject],
+            reasons: Vec::new(),
         };
         vec![
             publish("orders"),

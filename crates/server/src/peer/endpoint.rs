@@ -272,6 +272,13 @@ impl PeerService for PeerEndpoint {
         Ok(Response::new(self.change(request.into_inner()).await?))
     }
 
+    async fn report_workers(
+        &self,
+        request: Request<peer::ReportWorkersRequest>,
+    ) -> Result<Response<peer::ReportWorkersResponse>, Status> {
+        Ok(Response::new(self.workers(request.into_inner()).await?))
+    }
+
     async fn offer_snapshot(
         &self,
         request: Request<peer::OfferSnapshotRequest>,

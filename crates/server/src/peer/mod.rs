@@ -3,7 +3,7 @@
 //! [`Peers`] is this node's half that asks: it is the replica's [`ticketrail_raft::Transport`] and
 //! the broker's [`ticketrail_broker::Link`]. [`PeerEndpoint`] is the half that answers. What is
 //! ordered (entries, forwarded commands) goes through a [`pipeline`], a connection of its own; the rest is gRPC calls. What is
-//! asked besides Raft is in `ask` and `answer`; a node with an empty disk stays behind the [`JoinBarrier`].
+//! asked besides Raft is in `ask`, `answer` and `workers`; a node with an empty disk stays behind the [`JoinBarrier`].
 
 mod answer;
 mod ask;
@@ -16,6 +16,7 @@ mod peers;
 mod pipeline;
 mod reach;
 mod wire;
+mod workers;
 
 pub(crate) use ask::Greeting;
 pub(crate) use door::without_pipelines;

@@ -77,6 +77,8 @@ impl Client {
             },
             auto_ack,
             client: None,
+            consumer_name: format!("consumer {}", self.id),
+            program: String::new(),
             exclusive: false,
         };
         let told = self

@@ -214,6 +214,8 @@ impl Neighbour {
                 lease: None,
                 attempt: format!("2-{}", self.client.made).into_bytes(),
                 client: None,
+                consumer_name: String::new(),
+                program: String::new(),
             };
             let received = self.insist(|broker, by| {
                 let request = request.clone();
@@ -356,5 +358,6 @@ fn range(delivery: &Delivery, kind: SettleKind) -> SettleRange {
         count: 1,
         first_fence: delivery.fence,
         kind,
+        reason: None,
     }
 }

@@ -38,6 +38,8 @@ impl Client {
                 .then(|| Duration::from_millis(self.dice.between(200, 5_000))),
             attempt: format!("{}-{}", self.id, self.made).into_bytes(),
             client: None,
+            consumer_name: format!("receiver {}", self.id),
+            program: String::new(),
         };
         for _ in 0..3 {
             let again = request.clone();

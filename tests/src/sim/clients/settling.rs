@@ -1,6 +1,6 @@
 //! What a client does with what it holds.
 
-use ticketrail_broker::{Broker, Delivery, Problem, Settled, Urgency};
+use ticketrail_broker::{Broker, Delivery, FailureReasons, Problem, Settled, Urgency};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use tokio::time::Instant;
 
@@ -43,6 +43,7 @@ impl Client {
                 count: 1,
                 first_fence: delivery.fence,
                 kind,
+                reason: None,
             });
         }
         let fresh = ranges.len();
@@ -91,6 +92,7 @@ impl Client {
             count: 1,
             first_fence: delivery.fence,
             kind: SettleKind::Ack,
+            reason: None,
         };
         let ranges: Vec<SettleRange> = deliveries.iter().map(ack).collect();
         if !ranges.is_empty() {
@@ -135,11 +137,25 @@ impl Client {
     }
 }
 
+/// Gives most failures a reason. Offset and fence choose it, so messages share reasons, and a message that fails again gets another one.
 async fn settle(
     broker: Broker,
-    ranges: Vec<SettleRange>,
+    mut ranges: Vec<SettleRange>,
     urgency: Urgency,
     deadline: Instant,
 ) -> Result<Settled, Problem> {
-    broker.settle(ranges, urgency, deadline).await
+    let mut reasons = FailureReasons::default();
+    for range in &mut ranges {
+        if matches!(range.kind, SettleKind::Nack { .. } | SettleKind::Reject) {
+            range.reason = reasons.add(&match range.first_fence.0 % 4 {
+                0 => String::new(),
+                1 => "the database is down".to_owned(),
+                2 => format!("order {} is unknown", range.first_offset),
+                _ => "longer than what is kept: ".repeat(20),
+            });
+        }
+    }
+    broker
+        .settle_with_reasons(ranges, &reasons, urgency, deadline)
+        .await
 }

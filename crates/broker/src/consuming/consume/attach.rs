@@ -16,6 +16,8 @@ use super::detach::{Detach, detach_in_background};
 use super::{Consumer, ConsumerHandle, last_fence};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
+use crate::consuming::workers::Worker;
+use crate::consuming::workers::entered::EnteredStream;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::unexpected;
 
@@ -43,6 +45,10 @@ pub struct ConsumeRequest {
     pub auto_ack: bool,
     /// Where the client connects from, for operators.
     pub client: Option<SocketAddr>,
+    /// The name that the client gives itself, for operators; may be empty.
+    pub consumer_name: String,
+    /// The client's program, as its protocol tells it; may be empty.
+    pub program: String,
     /// Make the queue for this consumer alone.
     pub exclusive: bool,
 }
@@ -57,6 +63,11 @@ impl Deliverer {
         let deliverer = Arc::clone(self);
         let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
         let owner = deliverer.connect();
+        let worker = Worker {
+            session: Some(session),
+            prefetch: request.prefetch,
+            ..deliverer.new_worker(&request.consumer_name, &request.program, request.client)
+        };
         let attach = AttachConsumer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
             queue: request.queue,
@@ -70,6 +81,7 @@ impl Deliverer {
             priority: request.priority,
             client: request.client,
             exclusive: request.exclusive,
+            consumer_name: request.consumer_name,
         };
         // Listening before attaching: the first grants come with the very entry that attaches.
         // The credit may be raised later up to the most; what waits costs memory only when it waits.
@@ -110,6 +122,7 @@ impl Deliverer {
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
         drop(guard);
         Ok(Consumer {
+            entered: EnteredStream::new(&deliverer, queue, owner.connection, worker),
             handle: ConsumerHandle {
                 deliverer,
                 session,

@@ -47,6 +47,7 @@ fn ranges(batch: &[Delivery], kind: SettleKind) -> Vec<SettleRange> {
                 count: 1,
                 first_fence: Fence(delivery.fence.0),
                 kind,
+                reason: None,
             }),
         }
     }

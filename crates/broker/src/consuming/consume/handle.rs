@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::consuming::Deliverer;
+use crate::consuming::reasons::FailureReasons;
 use crate::consuming::settle::Settled;
 use crate::log::route::Urgency;
 use crate::log::submit::{not_proposed, stopped};
@@ -56,9 +57,24 @@ impl ConsumerHandle {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Settled, Problem> {
+        self.settle_with_reasons(ranges, &FailureReasons::default(), urgency, deadline)
+            .await
+    }
+
+    /// The same for ranges that name reasons.
+    ///
+    /// # Errors
+    /// As `Broker::settle`.
+    pub async fn settle_with_reasons(
+        &self,
+        ranges: Vec<SettleRange>,
+        reasons: &FailureReasons,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<Settled, Problem> {
         let session = Some(self.session);
         self.deliverer
-            .settle(session, ranges, urgency, deadline)
+            .settle(session, ranges, reasons, urgency, deadline)
             .await
     }
 

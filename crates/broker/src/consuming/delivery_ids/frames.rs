@@ -8,24 +8,28 @@ use ticketrail_proto::receipt::Receipt;
 
 /// Deliveries that are settled in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DeliveryRange {
+pub struct DeliveryRange<'a> {
     /// The first.
     pub first_delivery_id: u64,
     /// The last; of one alone the first again.
     pub last_delivery_id: u64,
     /// How their leases end or go on.
     pub kind: SettleKind,
+    /// Why the work failed; empty for no reason.
+    pub reason: &'a str,
 }
 
 /// A delivery that is settled by its receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReceiptItem {
+pub struct ReceiptItem<'a> {
     /// The receipt, as its client gave it.
     pub receipt: Bytes,
     /// What it says.
     pub lease: Receipt,
     /// How the lease ends or goes on.
     pub kind: SettleKind,
+    /// Why the work failed; empty for no reason.
+    pub reason: &'a str,
 }
 
 /// By what a client names deliveries.

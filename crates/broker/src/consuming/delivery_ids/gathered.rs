@@ -8,6 +8,7 @@ use ticketrail_core::limits as core;
 use ticketrail_core::outcome::SettleException;
 
 use super::frames::{Exception, Named};
+use crate::consuming::reasons::FailureReasons;
 use crate::input::limits;
 
 /// Settlements that go to the log together.
@@ -15,6 +16,8 @@ use crate::input::limits;
 pub struct Gathered {
     pub(super) settlements: usize,
     pub(super) ranges: Vec<SettleRange>,
+    /// The reasons that the ranges name.
+    pub(super) reasons: FailureReasons,
     /// Messages in the ranges.
     pub(super) messages: u64,
     pub(super) redelivered: bool,
@@ -71,6 +74,11 @@ impl Gathered {
         self.redelivered
     }
 
+    /// The reasons that the ranges of all commands name. To be taken when no more settlements are added.
+    pub fn take_reasons(&mut self) -> FailureReasons {
+        mem::take(&mut self.reasons)
+    }
+
     /// As commands of the size that one may have; none where no settlement was gathered. One without ranges
     /// has nothing to ask.
     #[must_use]
@@ -79,6 +87,7 @@ impl Gathered {
             settlements,
             mut ranges,
             mut batch,
+            reasons: _,
             messages: _,
             redelivered: _,
         } = self;

@@ -37,10 +37,10 @@ impl Settlements {
 
     /// Adds a settlement of ranges and receipts, which are read one after the other; their protocol calls it `field`. What is wrong is told in the
     /// answer, and the rest is done.
-    pub fn gather(
+    pub fn gather<'a>(
         &mut self,
-        ranges: impl ExactSizeIterator<Item = Result<DeliveryRange, Wrong>>,
-        items: impl ExactSizeIterator<Item = Result<ReceiptItem, Wrong>>,
+        ranges: impl ExactSizeIterator<Item = Result<DeliveryRange<'a>, Wrong>>,
+        items: impl ExactSizeIterator<Item = Result<ReceiptItem<'a>, Wrong>>,
         field: &str,
         gathered: &mut Gathered,
     ) {
@@ -85,7 +85,7 @@ impl Settlements {
 
     fn add_range(
         &mut self,
-        range: &DeliveryRange,
+        range: &DeliveryRange<'_>,
         is_full: bool,
         gathered: &mut Gathered,
     ) -> Result<(), Problem> {
@@ -97,13 +97,21 @@ impl Settlements {
         let runs = runs.ok_or_else(|| unknown_delivery(range, self.held.next_id()))?;
         forgotten(range, &runs, self.came, &mut gathered.batch.known);
         for run in &runs {
+            let reason = gathered.reasons.add(range.reason);
             let named = PartNamed::FirstId(run.first_id);
-            self.add(run, range.kind, named, gathered);
+            self.add(run, range.kind, reason, named, gathered);
         }
         Ok(())
     }
 
-    fn add(&self, run: &DeliveryRun, kind: SettleKind, named: PartNamed, gathered: &mut Gathered) {
+    fn add(
+        &self,
+        run: &DeliveryRun,
+        kind: SettleKind,
+        reason: Option<u16>,
+        named: PartNamed,
+        gathered: &mut Gathered,
+    ) {
         gathered.batch.parts.push(Part {
             settlement: self.came,
             first_offset: run.first_offset.0,
@@ -117,16 +125,19 @@ impl Settlements {
             count: u32::try_from(run.count).unwrap_or(u32::MAX),
             first_fence: run.first_fence,
             kind,
+            reason,
         });
     }
 
     /// Adds a delivery that is settled by its receipt, together with the one before it where they are neighbours.
-    fn add_item(&mut self, item: ReceiptItem, gathered: &mut Gathered) {
+    fn add_item(&mut self, item: ReceiptItem<'_>, gathered: &mut Gathered) {
         let ReceiptItem {
             receipt,
             lease,
             kind,
+            reason,
         } = item;
+        let reason = gathered.reasons.add(reason);
         // It may have come on an earlier stream, by a Receive, or out of a queue that had the name before: then nothing is known of it here.
         let known = match ends(kind) && lease.queue == self.queue {
             true => self.held.settled_by_receipt(lease.fence),
@@ -140,7 +151,7 @@ impl Settlements {
                 ..
             }) = gathered.batch.parts.last_mut()
             && *settlement == self.came
-            && (last.queue, last.kind) == (lease.queue, kind)
+            && (last.queue, last.kind, last.reason) == (lease.queue, kind, reason)
             && last.first_offset.plus(u64::from(last.count)) == lease.offset
             && last.first_fence.0.checked_add(u64::from(last.count)) == Some(lease.fence.0)
         {
@@ -156,14 +167,14 @@ impl Settlements {
             redelivered: false,
         };
         let named = PartNamed::Receipts(vec![receipt]);
-        self.add(&run, kind, named, gathered);
+        self.add(&run, kind, reason, named, gathered);
         if let Some(range) = gathered.ranges.last_mut() {
             range.queue = lease.queue;
         }
     }
 
     /// The leases of a range; `None` when one of its deliveries was never sent.
-    fn runs(&mut self, range: &DeliveryRange) -> Option<Vec<DeliveryRun>> {
+    fn runs(&mut self, range: &DeliveryRange<'_>) -> Option<Vec<DeliveryRun>> {
         let (first, last) = (range.first_delivery_id, range.last_delivery_id);
         self.held.leases(first, last, ends(range.kind))
     }
@@ -206,7 +217,7 @@ fn wrong_size(ranges: usize, items: usize, field: &str) -> Option<Problem> {
 
 /// The deliveries of a range that are in none of the runs.
 fn forgotten(
-    range: &DeliveryRange,
+    range: &DeliveryRange<'_>,
     runs: &[DeliveryRun],
     settlement: u64,
     forgotten: &mut Vec<Exception>,
@@ -228,7 +239,7 @@ fn forgotten(
     }
 }
 
-fn unknown_delivery(range: &DeliveryRange, next: u64) -> Problem {
+fn unknown_delivery(range: &DeliveryRange<'_>, next: u64) -> Problem {
     let (first, last) = (range.first_delivery_id, range.last_delivery_id);
     let known = match next {
         1 => "none was sent yet".to_owned(),

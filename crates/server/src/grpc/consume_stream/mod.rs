@@ -6,7 +6,6 @@
 mod open;
 
 use std::future::poll_fn;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -28,11 +27,13 @@ use tonic::Streaming;
 
 use self::open::{open, prefetch, prefetch_bytes};
 use super::call::MessageShares;
+use super::consumer::Connected;
 use super::convert::{self, Checked};
 use super::stream::{End, Outbox, first_frame_missing, frame_at_hand, next_frame};
 use crate::limits;
 use crate::node::SharedNode;
 use crate::spans::{Delivered, Settling};
+use crate::when_woken::WhenWoken;
 
 type Frames = Streaming<v1::ConsumeRequest>;
 type Out = Outbox<v1::ConsumeResponse>;
@@ -40,7 +41,7 @@ type Out = Outbox<v1::ConsumeResponse>;
 /// Serves one stream, of a client that connects from there, to its end.
 pub(super) async fn serve(
     node: SharedNode,
-    client: Option<SocketAddr>,
+    client: Connected,
     mut frames: Frames,
     shares: MessageShares,
     mut outbox: Out,
@@ -191,8 +192,9 @@ impl Session {
         let mut open = true;
         let (alone, stopping) = (self.node.quorum_loss.clone(), self.node.stopping.clone());
         // Made once: each takes a lock to begin and one to end.
-        let (ends, drains, is_alone) = (stopping.ends(), stopping.drains(), alone.begins());
-        tokio::pin!(ends, drains, is_alone);
+        let mut ends = WhenWoken::new(stopping.ends());
+        let mut drains = WhenWoken::new(stopping.drains());
+        let mut is_alone = WhenWoken::new(alone.begins());
         loop {
             // Who acknowledges by taking may close its side and go on reading.
             let done = !open && (!self.auto_ack || self.phase.is_drained());
@@ -412,9 +414,10 @@ impl Session {
 
     /// Hands gathered settlements to the broker, with what their frames take of the budgets and what is
     /// told of them to a collector.
-    fn settle(&mut self, gathered: Gathered, shares: Vec<MessageShare>, settling: Settling) {
+    fn settle(&mut self, mut gathered: Gathered, shares: Vec<MessageShare>, settling: Settling) {
         let (shares, mut settling) = (Arc::new(shares), Some(settling));
         let redelivered = gathered.has_redelivered();
+        let reasons = Arc::new(gathered.take_reasons());
         let commands = gathered.into_commands();
         let last = commands.len().saturating_sub(1);
         let messages =
@@ -425,6 +428,7 @@ impl Session {
             .sum::<u64>();
         for (place, (batch, ranges)) in commands.into_iter().enumerate() {
             let (handle, shares) = (self.handle.clone(), Arc::clone(&shares));
+            let reasons = Arc::clone(&reasons);
             let settling = settling.take_if(|_| place == last);
             let urgency = self.urgency(&ranges, redelivered);
             let messages = messages(&ranges);
@@ -438,7 +442,8 @@ impl Session {
                     });
                 }
                 let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
-                let settled = handle.settle(ranges, urgency, deadline).await;
+                let settled = handle.settle_with_reasons(ranges, &reasons, urgency, deadline);
+                let settled = settled.await;
                 if let Some(settling) = settling {
                     settling.done(settled.as_ref().map(drop));
                 }

@@ -1,6 +1,5 @@
 //! The first frame of a consume stream.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use ticketrail_broker::{ConsumeRequest, Receipts, check};
@@ -11,6 +10,7 @@ use ticketrail_proto::v1::{self, consume_request};
 use tokio::time::{Instant, timeout};
 
 use super::{Credit, Frames, QueueName, Session};
+use crate::grpc::consumer::Connected;
 use crate::grpc::convert::{self, Checked, duration_to_proto};
 use crate::grpc::stream::{first_frame_missing, next_frame};
 use crate::limits;
@@ -19,7 +19,7 @@ use crate::node::SharedNode;
 /// Takes the first frame and attaches the consumer.
 pub(super) async fn open(
     node: &SharedNode,
-    client: Option<SocketAddr>,
+    client: Connected,
     frames: &mut Frames,
 ) -> Checked<(Session, v1::ConsumeOpened)> {
     let first = timeout(limits::OPEN_WAIT_MAX, next_frame(frames)).await;
@@ -109,7 +109,7 @@ fn queue_lease(node: &SharedNode, queue: QueueId) -> Option<Duration> {
     })
 }
 
-fn consume_request(open: &v1::ConsumeOpen, client: Option<SocketAddr>) -> Checked<ConsumeRequest> {
+fn consume_request(open: &v1::ConsumeOpen, client: Connected) -> Checked<ConsumeRequest> {
     check::queue(&open.namespace, &open.queue, "queue")?;
     check::not_yet(!open.group.is_empty(), "group")?;
     let name_bytes = open.consumer_name.len();
@@ -138,7 +138,9 @@ fn consume_request(open: &v1::ConsumeOpen, client: Option<SocketAddr>) -> Checke
         lease: lease_ms.map(Duration::from_millis),
         session,
         auto_ack: open.auto_ack,
-        client,
+        client: client.address,
+        consumer_name: open.consumer_name.clone(),
+        program: client.program,
         exclusive: open.exclusive,
     })
 }

@@ -20,11 +20,12 @@ pub(crate) fn deliveries(
             delivery_id + place
         }
     });
-    receipts
-        .of(deliveries)
-        .zip(ids)
-        .map(|((delivery, receipt), id)| one(delivery, receipt, id))
-        .collect()
+    // Not collected: a list of results would grow step by step, and each delivery is large.
+    let mut converted = Vec::with_capacity(deliveries.len());
+    for ((delivery, receipt), id) in receipts.of(deliveries).zip(ids) {
+        converted.push(one(delivery, receipt, id)?);
+    }
+    Ok(converted)
 }
 
 fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
@@ -43,6 +44,7 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
         corrected_from: corrected_from(&delivery.message),
         message: Some(read_message(delivery.message)?),
         deaths,
+        failures: delivery.failures.map(|failures| (*failures).into()),
         redelivered_to_session: delivery.resent,
     })
 }
@@ -114,7 +116,7 @@ mod tests {
 
     use prost::Message as _;
     use ticketrail_broker::limits::ANSWER_SPARE_BYTES;
-    use ticketrail_core::{Fence, MessageId, Offset, QueueId};
+    use ticketrail_core::{FailureKind, Failures, Fence, MessageId, Offset, QueueId};
     use ticketrail_proto::stored::encode_message;
 
     use super::*;
@@ -148,6 +150,11 @@ mod tests {
                 place: u32::MAX,
             },
             deaths: vec![death; 2],
+            failures: Some(Box::new(Failures {
+                count: u32::MAX,
+                kind: FailureKind::ConsumerLost,
+                reason: "x".repeat(256),
+            })),
             resent: true,
             exchange: name.clone(),
             routing_key: name,

@@ -35,7 +35,9 @@ pub(crate) use publish::{
 };
 pub(crate) use queue::{changes, etag, revision, settings, settings_to_proto};
 pub(crate) use rate::{rate, rate_to_proto};
-pub(crate) use settle::{extension, items, kind, last_of, outcome, ranges, settled};
+pub(crate) use settle::{
+    extension, failure_reason, items, kind, last_of, outcome, ranges, settled,
+};
 pub(crate) use target::{target, target_to_proto};
 pub(crate) use time::{duration, duration_to_proto, millis};
 pub(crate) use topology::{topology, topology_change, topology_to_proto};

@@ -60,6 +60,22 @@ pub(crate) fn kind(
     }
 }
 
+/// Why the work failed, if a settlement of this kind may say so. `prefix` is as for [`kind`].
+pub(crate) fn failure_reason<'a>(
+    reason: &'a str,
+    kind: SettleKind,
+    prefix: &str,
+) -> Checked<&'a str> {
+    if reason.is_empty() || matches!(kind, SettleKind::Nack { .. } | SettleKind::Reject) {
+        return Ok(reason);
+    }
+    let must = "empty unless `kind` is NACK or REJECT";
+    Err(Problem::invalid_field(
+        format!("{prefix}failure_reason"),
+        must,
+    ))
+}
+
 /// How long a lease lasts from now when this settlement is OK and does not end it.
 pub(crate) fn extension(kind: SettleKind) -> Option<Duration> {
     match kind {
@@ -72,14 +88,17 @@ pub(crate) fn extension(kind: SettleKind) -> Option<Duration> {
 pub(crate) fn ranges(
     settlement: &v1::ConsumeSettlement,
     understood: impl Fn(SettleKind) -> Checked<()>,
-) -> impl ExactSizeIterator<Item = Result<DeliveryRange, Wrong>> {
+) -> impl ExactSizeIterator<Item = Result<DeliveryRange<'_>, Wrong>> {
     let ranges = settlement.ranges.iter().enumerate();
     ranges.map(move |(place, range)| {
         let (first, last) = (range.first_delivery_id, last_of(range));
-        let lease = range.lease_duration.as_ref();
-        let kind = kind(range.kind, range.delay.as_ref(), lease, "");
-        let kind = kind.and_then(|kind| understood(kind).map(|()| kind));
-        let kind = kind.map_err(|problem| {
+        let read = || {
+            let lease = range.lease_duration.as_ref();
+            let kind = kind(range.kind, range.delay.as_ref(), lease, "")?;
+            let reason = failure_reason(&range.failure_reason, kind, "")?;
+            understood(kind).map(|()| (kind, reason))
+        };
+        let (kind, reason) = read().map_err(|problem| {
             let path = format!("settlement.ranges[{place}]");
             (Named::Ids(first, last), problem.inside(&path))
         })?;
@@ -87,6 +106,7 @@ pub(crate) fn ranges(
             first_delivery_id: first,
             last_delivery_id: last,
             kind,
+            reason,
         })
     })
 }
@@ -96,22 +116,24 @@ pub(crate) fn items(
     settlement: &v1::ConsumeSettlement,
     receipts: Receipts,
     understood: impl Fn(SettleKind) -> Checked<()>,
-) -> impl ExactSizeIterator<Item = Result<ReceiptItem, Wrong>> {
+) -> impl ExactSizeIterator<Item = Result<ReceiptItem<'_>, Wrong>> {
     let items = settlement.items.iter().enumerate();
     items.map(move |(place, item)| {
         let read = || {
             let lease = item.lease_duration.as_ref();
             let kind = kind(item.kind, item.delay.as_ref(), lease, "")?;
+            let reason = failure_reason(&item.failure_reason, kind, "")?;
             understood(kind)?;
             let lease = receipts.read(&item.receipt, || "receipt".to_owned())?;
-            Ok((lease, kind))
+            Ok((lease, kind, reason))
         };
         let receipt = item.receipt.clone();
         match read() {
-            Ok((lease, kind)) => Ok(ReceiptItem {
+            Ok((lease, kind, reason)) => Ok(ReceiptItem {
                 receipt,
                 lease,
                 kind,
+                reason,
             }),
             Err(problem) => {
                 let problem: Problem = problem;

@@ -5,16 +5,17 @@ use ticketrail_proto::receipt::Receipt;
 
 use super::*;
 
-fn ack(first: u64, last: u64) -> DeliveryRange {
+fn ack(first: u64, last: u64) -> DeliveryRange<'static> {
     DeliveryRange {
         first_delivery_id: first,
         last_delivery_id: last,
         kind: SettleKind::Ack,
+        reason: "",
     }
 }
 
 /// Adds a settlement of ranges alone.
-fn gather(settlements: &mut Settlements, ranges: Vec<DeliveryRange>, gathered: &mut Gathered) {
+fn gather(settlements: &mut Settlements, ranges: Vec<DeliveryRange<'_>>, gathered: &mut Gathered) {
     let ranges = ranges.into_iter().map(Ok);
     settlements.gather(ranges, std::iter::empty(), "settlement", gathered);
 }
@@ -27,7 +28,7 @@ fn ids(exception: &Exception) -> (u64, u64) {
 }
 
 /// What a settlement alone was told, and how many ranges of it go to the log.
-fn alone(settlements: &mut Settlements, ranges: Vec<DeliveryRange>) -> (Vec<Exception>, usize) {
+fn alone(settlements: &mut Settlements, ranges: Vec<DeliveryRange<'_>>) -> (Vec<Exception>, usize) {
     let mut gathered = Gathered::default();
     gather(settlements, ranges, &mut gathered);
     let mut asked = 0;
@@ -174,6 +175,7 @@ fn receipts_settle_what_came_on_this_stream_and_on_others() {
             queue_tag: 0,
         },
         kind: SettleKind::Ack,
+        reason: "",
     };
     let of_former_queue = item(2, 4, 50);
     let items = vec![

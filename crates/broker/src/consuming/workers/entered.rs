@@ -1,0 +1,110 @@
+//! Keeps a stream or a call in the roster, however it ends.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ticketrail_core::QueueId;
+
+use super::roster::StreamKey;
+use super::{Identity, Worker};
+use crate::consuming::Deliverer;
+use crate::consuming::deliver::Delivery;
+
+/// A stream, which is open until this is dropped.
+pub(crate) struct EnteredStream {
+    deliverer: Arc<Deliverer>,
+    key: StreamKey,
+}
+
+/// A call of `Receive`, which goes on until this is dropped.
+pub(crate) struct EnteredCall<'a> {
+    deliverer: &'a Deliverer,
+    queue: QueueId,
+    /// `None` if the roster had no place for its program.
+    identity: Option<Identity>,
+}
+
+impl Deliverer {
+    /// A worker that comes to this node now.
+    pub(crate) fn new_worker(
+        &self,
+        name: &str,
+        program: &str,
+        client: Option<SocketAddr>,
+    ) -> Worker {
+        let now = self.log.wall_now();
+        Worker {
+            name: name.into(),
+            program: program.into(),
+            client,
+            node: self.log.node(),
+            since: Some(now),
+            seen_at: now,
+            ..Worker::default()
+        }
+    }
+}
+
+impl EnteredStream {
+    /// Enters a consumer whose session is attached.
+    pub(crate) fn new(
+        deliverer: &Arc<Deliverer>,
+        queue: QueueId,
+        connection: u64,
+        worker: Worker,
+    ) -> Self {
+        let key = (queue, connection);
+        deliverer.roster().stream_opened(key, worker);
+        let deliverer = Arc::clone(deliverer);
+        Self { deliverer, key }
+    }
+
+    /// Counts a batch.
+    pub(crate) fn got(&self, batch: &[Delivery]) {
+        self.deliverer.roster().stream_got(self.key, batch.len());
+    }
+}
+
+impl Drop for EnteredStream {
+    fn drop(&mut self) {
+        let now = self.deliverer.log.wall_now();
+        self.deliverer.roster().stream_ended(self.key, now);
+    }
+}
+
+impl<'a> EnteredCall<'a> {
+    /// Enters a call on a queue that exists.
+    pub(crate) fn new(deliverer: &'a Deliverer, queue: QueueId, caller: Worker) -> Self {
+        let identity = deliverer.roster().call_began(queue, caller);
+        Self {
+            deliverer,
+            queue,
+            identity,
+        }
+    }
+
+    /// The queue that it waits on.
+    pub(crate) fn queue(&self) -> QueueId {
+        self.queue
+    }
+
+    /// Counts its answer.
+    pub(crate) fn got(&self, answer: &[Delivery]) {
+        if let Some(identity) = &self.identity {
+            self.deliverer
+                .roster()
+                .call_got(self.queue, identity, answer);
+        }
+    }
+}
+
+impl Drop for EnteredCall<'_> {
+    fn drop(&mut self) {
+        if let Some(identity) = &self.identity {
+            let now = self.deliverer.log.wall_now();
+            self.deliverer
+                .roster()
+                .call_ended(self.queue, identity, now);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Joins the reports of the nodes with each other, and with the sessions of the state.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use ticketrail_core::limits::ROWS_PER_HOLD;
+use ticketrail_core::{QueueId, QueueView, SessionView, State};
+use tokio::time::sleep;
+
+use super::report::BETWEEN_PARTS;
+use super::roster::ROWS_PER_QUEUE;
+use super::{Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
+use crate::consuming::Deliverer;
+
+/// What all nodes report of one queue, with each program once.
+#[derive(Debug, Default)]
+pub(super) struct Merged {
+    /// The oldest first.
+    workers: Vec<Worker>,
+    receivers: u64,
+    last: Option<Worker>,
+}
+
+impl Deliverer {
+    /// Hands the workers of one queue after the other to `take`, until that refuses one. Whether these were all.
+    pub(crate) async fn merge_workers(
+        &self,
+        query: &WorkerQuery,
+        reports: Vec<WorkerReport>,
+        mut take: impl FnMut(QueueWorkers) -> bool,
+    ) -> bool {
+        // From there on the workers of a node are missing, so all numbers could be wrong.
+        let end = reports.iter().filter_map(|report| report.ends_before).min();
+        let mut merged = by_queue(reports);
+        let (mut from, _) = query.scope.ids();
+        loop {
+            let replica = &self.log.replica;
+            let (part, next) = replica.with_state(|state| part(state, query, from, &mut merged));
+            let is_whole = |found: &QueueWorkers| end.is_none_or(|end| found.queue < end);
+            if !part
+                .into_iter()
+                .all(|found| is_whole(&found) && take(found))
+            {
+                return false;
+            }
+            let Some(next) = next else {
+                return end.is_none();
+            };
+            from = next;
+            sleep(BETWEEN_PARTS).await;
+        }
+    }
+}
+
+pub(super) fn by_queue(reports: Vec<WorkerReport>) -> BTreeMap<QueueId, Merged> {
+    let mut queues: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (queue, served) in reports.into_iter().flat_map(|report| report.queues) {
+        queues.entry(queue).or_default().push(served);
+    }
+    let merged = |(queue, served)| (queue, Merged::of(served));
+    queues.into_iter().map(merged).collect()
+}
+
+/// The queues from an id on, as many as may be looked at in one hold of the state; and the id at which the next part begins.
+pub(super) fn part(
+    state: &State,
+    query: &WorkerQuery,
+    from: QueueId,
+    merged: &mut BTreeMap<QueueId, Merged>,
+) -> (Vec<QueueWorkers>, Option<QueueId>) {
+    let (mut found, mut rows) = (Vec::new(), 0);
+    let (_, last) = query.scope.ids();
+    let is_named = matches!(query.scope, WorkerScope::Queue(_));
+    let views = state.queues_in_order(from.0.checked_sub(1).map(QueueId));
+    for view in views.take_while(|view| view.id <= last) {
+        if rows >= ROWS_PER_HOLD {
+            return (found, Some(view.id));
+        }
+        rows += ROWS_PER_QUEUE;
+        if !query.scope.includes(view.namespace) {
+            continue;
+        }
+        let mut unreported = Merged::default();
+        let merged = merged.get_mut(&view.id).unwrap_or(&mut unreported);
+        if is_named || view.consumers > 0 || merged.receivers > 0 || merged.last.is_some() {
+            let workers = merged.listed(state, &view, query.per_queue as usize);
+            rows += workers.len();
+            found.push(QueueWorkers {
+                queue: view.id,
+                namespace: view.namespace.to_owned(),
+                name: view.name.to_owned(),
+                streams: view.consumers,
+                receivers: merged.receivers,
+                workers,
+                last: merged.last.take(),
+            });
+        }
+    }
+    (found, None)
+}
+
+impl Merged {
+    fn of(nodes: Vec<ServedQueue>) -> Self {
+        let (mut present, mut gone) = (Vec::new(), Vec::new());
+        for served in nodes {
+            present.extend(served.workers);
+            gone.extend(served.last);
+        }
+        let (mut workers, receivers) = apart(present);
+        let (gone_streams, mut gone_receivers) = apart(gone);
+        // A program that calls another node now, or has come back, has not left.
+        gone_receivers.retain(|identity, _| !receivers.contains_key(identity));
+        let gone = gone_streams.into_iter().chain(gone_receivers.into_values());
+        let count = receivers.len() as u64;
+        workers.extend(receivers.into_values());
+        workers.sort_by_key(|worker| worker.since);
+        Self {
+            workers,
+            receivers: count,
+            last: gone.max_by_key(|worker| worker.seen_at),
+        }
+    }
+
+    /// The oldest workers. The state decides which sessions there are, and which node serves each.
+    fn listed(&self, state: &State, queue: &QueueView<'_>, most: usize) -> Vec<Worker> {
+        let mut sessions = BTreeSet::new();
+        let current = |worker: &Worker| {
+            let Some(id) = worker.session else {
+                // An attempt that was repeated on another node is counted on both.
+                let in_flight = worker.in_flight.min(queue.in_flight);
+                return Some(Worker {
+                    in_flight,
+                    ..worker.clone()
+                });
+            };
+            let session = state.session(id)?;
+            let is_current = session.owner.node == worker.node && sessions.insert(id);
+            is_current.then(|| with_session(&session, worker.clone()))
+        };
+        let mut listed: Vec<_> = self.workers.iter().filter_map(current).take(most).collect();
+        let all = state.sessions_of(queue.id);
+        let unreported = all.filter(|session| !sessions.contains(&session.session));
+        let unreported = unreported.take(most - listed.len());
+        listed.extend(unreported.map(|session| with_session(&session, Worker::default())));
+        listed
+    }
+}
+
+/// The streams, and the programs that call `Receive`, each with the sums of its nodes.
+fn apart(workers: Vec<Worker>) -> (Vec<Worker>, BTreeMap<Identity, Worker>) {
+    let (mut streams, mut receivers) = (Vec::new(), BTreeMap::new());
+    for worker in workers {
+        if worker.session.is_some() {
+            streams.push(worker);
+            continue;
+        }
+        match receivers.entry(worker.identity()) {
+            Entry::Vacant(place) => {
+                place.insert(worker);
+            }
+            Entry::Occupied(known) => add(known.into_mut(), &worker),
+        }
+    }
+    (streams, receivers)
+}
+
+/// Adds what a program did on another node.
+fn add(sum: &mut Worker, other: &Worker) {
+    if other.seen_at > sum.seen_at {
+        (sum.client, sum.node, sum.seen_at) = (other.client, other.node, other.seen_at);
+    }
+    sum.since = sum.since.into_iter().chain(other.since).min();
+    sum.delivered = sum.delivered.saturating_add(other.delivered);
+    sum.delivered_per_second += other.delivered_per_second;
+    sum.in_flight = sum.in_flight.saturating_add(other.in_flight);
+}
+
+fn with_session(session: &SessionView, reported: Worker) -> Worker {
+    Worker {
+        client: reported.client.or(session.client),
+        node: session.owner.node,
+        session: Some(session.session),
+        in_flight: session.held,
+        prefetch: session.prefetch,
+        ..reported
+    }
+}

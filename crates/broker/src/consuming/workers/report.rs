@@ -1,0 +1,115 @@
+//! Compares the roster with the state, and reports it. Both happen in parts, between which entries are applied.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::limits::ROWS_PER_HOLD;
+use ticketrail_core::{Fence, QueueId, State};
+use tokio::time::sleep;
+
+use super::roster::{ROWS_PER_QUEUE, Roster};
+use super::{ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
+use crate::consuming::Deliverer;
+use crate::input::limits::ANSWER_BYTES_MAX;
+
+/// The whole roster is checked so often.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+/// The lock of the state is not fair: who takes it again at once may keep apply waiting through all parts.
+pub(super) const BETWEEN_PARTS: Duration = Duration::from_millis(1);
+/// About what a worker takes of a report, beside its name and its program.
+const WORKER_BYTES: usize = 64;
+
+/// Removes workers that have left from the roster, for as long as the node runs.
+pub(crate) async fn keep_current(deliverer: Arc<Deliverer>) {
+    loop {
+        sleep(CHECK_EVERY).await;
+        deliverer.check_holdings(&WorkerScope::All).await;
+        let check = |state: &State, roster: &mut Roster, from| roster.check_queues(state, from);
+        deliverer.in_parts(QueueId(0), check).await;
+    }
+}
+
+impl Deliverer {
+    /// The workers that this node serves. A report ends with the queue that fills an answer.
+    pub(crate) async fn report_workers(&self, query: &WorkerQuery) -> WorkerReport {
+        self.check_holdings(&query.scope).await;
+        let (first, last) = query.scope.ids();
+        let (mut report, mut bytes) = (WorkerReport::default(), 0);
+        let part = |state: &State, roster: &mut Roster, from| {
+            report.known_since = roster.known_since();
+            let mut rows = 0;
+            for queue in roster.queues(from..=last) {
+                if rows >= ROWS_PER_HOLD {
+                    return Some(queue);
+                }
+                rows += ROWS_PER_QUEUE;
+                let view = state.queue_by_id(queue);
+                if !view.is_some_and(|view| query.scope.includes(view.namespace)) {
+                    continue;
+                }
+                if bytes >= ANSWER_BYTES_MAX {
+                    report.ends_before = Some(queue);
+                    break;
+                }
+                let served = roster.served(queue, query.per_queue as usize);
+                rows += served.workers.len();
+                bytes += served.bytes();
+                report.queues.insert(queue, served);
+            }
+            None
+        };
+        self.in_parts(first, part).await;
+        report
+    }
+
+    /// Finds the sessions and the leases that are over.
+    async fn check_holdings(&self, scope: &WorkerScope) {
+        let ((first, last), me) = (scope.ids(), self.log.hub.owner());
+        let streams = |state: &State, roster: &mut Roster, from| {
+            roster.check_streams(state, me, from..=(last, u64::MAX))
+        };
+        self.in_parts((first, 0), streams).await;
+        let leases = |state: &State, roster: &mut Roster, from| {
+            roster.check_leases(state, from..=(last, Fence(u64::MAX)))
+        };
+        self.in_parts((first, Fence(0)), leases).await;
+    }
+
+    /// Calls `part` with the key at which it begins, until it gives no next one.
+    async fn in_parts<K>(
+        &self,
+        mut from: K,
+        mut part: impl FnMut(&State, &mut Roster, K) -> Option<K>,
+    ) {
+        let replica = &self.log.replica;
+        while let Some(next) = replica.with_state(|state| part(state, &mut self.roster(), from)) {
+            from = next;
+            sleep(BETWEEN_PARTS).await;
+        }
+    }
+}
+
+impl WorkerScope {
+    /// The first and the last id that its queues may have.
+    pub(super) fn ids(&self) -> (QueueId, QueueId) {
+        match self {
+            Self::All | Self::Namespace(_) => (QueueId(0), QueueId(u64::MAX)),
+            Self::Queue(id) => (*id, *id),
+        }
+    }
+
+    /// Whether a queue with such an id is meant, if it is in this namespace.
+    pub(super) fn includes(&self, namespace: &str) -> bool {
+        match self {
+            Self::All | Self::Queue(_) => true,
+            Self::Namespace(name) => name == namespace,
+        }
+    }
+}
+
+impl ServedQueue {
+    fn bytes(&self) -> usize {
+        let bytes = |worker: &Worker| WORKER_BYTES + worker.name.len() + worker.program.len();
+        self.workers.iter().chain(&self.last).map(bytes).sum()
+    }
+}

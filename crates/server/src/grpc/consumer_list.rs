@@ -1,0 +1,147 @@
+//! `ConsumerService.ListConsumers`: asks every node for its workers, and has the broker merge the reports.
+
+use prost::Message as _;
+use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
+use ticketrail_broker::{
+    QueueWorkers, Worker, WorkerQuery, WorkerScope, check, namespace_or_default,
+};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+use tonic::Response;
+
+use super::call::AnswerShare;
+use super::convert::{self, Checked};
+use crate::limits;
+use crate::node::Node;
+
+/// Who works on the queues that a request names.
+pub(super) async fn list(
+    node: &Node,
+    request: &v1::ListConsumersRequest,
+    deadline: Instant,
+) -> Checked<Response<v1::ListConsumersResponse>> {
+    let query = WorkerQuery {
+        per_queue: per_queue(request)?,
+        scope: scope(node, request, deadline).await?,
+    };
+    // A silent node leaves half of a short deadline for the answer.
+    let now = Instant::now();
+    let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);
+    let (own, others) = tokio::join!(
+        node.broker.report_workers(&query),
+        node.peers.worker_reports(&query, now + wait),
+    );
+    let unanswered = others.iter().filter(|(_, report)| report.is_none());
+    let unanswered_node_ids = unanswered.map(|(id, _)| id.0).collect();
+    let reports: Vec<_> = others.into_values().flatten().chain([own]).collect();
+    let known_since = reports.iter().map(|report| report.known_since).max();
+    let mut answer = v1::ListConsumersResponse {
+        queues: Vec::new(),
+        truncated: false,
+        unanswered_node_ids,
+        known_since: known_since.map(convert::timestamp),
+    };
+
+    let mut share = node.broker.admission().answer(deadline).await?;
+    let mut bytes = ANSWER_SPARE_BYTES + answer.encoded_len();
+    let take = |workers| {
+        let queue = queue_to_proto(workers);
+        let with_it = bytes + limits::FIELD_BYTES + queue.encoded_len();
+        let fits = with_it <= ANSWER_BYTES_MAX;
+        if fits {
+            bytes = with_it;
+            answer.queues.push(queue);
+        }
+        fits
+    };
+    let is_complete = node.broker.merge_workers(&query, reports, take).await;
+    answer.truncated = !is_complete;
+    if !request.queue.is_empty() && answer.queues.is_empty() {
+        // It was deleted while the nodes were asked.
+        let namespace = namespace_or_default(&request.namespace);
+        return Err(Problem::queue_not_found(namespace, &request.queue));
+    }
+    share.shrink_to(bytes);
+    Ok(AnswerShare::with(answer, Some(share)))
+}
+
+fn per_queue(request: &v1::ListConsumersRequest) -> Checked<u32> {
+    let max = limits::CONSUMERS_LISTED_MAX;
+    match request.consumers_per_queue {
+        None if request.queue.is_empty() => Ok(limits::CONSUMERS_LISTED_DEFAULT),
+        None => Ok(max),
+        Some(asked) if asked <= max => Ok(asked),
+        Some(asked) => {
+            let must = format!("0..{max}, it is {asked}");
+            Err(Problem::invalid_field("consumers_per_queue", must))
+        }
+    }
+}
+
+/// The queues that are meant. Afterwards this node's state has every session that was opened before the call.
+async fn scope(
+    node: &Node,
+    request: &v1::ListConsumersRequest,
+    deadline: Instant,
+) -> Checked<WorkerScope> {
+    let (namespace, queue) = (&request.namespace, &request.queue);
+    if request.all_namespaces {
+        for (field, name) in [("namespace", namespace), ("queue", queue)] {
+            if !name.is_empty() {
+                return Err(Problem::invalid_field(field, "empty with `all_namespaces`"));
+            }
+        }
+        return node.broker.read(deadline, |_| WorkerScope::All).await;
+    }
+    if !queue.is_empty() {
+        check::queue(namespace, queue, "queue")?;
+        let id = node
+            .broker
+            .read_queue(namespace, queue, deadline, |_, view| view.id);
+        return id.await.map(WorkerScope::Queue);
+    }
+    check::namespace(namespace)?;
+    let namespace = namespace_or_default(namespace);
+    let exists = node
+        .broker
+        .read(deadline, |state| state.has_namespace(namespace));
+    if !exists.await? {
+        return Err(Problem::namespace_not_found(namespace));
+    }
+    Ok(WorkerScope::Namespace(namespace.to_owned()))
+}
+
+fn queue_to_proto(queue: QueueWorkers) -> v1::QueueConsumers {
+    let count = |workers| u32::try_from(workers).unwrap_or(u32::MAX);
+    let left = |worker: &Worker| v1::QueueConsumer {
+        until: Some(convert::timestamp(worker.seen_at)),
+        ..worker_to_proto(worker)
+    };
+    v1::QueueConsumers {
+        namespace: queue.namespace,
+        queue: queue.name,
+        incarnation: queue.queue.0,
+        stream_count: count(queue.streams),
+        receiver_count: count(queue.receivers),
+        consumers: queue.workers.iter().map(worker_to_proto).collect(),
+        last: queue.last.as_ref().map(left),
+    }
+}
+
+fn worker_to_proto(worker: &Worker) -> v1::QueueConsumer {
+    let session = worker.session.map(|id| convert::id_to_proto(id.0));
+    v1::QueueConsumer {
+        name: worker.name.to_string(),
+        program: worker.program.to_string(),
+        client: worker.client.map(|at| at.to_string()).unwrap_or_default(),
+        node_id: worker.node.0,
+        session_id: session.unwrap_or_default(),
+        since: worker.since.map(convert::timestamp),
+        until: None,
+        delivered: worker.delivered,
+        delivered_per_second: worker.delivered_per_second,
+        in_flight: worker.in_flight,
+        prefetch: worker.prefetch,
+    }
+}
