@@ -286,6 +286,65 @@ tests:
               summary: >-
                 The first message in orders has waited for 30m 0s: too few workers, or stuck ones, which `ticketrail lease list` shows
 
+  - name: a queue loses its workers, on whichever node and of whichever kind they were
+    interval: 1m
+    input_series:
+      # Its stream on node a ends after 5 minutes, and its caller of Receive on node b after 15.
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="orders"}', values: "7x40"}
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="b",namespace="default",queue="orders"}', values: "7x40"}
+      - {series: 'ticketrail_queue_workers{job="ticketrail",instance="a",namespace="default",queue="orders",kind="stream"}', values: "1x4 0x35"}
+      - {series: 'ticketrail_queue_workers{job="ticketrail",instance="b",namespace="default",queue="orders",kind="receive"}', values: "1x14 0x25"}
+      - {series: 'ticketrail_queue_worker_seen_timestamp_seconds{job="ticketrail",instance="b",namespace="default",queue="orders"}', values: "0+60x14 840x25"}
+      # All nodes were restarted since its last worker left.
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="mails"}', values: "0x14 3x25"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="mails"}', values: "90x40"}
+      # It never had a worker.
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="nightly"}', values: "500x40"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="nightly"}', values: "0x40"}
+      # Their workers are on a node that does not count them.
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="polled"}', values: "5x40"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="polled"}', values: "1+10x40"}
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "5x40"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "9x40"}
+      - {series: 'ticketrail_queue_consumers{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "1x40"}
+      # Other alerts tell of these.
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "5x40"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "9x40"}
+      - {series: 'ticketrail_queue_paused{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "1x40"}
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="dead"}', values: "5x40"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="dead"}', values: "9x40"}
+      - {series: 'ticketrail_queue_dead_lettered_in_total{job="ticketrail",instance="a",namespace="default",queue="dead"}', values: "5x40"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: TicketrailWorkersLost}
+      - eval_time: 21m
+        alertname: TicketrailWorkersLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
+            exp_annotations:
+              summary: >-
+                7 messages wait in orders, and its workers are gone: `ticketrail queue show` names the last one, and says when it left
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: mails}
+            exp_annotations:
+              summary: >-
+                3 messages wait in mails, and its workers are gone: `ticketrail queue show` names the last one, and says when it left
+
+  - name: messages that keep failing are told of, and retries that soon succeed are not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_queue_failing{job="ticketrail",instance="a",namespace="default",queue="orders"}', values: "2x30 0x10"}
+      - {series: 'ticketrail_queue_failing{job="ticketrail",instance="b",namespace="default",queue="orders"}', values: "2x30 0x10"}
+      - {series: 'ticketrail_queue_failing{job="ticketrail",instance="a",namespace="default",queue="mails"}', values: "4x10 0 4x10 0x20"}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: TicketrailMessagesFail}
+      - eval_time: 20m
+        alertname: TicketrailMessagesFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
+            exp_annotations:
+              summary: >-
+                2 messages of orders fail again and again: `ticketrail queue show` names the first one, and says why it failed
+      - {eval_time: 32m, alertname: TicketrailMessagesFail}
+
   - name: disk, lag, clocks, parked messages
     interval: 1m
     input_series:

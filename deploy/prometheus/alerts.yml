@@ -233,6 +233,35 @@ groups:
             The first message in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}: too few workers, or stuck ones, which
             `ticketrail lease list` shows
 
+      # Each node counts its own workers, of both kinds. Sessions and deliveries also tell of workers, even on a node that Prometheus does not
+      # reach or that runs release 0.2.0. A queue that never had a worker may be meant to fill, and is left to TicketrailOldMessages.
+      - alert: TicketrailWorkersLost
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_ready) > 0
+          and (
+            max by (job, namespace, queue) (ticketrail_queue_worker_seen_timestamp_seconds)
+            or max by (job, namespace, queue) (ticketrail_queue_delivered_total) > 0
+          )
+          unless sum by (job, namespace, queue) (ticketrail_queue_workers) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_consumers) > 0
+          unless max by (job, namespace, queue) (changes(ticketrail_queue_delivered_total[2m])) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_dead_lettered_in_total) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $value }} messages wait in {{ $labels.queue }}, and its workers are gone: `ticketrail queue show` names the last one, and says when
+            it left
+
+      - alert: TicketrailMessagesFail
+        expr: max by (job, namespace, queue) (ticketrail_queue_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $value }} messages of {{ $labels.queue }} fail again and again: `ticketrail queue show` names the first one, and says why it failed
+
       - alert: TicketrailWorkerHolds
         expr: max by (job, namespace, queue) (ticketrail_queue_oldest_lease_age_seconds) > 3600
         for: 5m

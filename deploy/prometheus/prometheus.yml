@@ -1,4 +1,5 @@
 # Scrapes the nodes of a cluster. Every node reports all queues, so query queues with `max by`, never with `sum`.
+# Only `ticketrail_queue_workers` is counted by each node for itself, and is summed.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use ticketrail_proto::v1::SettleKind;
 use ticketrail_tests::cluster::checks::agreed;
-use ticketrail_tests::cluster::consumer::{receive, settle};
+use ticketrail_tests::cluster::consumer::{Consumer, open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Builder, Cluster, ports, secs, until, within};
 
@@ -102,6 +102,7 @@ impl Watched {
 async fn operators_see_what_happens() {
     let watched = Watched::start().await;
     watched.work().await;
+    each_node_counts_its_own_workers(&watched).await;
     every_node_tells_the_same_of_the_queues(&watched).await;
     every_node_tells_how_near_its_bounds_are(&watched).await;
     let prometheus = a_real_prometheus_reads_rules_and_dashboard(&watched).await;
@@ -117,6 +118,34 @@ async fn operators_see_what_happens() {
             .fires("TicketrailClusterDown", "severity", "critical")
             .await;
     }
+}
+
+async fn each_node_counts_its_own_workers(watched: &Watched) {
+    let labels = r#"namespace="default",queue="orders.dead""#;
+    let workers = |kind| format!("ticketrail_queue_workers{{{labels},kind=\"{kind}\"}}");
+    let seen = format!("ticketrail_queue_worker_seen_timestamp_seconds{{{labels}}}");
+    let (first, second) = (watched.cluster.on(1), watched.cluster.on(2));
+    let held = receive(&first, "orders.dead", DEAD as u32).await.unwrap();
+    let stream = Consumer::open(&second, open("orders.dead")).await.unwrap();
+    for (id, receivers, streams) in [(1, 1.0, 0.0), (2, 0.0, 1.0), (3, 0.0, 0.0)] {
+        watched.reaches(id, &workers("receive"), receivers).await;
+        watched.reaches(id, &workers("stream"), streams).await;
+    }
+    assert!(watched.value(3, &seen).await.is_err(), "it never had one");
+    let there = watched.value(2, &seen).await.unwrap();
+    drop(stream);
+    until("the stream to end", secs(10), async || {
+        let streams = watched.value(2, &workers("stream")).await?;
+        (streams == 0.0).then_some(()).ok_or(streams.to_string())
+    })
+    .await;
+    let left = watched.value(2, &seen).await.unwrap();
+    assert!((left - there).abs() < 60.0, "{there}, {left}");
+    assert_eq!(watched.value(2, &seen).await, Ok(left), "it stands still");
+    let receipts: Vec<_> = held.into_iter().map(|held| held.receipt).collect();
+    settle(&first, "orders.dead", &receipts, SettleKind::Release)
+        .await
+        .unwrap();
 }
 
 async fn every_node_tells_the_same_of_the_queues(watched: &Watched) {

@@ -21,6 +21,7 @@ mod replica;
 mod scrape;
 mod targets;
 mod text;
+mod workers;
 
 pub(crate) use calls::Calls;
 pub(crate) use connections::{Connection, Connections};

@@ -62,7 +62,9 @@ metrics! {
     QUEUE_OLDEST_READY_AGE = Gauge "ticketrail_queue_oldest_ready_age_seconds" ["namespace", "queue"]
         "Time since the first ready message was published; 0 if none is ready.";
     QUEUE_CONSUMERS = Gauge "ticketrail_queue_consumers" ["namespace", "queue"]
-        "Consumer sessions, including those whose stream broke less than 5 s ago.";
+        "Consumer sessions, including those whose stream broke less than 5 s ago; programs that call Receive have none.";
+    QUEUE_FAILING = Gauge "ticketrail_queue_failing" ["namespace", "queue"]
+        "Messages that have failed at least twice in this queue, and are not given up.";
     QUEUE_OLDEST_LEASE_AGE = Gauge "ticketrail_queue_oldest_lease_age_seconds" ["namespace", "queue"]
         "Age of the oldest lease at the front of the queue; 0 if no message is leased.";
     QUEUE_PAUSED = Gauge "ticketrail_queue_paused" ["namespace", "queue"]
@@ -141,6 +143,10 @@ metrics! {
         "Connections that were closed at once because there were too many.";
     SESSIONS = Gauge "ticketrail_sessions" []
         "Consumer sessions that this node serves.";
+    QUEUE_WORKERS = Gauge "ticketrail_queue_workers" ["namespace", "queue", "kind"]
+        "Workers that this node serves: open streams (`stream`), and programs that wait in Receive, hold a message or called in the last 30 s (`receive`).";
+    QUEUE_WORKER_SEEN = Gauge "ticketrail_queue_worker_seen_timestamp_seconds" ["namespace", "queue"]
+        "Time at which this node last had a worker of the queue, in seconds since 1970; the present while it has one, and absent if it remembers none.";
     LONG_POLLS = Gauge "ticketrail_long_polls" []
         "Receives that wait for a message at this node.";
     WAITING_COMMANDS = Gauge "ticketrail_waiting_commands" []

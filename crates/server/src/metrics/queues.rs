@@ -3,13 +3,15 @@
 
 use std::time::{Duration, Instant};
 
+use ticketrail_broker::{Broker, WorkerCounts};
 use ticketrail_core::row::Counters;
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{QueueId, State};
-use ticketrail_raft::Replica;
 
 use super::jobs::Jobs;
 use super::names::{self, Metric};
+use super::scrape::OTHERS;
+use super::workers;
 use crate::limits;
 
 /// One queue's numbers, or those of many added up.
@@ -23,6 +25,9 @@ pub(super) struct Numbers {
     waiting_dead_letters: u64,
     bytes: u64,
     consumers: u64,
+    /// On this node alone.
+    pub(super) workers: WorkerCounts,
+    failing: u64,
     paused: u64,
     /// Milliseconds since 1970.
     oldest_ready: Option<u64>,
@@ -37,6 +42,12 @@ pub(super) struct Shown {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) numbers: Numbers,
+}
+
+impl Shown {
+    fn labelled(&self) -> ([&str; 2], &Numbers) {
+        ([&self.namespace, &self.name], &self.numbers)
+    }
 }
 
 /// All queues at about the same time.
@@ -59,14 +70,14 @@ pub(super) struct Queues {
 
 impl Queues {
     /// Gathers, with series for up to `shown_max` queues.
-    pub(super) async fn gather(replica: &Replica, shown_max: usize) -> Self {
+    pub(super) async fn gather(broker: &Broker, shown_max: usize) -> Self {
         let mut queues = Self::default();
         let mut after = None;
         loop {
-            let page = replica.with_state(|state| {
+            let page = broker.replica().with_state(|state| {
                 // From here on the state is held: the wait for it is not ours to count.
                 let start = Instant::now();
-                let page = queues.page(state, after, shown_max);
+                let page = queues.page(state, after, shown_max, |id| broker.worker_counts(id));
                 queues.held = queues.held.max(start.elapsed());
                 page
             });
@@ -77,8 +88,20 @@ impl Queues {
         }
     }
 
+    /// The labels and the numbers of each queue that has series, and of the sum of the others.
+    pub(super) fn labelled(&self) -> impl Iterator<Item = ([&str; 2], &Numbers)> {
+        let shown = self.shown.iter().map(Shown::labelled);
+        shown.chain(self.others.as_ref().map(|sum| (["", OTHERS], sum)))
+    }
+
     /// The next queues; the last one's id unless these were all.
-    fn page(&mut self, state: &State, after: Option<QueueId>, shown_max: usize) -> Option<QueueId> {
+    fn page(
+        &mut self,
+        state: &State,
+        after: Option<QueueId>,
+        shown_max: usize,
+        workers_of: impl Fn(QueueId) -> WorkerCounts,
+    ) -> Option<QueueId> {
         if after.is_none() {
             self.unroutable = state.unroutable();
             self.producers = state.producers();
@@ -89,12 +112,18 @@ impl Queues {
         let views = state.queues_in_order(after);
         for view in views.take(limits::QUEUES_PER_HOLD) {
             last = Some(view.id);
-            self.add(state, &view, shown_max);
+            self.add(state, &view, workers_of(view.id), shown_max);
         }
         last
     }
 
-    fn add(&mut self, state: &State, view: &QueueView<'_>, shown_max: usize) {
+    fn add(
+        &mut self,
+        state: &State,
+        view: &QueueView<'_>,
+        workers: WorkerCounts,
+        shown_max: usize,
+    ) {
         let oldest_lease = match view.in_flight {
             0 => None,
             _ => state.oldest_lease(view.id),
@@ -102,6 +131,7 @@ impl Queues {
         let age = oldest_lease.map(|began| state.lease_now().0.saturating_sub(began.0));
         let numbers = Numbers {
             oldest_lease_age: age.unwrap_or_default(),
+            workers,
             ..Numbers::of(view)
         };
         self.all.add(&numbers);
@@ -129,6 +159,8 @@ impl Numbers {
             waiting_dead_letters: if has_target { view.parked } else { 0 },
             bytes: view.bytes,
             consumers: view.consumers,
+            workers: WorkerCounts::default(),
+            failing: view.failing,
             paused: u64::from(view.settings.paused),
             oldest_ready: view.oldest_ready.map(|published| published.0),
             oldest_lease_age: 0,
@@ -147,6 +179,8 @@ impl Numbers {
         self.waiting_dead_letters += other.waiting_dead_letters;
         self.bytes = self.bytes.saturating_add(other.bytes);
         self.consumers += other.consumers;
+        workers::add(&mut self.workers, &other.workers);
+        self.failing += other.failing;
         self.paused += other.paused;
         for (sum, more) in each(&mut self.counters)
             .into_iter()
@@ -232,6 +266,7 @@ pub(super) const OF_EACH: &[(&Metric, Value)] = &[
         age.unwrap_or_default() as f64 / 1e3
     }),
     (&names::QUEUE_CONSUMERS, |n, _| n.consumers as f64),
+    (&names::QUEUE_FAILING, |n, _| n.failing as f64),
     (&names::QUEUE_OLDEST_LEASE_AGE, |n, _| {
         n.oldest_lease_age as f64 / 1e3
     }),
@@ -358,7 +393,7 @@ mod tests {
         let (mut queues, mut after, mut held) = (Queues::default(), None, Duration::ZERO);
         loop {
             let hold = Instant::now();
-            let last = queues.page(&state, after, 1_000);
+            let last = queues.page(&state, after, 1_000, |_| WorkerCounts::default());
             held = held.max(hold.elapsed());
             let Some(last) = last else { break };
             after = Some(last);

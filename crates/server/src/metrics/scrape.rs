@@ -16,6 +16,7 @@ use super::process::Process;
 use super::queues::{Growing, Numbers, OF_EACH, Queues};
 use super::targets::Targets;
 use super::text::Text;
+use super::workers;
 use crate::data_folder::DataFolder;
 use crate::limits;
 use crate::node::SharedNode;
@@ -74,7 +75,7 @@ impl Watched {
         let start = Instant::now();
         let machine = self.machine().await;
         let replica = self.node.broker.replica();
-        let mut queues = Queues::gather(replica, self.queues_max).await;
+        let mut queues = Queues::gather(&self.node.broker, self.queues_max).await;
         let exchanges = Exchanges::gather(replica).await;
         let now_ms = self.node.broker.wall_now_ms();
         if let Some(others) = &mut queues.others {
@@ -96,15 +97,16 @@ impl Watched {
         text.one(&n::SCRAPE_SECONDS, start.elapsed().as_secs_f64());
         for (metric, value) in OF_EACH {
             text.begin(metric);
-            for queue in &queues.shown {
-                let labels = [queue.namespace.as_str(), queue.name.as_str()];
-                text.sample(metric, &labels, value(&queue.numbers, now_ms));
-                if text.len() >= limits::SCRAPE_PIECE_BYTES {
-                    send(&mut text, pieces).await?;
-                }
+            for (labels, numbers) in queues.labelled() {
+                text.sample(metric, &labels, value(numbers, now_ms));
+                send_if_full(&mut text, pieces).await?;
             }
-            if let Some(others) = &queues.others {
-                text.sample(metric, &["", OTHERS], value(others, now_ms));
+        }
+        for (metric, samples) in workers::OF_EACH {
+            text.begin(metric);
+            for (labels, numbers) in queues.labelled() {
+                samples(&mut text, labels, &numbers.workers, now_ms);
+                send_if_full(&mut text, pieces).await?;
             }
         }
         send(&mut text, pieces).await
@@ -147,6 +149,13 @@ fn sums(queues: &Queues, text: &mut Text) {
     text.one(&n::UNROUTABLE, queues.unroutable);
     text.one(&n::PRODUCERS, queues.producers);
     text.one(&n::ATTACHED_SESSIONS, queues.sessions);
+}
+
+async fn send_if_full(text: &mut Text, pieces: &mpsc::Sender<Bytes>) -> Result<(), Gone> {
+    match text.len() >= limits::SCRAPE_PIECE_BYTES {
+        true => send(text, pieces).await,
+        false => Ok(()),
+    }
 }
 
 async fn send(text: &mut Text, pieces: &mpsc::Sender<Bytes>) -> Result<(), Gone> {

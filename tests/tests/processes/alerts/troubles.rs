@@ -73,10 +73,21 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         reject(&cluster, queue).await;
     }
     reject(&cluster, "orders").await;
+    let leader = cluster.leader().await;
+    let node = cluster.on(leader);
+    // A worker that leaves before the first message.
+    drop(Consumer::open(&node, open("old")).await.unwrap());
+    let sessions = r#"ticketrail_queue_consumers{namespace="default",queue="old"}"#;
+    reaches(watch, leader, sessions, 0.0).await;
     for queue in ["full", "old", "held"] {
         send(&cluster, vec![item(queue, "x")]).await;
     }
-    let node = cluster.on(cluster.leader().await);
+    for _ in 0..2 {
+        let failed = receive(&node, "held", 1).await.unwrap().remove(0);
+        settle(&node, "held", &[failed.receipt], SettleKind::Nack)
+            .await
+            .unwrap();
+    }
     assert_eq!(receive(&node, "held", 1).await.unwrap().len(), 1);
     let job = cluster.redrive("dead", Some("full")).await.id;
     cluster
@@ -100,6 +111,8 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         "TicketrailQueueFull",
         "TicketrailJobWaits",
         "TicketrailOldMessages",
+        "TicketrailWorkersLost",
+        "TicketrailMessagesFail",
         "TicketrailWorkerHolds",
         "TicketrailQueuePaused",
         "TicketrailUnroutable",
