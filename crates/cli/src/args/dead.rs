@@ -207,6 +207,31 @@ pub(crate) struct LetterFilter {
     /// Only dead letters whose body contains this text
     #[arg(long, value_name = "WORDS", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) text: Option<String>,
+    /// Only dead letters whose last delivery failed with exactly this reason. '' means without a reason
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub(crate) failure: Option<String>,
+    /// Only dead letters whose last delivery failed with a reason of this pattern, as `dead list` shows it. Its `*` stands for one
+    /// word that contains a digit
+    #[arg(long, value_name = "PATTERN", allow_hyphen_values = true)]
+    pub(crate) failure_pattern: Option<String>,
+    /// Only dead letters whose last delivery failed in this way. Repeat the option to allow several ways
+    #[arg(long = "failure-kind", value_enum, value_name = "KIND")]
+    pub(crate) failure_kinds: Vec<FailedBy>,
+}
+
+/// How a delivery failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum FailedBy {
+    /// The consumer sent a nack
+    Nacked,
+    /// The consumer rejected the message
+    Rejected,
+    /// The lease expired
+    #[value(alias = "lease_expired")]
+    LeaseExpired,
+    /// The consumer's session ended while it held the message
+    #[value(alias = "consumer_lost")]
+    ConsumerLost,
 }
 
 /// Why a queue gave a message up.

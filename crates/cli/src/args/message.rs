@@ -26,6 +26,9 @@ pub(crate) struct Receive {
     /// The duration of the leases, instead of the queue's setting. 0s shows the messages without leasing them
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) lease: Option<Duration>,
+    /// The name under which `queue show` lists this consumer
+    #[arg(long, default_value = "ticketrail receive", value_name = "NAME")]
+    pub(crate) name: String,
     /// Acknowledge each printed message, which deletes it. In a pipe, a message is acknowledged when the reader has read it, or
     /// after a second in the pipe
     #[arg(long)]
@@ -48,6 +51,9 @@ pub(crate) struct Settle {
     /// The time until the message is ready again, with --nack or --release
     #[arg(long, conflicts_with_all = ["ack", "reject", "extend"], value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) delay: Option<Duration>,
+    /// Why the work failed, with --nack or --reject. The first 256 bytes are shown with the message
+    #[arg(long, conflicts_with_all = ["ack", "release", "extend"], value_name = "TEXT")]
+    pub(crate) reason: Option<String>,
 }
 
 /// How leases end.
@@ -103,6 +109,9 @@ pub(crate) struct Consume {
     ///
     /// A rejected message moves to the dead-letter queue. Without one it is dropped, or parked if the queue has --on-reject park.
     ///
+    /// The last line of the command's standard error is stored as the reason of a failure. If there is none, it is the last line
+    /// of its standard output, unless that goes to a terminal.
+    ///
     /// Exit codes 126 and 127 mean that the command cannot be run. Unless the command has worked once before, they stop the
     /// consumer, and the message does not use up a delivery.
     ///
@@ -130,6 +139,9 @@ pub(crate) struct Consume {
     /// is a failure like any other
     #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) not_now: Option<Duration>,
+    /// The name under which `queue show` lists this consumer [default: ticketrail consume (PID)]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) name: Option<String>,
     /// Stop after N messages
     #[arg(long, short = 'n', value_name = "N")]
     pub(crate) count: Option<u64>,

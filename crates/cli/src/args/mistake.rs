@@ -54,8 +54,9 @@ const VERBS: [(&str, &str, &str); 7] = [
 ];
 
 /// First words that people try, and what does that here.
-const FIRST_WORDS: [(&str, &str); 4] = [
+const FIRST_WORDS: [(&str, &str); 5] = [
     ("send", "publish"),
+    ("search", "message search"),
     ("purge", "queue purge"),
     ("dlq", "dead"),
     ("list", "queue list"),

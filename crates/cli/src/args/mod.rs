@@ -21,6 +21,7 @@ mod publish;
 mod queue;
 mod route;
 mod settings;
+mod single;
 mod top;
 mod topology;
 
@@ -40,7 +41,7 @@ pub(crate) use binding::{Binding, BindingOptions, HeadersMatch};
 pub(crate) use cancel::{Cancel, Ids};
 pub(crate) use cluster::Cluster;
 pub(crate) use console::Console;
-pub(crate) use dead::{Dead, Edit, LetterFilter, OneLetter, Reason, Redrive};
+pub(crate) use dead::{Dead, Edit, FailedBy, LetterFilter, OneLetter, Reason, Redrive};
 pub(crate) use exchange::{Exchange, ExchangeType};
 pub(crate) use health::Health;
 pub(crate) use init::Init;
@@ -60,6 +61,7 @@ pub(crate) use settings::{
     BackoffOptions, MaxDeliveries, OnReject, QueueChanges, QueueOptions, RetryOptions,
     TargetOptions, Wait, parse_max_deliveries, parse_wait,
 };
+pub(crate) use single::{Message, Search, WhichMessages};
 pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, Topology};
 
@@ -126,6 +128,9 @@ pub(crate) enum Verb {
     /// Create, show, change and delete queues
     #[command(subcommand)]
     Queue(Queue),
+    /// Search for messages in all queues, show what happened to one, and delete or move them
+    #[command(subcommand)]
+    Message(Message),
     /// List, redrive, edit and delete dead letters: messages that a queue gave up on
     #[command(subcommand)]
     Dead(Dead),
@@ -279,7 +284,12 @@ mod tests {
             "ticketrail publish jobs resize --at 2026-01-31T18:30",
             "ticketrail cancel 17,18 20-29 --queue jobs",
             "ticketrail dead list late --reason expired --reason max_deliveries --header customer=12 -n 5",
+            "ticketrail dead list late --failure-kind lease-expired --failure-kind consumer_lost --failure= --failure-pattern *",
             "ticketrail dead show late 17",
+            "ticketrail message search 4711 --all-namespaces -n 5",
+            "ticketrail message delete orders 17,18 20-29 --offset 0-3 --yes",
+            "ticketrail receive orders --name kitchen",
+            "ticketrail settle orders AAAA --reject --reason no-gas",
             "ticketrail dead redrive late --id 17,20-29 --id 19 --from jobs --older-than 1d --newer-than 2d --text resize",
             "ticketrail dead redrive late --to-exchange events --key jobs --rate 100 --yes --detach",
             "ticketrail dead delete late --yes",
@@ -389,6 +399,10 @@ mod tests {
             "ticketrail consume orders --ack --not-now 5m",
             "ticketrail settle orders AAAA",
             "ticketrail settle orders AAAA --ack --nack",
+            "ticketrail settle orders AAAA --release --reason no-gas",
+            "ticketrail message search 4711 --queue orders --all-namespaces",
+            "ticketrail message delete orders",
+            "ticketrail message move orders 17",
             "ticketrail settle orders AAAA --ack --delay 5s",
             "ticketrail queue create orders --lease soon",
             "ticketrail queue create orders --retry-backoff soon",

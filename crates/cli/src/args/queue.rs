@@ -25,7 +25,7 @@ pub(crate) enum Queue {
     /// List the queues with their counts
     #[command(alias = "ls")]
     List,
-    /// Show the settings and counts of a queue
+    /// Show the settings and counts of a queue, and who works on it
     Show {
         /// The name
         name: String,

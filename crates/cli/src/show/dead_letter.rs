@@ -1,27 +1,44 @@
 //! Dead letters: where they come from, why and when their queues gave them up.
 
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::hash::Hash;
+
 use prost_types::Timestamp;
-use ticketrail_client::proto::{PeekedMessage, Properties};
-use ticketrail_client::{Clock, DeadLetterSummary, DeathReason, DeathRecord, Message, last_death};
+use ticketrail_client::proto::{DeadLetterGroup, PeekedMessage, Properties};
+use ticketrail_client::{
+    Clock, DeadLetterSummary, DeathReason, DeathRecord, FailureKind, Message, last_death,
+};
 
 use super::message::{self, header_text};
-use super::{about, duration, name, time};
+use super::{about, duration, failures, name, time};
 use crate::units::{plural, show_about, show_bytes, show_count, show_duration};
 pub(crate) use ticketrail_console::json::dead_letter::json;
 
-const TITLES: [&str; 9] = [
-    "#ID", "#OFFSET", "FROM", "REASON", "#AGE", "#TIMES", "#SIZE", "HEADERS", "BODY",
+const TITLES: [&str; 10] = [
+    "#ID",
+    "#OFFSET",
+    "FROM",
+    "REASON",
+    "#AGE",
+    "#TIMES",
+    "#SIZE",
+    "LAST FAILURE",
+    "HEADERS",
+    "BODY",
 ];
 
 /// So many sources and reasons stand in a sentence.
 const GROUPS_TOLD_MAX: usize = 5;
+/// So many kinds of failure are listed.
+const FAILURES_TOLD_MAX: usize = 10;
 
-/// A table of dead letters. Where none has a header, there is no such column.
-pub(crate) fn table(rows: &[[String; 9]]) -> String {
-    super::table_of(&TITLES, rows, "HEADERS")
+/// A table of dead letters. Where none has a failure or a header, there is no such column.
+pub(crate) fn table(rows: &[[String; 10]]) -> String {
+    super::table_with_optional(&TITLES, rows, &["LAST FAILURE", "HEADERS"])
 }
 
-pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 9] {
+pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
     let death = last_death(&letter.deaths);
     let told = |tell: &dyn Fn(&DeathRecord) -> String| death.map_or_else(|| "-".to_owned(), tell);
     [
@@ -32,6 +49,11 @@ pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 9] {
         told(&|death| age(death.last_time.as_ref(), clock)),
         told(&|death| show_count(death.count)),
         show_bytes(letter.body_bytes),
+        letter
+            .failures
+            .as_ref()
+            .map(failures::why_in_short)
+            .unwrap_or_default(),
         message::headers(letter),
         message::beginning(letter),
     ]
@@ -46,13 +68,15 @@ pub(crate) fn place(letter: &PeekedMessage) -> String {
 
 /// How many there are, from where and why: `3 dead letters in `late`: 2 expired in `jobs`, 1 rejected in `orders``.
 pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str) -> String {
-    let told = summary.groups.iter().take(GROUPS_TOLD_MAX).map(|group| {
-        let (count, queue) = (show_count(group.count), name(&group.source_queue));
+    let groups = added_up(summary, |group| (&group.source_queue, group.reason));
+    let told = groups.iter().take(GROUPS_TOLD_MAX).map(|(count, same)| {
+        let group = same[0];
+        let (count, queue) = (show_count(*count), name(&group.source_queue));
         format!("{count} {} in `{queue}`", in_words(group.reason()))
     });
     let mut told: Vec<String> = told.collect();
-    let others = summary.groups.iter().skip(GROUPS_TOLD_MAX);
-    let others: u64 = others.map(|group| group.count).sum();
+    let others = groups.iter().skip(GROUPS_TOLD_MAX);
+    let others: u64 = others.map(|(count, _)| count).sum();
     if others > 0 {
         told.push(format!("{} others", show_count(others)));
     }
@@ -61,6 +85,51 @@ pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str) -> String {
         letters(summary.count()),
         told.join(", ")
     )
+}
+
+/// Why their last deliveries failed, the most frequent first: a count and a reason in each line. Reasons that differ only in their
+/// numbers are shown as their pattern. Empty if no failure is recorded.
+pub(crate) fn by_failure(summary: &DeadLetterSummary) -> Vec<String> {
+    let mut groups = added_up(summary, |group| {
+        (&group.failure_pattern, group.failure_kind)
+    });
+    groups.retain(|(_, same)| same[0].failure_kind() != FailureKind::Unspecified);
+    let width = groups
+        .first()
+        .map_or(0, |(count, _)| show_count(*count).len());
+    let line = |count: u64, text: &str| format!("{:>width$}   {text}", show_count(count));
+    let told = groups.iter().take(FAILURES_TOLD_MAX).map(|(count, same)| {
+        let mut reasons = same.iter().flat_map(|group| &group.failure_reasons);
+        let first = reasons.next().map(|first| &first.reason);
+        let only = first.filter(|first| reasons.all(|other| other.reason == **first));
+        let reason = only.unwrap_or(&same[0].failure_pattern);
+        line(*count, &failures::last(same[0].failure_kind(), reason))
+    });
+    let mut lines: Vec<String> = told.collect();
+    let others = groups.iter().skip(FAILURES_TOLD_MAX);
+    if let count @ 1.. = others.map(|(count, _)| count).sum::<u64>() {
+        lines.push(line(count, "others"));
+    }
+    lines
+}
+
+/// The groups that have the same key, with the sum of their counts; the most first.
+fn added_up<'a, K: Eq + Hash>(
+    summary: &'a DeadLetterSummary,
+    key: impl Fn(&'a DeadLetterGroup) -> K,
+) -> Vec<(u64, Vec<&'a DeadLetterGroup>)> {
+    let mut places = HashMap::new();
+    let mut sums: Vec<(u64, Vec<&DeadLetterGroup>)> = Vec::new();
+    for group in &summary.groups {
+        let place = *places.entry(key(group)).or_insert(sums.len());
+        if place == sums.len() {
+            sums.push((0, Vec::new()));
+        }
+        sums[place].0 += group.count;
+        sums[place].1.push(group);
+    }
+    sums.sort_by_key(|(count, _)| Reverse(*count));
+    sums
 }
 
 pub(crate) fn letters(count: u64) -> String {
@@ -82,6 +151,8 @@ pub(crate) fn whole(letter: &PeekedMessage, queue: &str) -> String {
     let mut lines = vec![format!(
         "message {id} in `{queue}`: {state}{delivered}, {size}"
     )];
+    let failed = letter.failures.as_ref().map(failures::text);
+    lines.extend(failed.map(|failed| format!("  {failed}")));
     let content = Message::from(letter.message.clone().unwrap_or_default());
     lines.extend(content.properties().map(properties).unwrap_or_default());
     let headers = content.headers();
@@ -156,7 +227,7 @@ fn age(time: Option<&Timestamp>, clock: Clock) -> String {
 }
 
 /// What happened to messages that were given up for a reason.
-fn in_words(reason: DeathReason) -> &'static str {
+pub(super) fn in_words(reason: DeathReason) -> &'static str {
     match reason {
         DeathReason::Unspecified => "given up",
         DeathReason::Rejected => "rejected",
@@ -169,7 +240,7 @@ fn in_words(reason: DeathReason) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketrail_client::proto::DeadLetterGroup;
+    use ticketrail_client::proto::FailureReasonCount;
 
     fn at(seconds: i64) -> Option<Timestamp> {
         Some(Timestamp { seconds, nanos: 0 })
@@ -213,6 +284,7 @@ mod tests {
             "",
             "1",
             "9 B",
+            "",
             headers,
             "resize 17",
         ];
@@ -242,9 +314,37 @@ mod tests {
         let text =
             "1,201 dead letters in `late`: 1,200 expired in `jobs`, 1 failed too often in `orders`";
         assert_eq!(counted(&summary, "late"), text);
-        let others = (0..5).map(|_| group("more", DeathReason::Rejected, 1));
+        let others = (0..5).map(|n| group(&format!("more {n}"), DeathReason::Rejected, 1));
         summary.groups.extend(others);
         assert!(counted(&summary, "late").ends_with(", 2 others"));
+    }
+
+    #[test]
+    fn failures_are_counted_over_all_sources_by_their_patterns() {
+        let group = |queue: &str, pattern: &str, reason: &str, count| DeadLetterGroup {
+            source_queue: queue.to_owned(),
+            reason: DeathReason::MaxDeliveries.into(),
+            count,
+            failure_kind: FailureKind::Nacked.into(),
+            failure_pattern: pattern.to_owned(),
+            failure_reasons: vec![FailureReasonCount {
+                reason: reason.to_owned(),
+                count,
+            }],
+            ..Default::default()
+        };
+        let mut summary = DeadLetterSummary::default();
+        summary.groups = vec![
+            group("jobs", "error *", "error 503", 9),
+            group("jobs", "no table *", "no table 7", 6),
+            group("orders", "no table *", "no table 8", 5),
+        ];
+        let lines = ["11   nacked: no table *", " 9   nacked: error 503"];
+        assert_eq!(by_failure(&summary), lines);
+        let text = "20 dead letters in `late`: 15 failed too often in `jobs`, 5 failed too often in `orders`";
+        assert_eq!(counted(&summary, "late"), text);
+        summary.groups = vec![DeadLetterGroup::default()];
+        assert!(by_failure(&summary).is_empty());
     }
 
     #[test]

@@ -5,7 +5,7 @@ use ticketrail_client::MessageFilter;
 
 use super::message::{header_text, shorten};
 use super::name;
-use ticketrail_console::json::filter::{reasons, value};
+use ticketrail_console::json::filter::{failure_kinds, reasons, value};
 
 /// How many characters of it fit a line of a table.
 const CHARS: usize = 40;
@@ -23,11 +23,18 @@ pub(super) fn in_short(filter: &MessageFilter) -> String {
         _ => Some(format!("{} offsets", filter.offsets.len())),
     };
     let reasons = reasons(filter).join(" or ");
+    let kinds = failure_kinds(filter).join(" or ");
+    let failure = filter
+        .failure_reason
+        .as_ref()
+        .or(filter.failure_pattern.as_ref());
     let source = name(&filter.source_queue);
     let others = [
         ids,
         offsets,
         Some(reasons).filter(|reasons| !reasons.is_empty()),
+        Some(kinds).filter(|kinds| !kinds.is_empty()),
+        failure.map(|failure| format!("failed with \"{failure}\"")),
         (!source.is_empty()).then(|| format!("from {source}")),
         second(filter.died_after).map(|time| format!("since {time}")),
         second(filter.died_before).map(|time| format!("before {time}")),

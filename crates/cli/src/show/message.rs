@@ -6,11 +6,24 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{CorrectedFrom, PeekedMessage};
 use ticketrail_client::{Clock, DeathRecord, Delivery, Message, Receipt};
 
-use super::{Show, about, name, time_json};
+use super::name::is_command;
+use super::{Show, about, failures, name, time_json};
 use crate::units;
 pub(crate) use ticketrail_console::json::message::{
-    corrected_from_json, deaths_json, extend, header_text, message_json, peeked_json, reason, state,
+    corrected_from_json, deaths_json, extend, failures_json, header_text, message_json,
+    peeked_json, reason, state,
 };
+
+/// The columns of [`peeked_row`].
+pub(crate) const PEEKED_TITLES: [&str; 7] = [
+    "#OFFSET",
+    "#MESSAGE",
+    "STATE",
+    "#DELIVERIES",
+    "#SIZE",
+    "HEADERS",
+    "BODY",
+];
 
 /// How many characters of a body fit a line of a table.
 const BODY_CHARS: usize = 60;
@@ -46,6 +59,7 @@ pub(crate) fn delivery_json(delivery: &Delivery) -> Value {
         "lease_remaining_seconds": delivery.lease_remaining().as_millis() as f64 / 1000.0,
         "deaths": deaths_json(delivery.deaths()),
         "corrected_from": delivery.corrected_from().map(corrected_from_json),
+        "failures": delivery.failures().map(failures_json),
     });
     extend(&mut object, fields);
     Value::Object(object)
@@ -97,6 +111,8 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
             .iter()
             .map(|death| format!("  died: {}", death_text(death))),
     );
+    let failed = delivery.failures().map(failures::text);
+    lines.extend(failed.map(|failed| format!("  {failed}")));
     let corrected = delivery.corrected_from().map(corrected_from);
     lines.extend(corrected.map(|corrected| format!("  {corrected}")));
     lines.push(format!("  receipt: {}", receipt(delivery.receipt())));
@@ -160,6 +176,12 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
             .iter()
             .map(|death| format!("died: {}", death_text(death))),
     );
+    remarks.extend(
+        peeked
+            .failures
+            .as_ref()
+            .map(|failed| format!("({})", failures::in_short(failed))),
+    );
     let state = match &peeked.time_remaining {
         Some(remaining) => format!("{} ({})", state(peeked), about(Some(remaining))),
         None => state(peeked).to_owned(),
@@ -170,7 +192,7 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
         state,
         peeked.delivery_count.to_string(),
         units::show_bytes(peeked.body_bytes),
-        remarks.join(" ").replace(char::is_control, " "),
+        remarks.join(" ").replace(is_command, " "),
         if with_body {
             beginning(peeked)
         } else {
@@ -179,10 +201,10 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
     ]
 }
 
-/// The dead letter that a message replaced.
+/// The message that another one replaced.
 pub(super) fn corrected_from(letter: &CorrectedFrom) -> String {
     let (id, offset, queue) = (letter.message_id, letter.offset, name(&letter.queue));
-    format!("corrected from dead letter {id} at offset {offset} of `{queue}`")
+    format!("corrected from message {id} at offset {offset} of `{queue}`")
 }
 
 fn death_text(death: &DeathRecord) -> String {
@@ -224,7 +246,7 @@ pub(super) fn headers(peeked: &PeekedMessage) -> String {
 
 /// One line of at most so many characters.
 pub(super) fn shorten(text: &str, most: usize) -> String {
-    let plain = |c: char| if c.is_control() { ' ' } else { c };
+    let plain = |c: char| if is_command(c) { ' ' } else { c };
     let mut short: String = text.chars().take(most).map(plain).collect();
     if text.chars().nth(most).is_some() {
         short.pop();

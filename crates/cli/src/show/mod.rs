@@ -2,9 +2,13 @@
 
 pub(crate) mod binding;
 pub(crate) mod change;
+pub(crate) mod consumer;
 pub(crate) mod dead_letter;
+pub(crate) mod event;
 pub(crate) mod exchange;
+mod failures;
 mod filter;
+pub(crate) mod found;
 pub(crate) mod job;
 pub(crate) mod labels;
 pub(crate) mod lease;
@@ -19,14 +23,19 @@ pub(crate) mod queue;
 pub(crate) mod route;
 
 use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
 
 use comfy_table::{CellAlignment, Table, presets};
+use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
 
 use crate::args::Format;
 use crate::units;
 pub(crate) use name::name;
 pub(crate) use ticketrail_console::json::{duration, hex, time as time_json};
+
+/// How often progress is drawn.
+const DRAW_EVERY: Duration = Duration::from_millis(100);
 
 /// Where the output of a verb goes. Every write can fail with a broken pipe, which ends the verb quietly.
 #[derive(Debug, Clone, Copy)]
@@ -89,6 +98,19 @@ pub(crate) fn stderr_is_terminal() -> bool {
     io::stderr().is_terminal()
 }
 
+/// A line that changes, for people who wait.
+pub(crate) fn spinner() -> Option<ProgressBar> {
+    if !stderr_is_terminal() {
+        return None;
+    }
+    let bar = ProgressBar::new_spinner();
+    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
+        bar.set_style(style);
+    }
+    bar.enable_steady_tick(DRAW_EVERY);
+    Some(bar)
+}
+
 /// A table with these column titles; those with a `#` in front hold numbers.
 pub(crate) fn table(titles: &[&str]) -> Table {
     let mut table = Table::new();
@@ -110,8 +132,17 @@ pub(crate) fn table_of<const N: usize>(
     rows: &[[String; N]],
     optional: &str,
 ) -> String {
+    table_with_optional(titles, rows, &[optional])
+}
+
+/// The same with several such columns.
+fn table_with_optional<const N: usize>(
+    titles: &[&str; N],
+    rows: &[[String; N]],
+    optional: &[&str],
+) -> String {
     let says = |place: usize| rows.iter().any(|row| !row[place].is_empty());
-    let places = (0..N).filter(|place| titles[*place] != optional || says(*place));
+    let places = (0..N).filter(|place| !optional.contains(&titles[*place]) || says(*place));
     let places: Vec<usize> = places.collect();
     let titles: Vec<&str> = places.iter().map(|place| titles[*place]).collect();
     let mut table = table(&titles);

@@ -27,7 +27,12 @@ pub(crate) fn name(name: &str) -> String {
 fn is_unseen(character: char) -> bool {
     let zero_width = ['\u{ad}', '\u{200b}', '\u{2060}', '\u{feff}'];
     let is_blank = character.is_whitespace() && character != ' ';
-    is_blank || character.is_control() || zero_width.contains(&character)
+    is_blank || is_command(character) || zero_width.contains(&character)
+}
+
+/// What a terminal obeys instead of showing it: control characters, and those that turn the direction of the text after them.
+pub(super) fn is_command(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]
@@ -57,6 +62,7 @@ mod tests {
             ("my\u{a0}orders", r#""my\u{a0}orders""#),
             ("orders\u{200b}", r#""orders\u{200b}""#),
             ("orders\u{1b}[2J", r#""orders\u{1b}[2J""#),
+            ("\u{202e}sredro", r#""\u{202e}sredro""#),
             // Somebody calls a queue what another one looks like.
             ("\" orders\"", r#""\" orders\"""#),
             (" \\u{a0}", r#"" \\u{a0}""#),

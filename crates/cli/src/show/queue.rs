@@ -4,7 +4,7 @@ use ticketrail_client::proto::Queue;
 use ticketrail_client::{QueueSettings, QueueStats, RejectPolicy};
 
 use super::limits;
-use super::{about, duration, name, time};
+use super::{about, duration, failures, name, time};
 use crate::units::{show_bytes, show_count, show_duration};
 pub(crate) use ticketrail_console::json::queue::{json, refuses_messages};
 
@@ -20,13 +20,15 @@ const TITLES: [&str; 9] = [
     "LIMITS",
 ];
 
-/// A table of queues. Where none has a limit, there is no such column.
-pub(crate) fn table(queues: &[(Queue, QueueStats)]) -> String {
-    let rows = queues.iter().map(|(queue, stats)| row(queue, stats));
+/// A table of queues. Where none has a limit, there is no such column. `receivers`: how many programs call Receive on a queue.
+pub(crate) fn table(queues: &[(Queue, QueueStats)], receivers: impl Fn(&Queue) -> u32) -> String {
+    let rows = queues
+        .iter()
+        .map(|(queue, stats)| row(queue, stats, receivers(queue)));
     super::table_of(&TITLES, &rows.collect::<Vec<_>>(), "LIMITS")
 }
 
-fn row(queue: &Queue, stats: &QueueStats) -> [String; 9] {
+fn row(queue: &Queue, stats: &QueueStats, receivers: u32) -> [String; 9] {
     let settings = queue.settings.clone().unwrap_or_default();
     [
         name(&queue.name),
@@ -34,7 +36,7 @@ fn row(queue: &Queue, stats: &QueueStats) -> [String; 9] {
         show_count(stats.in_flight),
         show_count(stats.delayed),
         show_count(stats.parked),
-        stats.consumers.to_string(),
+        stats.consumers.saturating_add(receivers).to_string(),
         show_bytes(stats.bytes),
         state(queue, stats),
         limits::in_short(&settings),
@@ -45,6 +47,7 @@ fn row(queue: &Queue, stats: &QueueStats) -> [String; 9] {
 pub(crate) fn pairs(
     queue: &Queue,
     stats: &QueueStats,
+    receivers: u32,
     until: Option<&str>,
 ) -> Vec<(&'static str, String)> {
     let settings = queue.settings.clone().unwrap_or_default();
@@ -69,7 +72,7 @@ pub(crate) fn pairs(
         }));
     }
     pairs.push(("", String::new()));
-    pairs.extend(stats_pairs(stats));
+    pairs.extend(stats_pairs(stats, receivers));
     pairs
 }
 
@@ -94,13 +97,16 @@ fn settings_pairs(settings: &QueueSettings, until: Option<&str>) -> [(&'static s
     ]
 }
 
-fn stats_pairs(stats: &QueueStats) -> Vec<(&'static str, String)> {
+fn stats_pairs(stats: &QueueStats, receivers: u32) -> Vec<(&'static str, String)> {
     let counts = [
         ("ready", stats.ready),
         ("in flight", stats.in_flight),
         ("delayed", stats.delayed),
         ("parked", stats.parked),
-        ("consumers", stats.consumers.into()),
+        (
+            "consumers",
+            stats.consumers.saturating_add(receivers).into(),
+        ),
     ];
     let ever = [
         ("published", stats.published),
@@ -121,6 +127,12 @@ fn stats_pairs(stats: &QueueStats) -> Vec<(&'static str, String)> {
         .collect();
     pairs.push(("bytes", show_bytes(stats.bytes)));
     pairs.push(("oldest ready", about(stats.oldest_ready_age.as_ref())));
+    if let Some(first) = &stats.first_failing {
+        let failed = first.failures.as_ref().map(failures::text);
+        let (id, failed) = (first.message_id, failed.unwrap_or_default());
+        pairs.push(("failing", show_count(stats.failing)));
+        pairs.push(("first failing", format!("message {id}: {failed}")));
+    }
     pairs.push(("", String::new()));
     pairs.extend(
         ever.into_iter()
@@ -227,10 +239,10 @@ mod tests {
         let stats = QueueStats {
             ready: 1_234,
             bytes: 2_048,
-            consumers: 2,
+            consumers: 1,
             ..Default::default()
         };
-        let text = table(&[(queue(), stats)]);
+        let text = table(&[(queue(), stats.clone())], |_| 1);
         let expected = [
             "NAME     READY   IN FLIGHT   DELAYED   PARKED   CONSUMERS     BYTES   STATE",
             "orders   1,234           0         0        0           2   2.0 KiB   paused",
@@ -239,7 +251,10 @@ mod tests {
         let mut limited = queue();
         let settings = limited.settings.get_or_insert_default();
         settings.max_messages = Some(1_234);
-        let text = table(&[(limited.clone(), stats), (queue(), stats)]);
+        let text = table(
+            &[(limited.clone(), stats.clone()), (queue(), stats.clone())],
+            |_| 0,
+        );
         assert!(text.contains("STATE          LIMITS\n"), "{text}");
         assert!(text.contains("paused, full   1,234 → refused\n"), "{text}");
         assert_eq!(json(&limited, Some(&stats))["full"], true);
@@ -255,7 +270,7 @@ mod tests {
     #[test]
     fn settings_are_told_in_words() {
         let told = |queue: &Queue, name: &str| {
-            let pairs = pairs(queue, &QueueStats::default(), None);
+            let pairs = pairs(queue, &QueueStats::default(), 0, None);
             let found = pairs.into_iter().find(|pair| pair.0 == name);
             found.unwrap().1
         };

@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// The files and folders that speak for some verbs only.
-const SPEAK_FOR: [(&str, &[&str]); 20] = [
+const SPEAK_FOR: [(&str, &[&str]); 21] = [
     ("dev/", &["dev", "serve"]),
     (
         "show/option",
@@ -20,12 +20,13 @@ const SPEAK_FOR: [(&str, &[&str]); 20] = [
     ("verbs/binding", &["binding"]),
     ("verbs/cancel", &["cancel"]),
     ("verbs/cluster", &["cluster"]),
-    ("verbs/consent", &["dead", "topology"]),
+    ("verbs/consent", &["dead", "message", "topology"]),
     ("verbs/consume", &["consume"]),
     ("verbs/dead", &["dead"]),
     ("verbs/exchange", &["exchange"]),
     ("verbs/init", &["init", "serve"]),
     ("verbs/lease", &["lease"]),
+    ("verbs/message", &["message"]),
     ("verbs/publish", &["publish"]),
     ("verbs/queue", &["queue"]),
     ("verbs/receive", &["receive", "settle"]),

@@ -20,6 +20,7 @@ mod init;
 mod labels;
 mod lease;
 mod man;
+mod message;
 mod namespace;
 mod parked;
 mod producer;
@@ -30,12 +31,12 @@ mod route;
 mod suggest;
 mod target;
 mod top;
-mod topology;
+pub(crate) mod topology;
 
 use ticketrail_client::{Client, ClientOptions, Clock};
 
 use crate::args::{
-    Arguments, Binding, Dead, Exchange, Global, Lease, Namespace, Producer, Queue, Verb,
+    Arguments, Binding, Dead, Exchange, Global, Lease, Message, Namespace, Producer, Queue, Verb,
 };
 use crate::failure::{Effect, Failure, Result};
 use crate::show::Show;
@@ -120,6 +121,7 @@ fn removes(verb: &Verb) -> bool {
         verb,
         Verb::Queue(Queue::Delete { .. } | Queue::Purge { .. })
             | Verb::Cancel(_)
+            | Verb::Message(Message::Search(_) | Message::Delete { .. })
             | Verb::Dead(Dead::Delete { .. })
             | Verb::Exchange(Exchange::Delete { .. })
             | Verb::Binding(Binding::Delete(_))
@@ -131,7 +133,7 @@ fn removes(verb: &Verb) -> bool {
 /// Doing it twice is doing it once.
 fn is_repeatable(verb: &Verb) -> bool {
     match verb {
-        Verb::Cancel(_) | Verb::Settle(_) => true,
+        Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
         Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
         // What came since would be sent or deleted, too, or taken from whoever works on it.
@@ -157,6 +159,7 @@ async fn dispatch(arguments: Arguments) -> Result {
         Verb::Settle(args) => receive::settle(&context()?, args).await,
         Verb::Consume(args) => consume::run(&context()?, args).await,
         Verb::Queue(verb) => queue::run(&context()?, verb).await,
+        Verb::Message(verb) => message::run(&context()?, verb).await,
         Verb::Dead(verb) => dead::run(&context()?, verb).await,
         Verb::Lease(verb) => lease::run(&context()?, verb).await,
         Verb::Exchange(verb) => exchange::run(&context()?, verb).await,

@@ -25,6 +25,7 @@ const PEEK_PAGE: u32 = 200;
 
 pub(super) async fn receive(context: &Context, args: Receive) -> Result {
     let mut wanted = Wanted::up_to(args.count)
+        .name(&args.name)
         .wait(args.wait)
         .max_batch_wait(args.batch_wait);
     if let Some(lease) = args.lease {
@@ -127,8 +128,11 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
         None => Vec::new(),
     };
     let settlement = settlement(&args.how, args.delay);
-    let items = receipts.into_iter().map(|receipt| (receipt, settlement));
-    let outcomes = match context.client.settle(&args.queue, items).await {
+    let reason = args.reason.as_deref().unwrap_or_default();
+    let items = receipts
+        .into_iter()
+        .map(|receipt| (receipt, settlement, reason));
+    let outcomes = match context.client.settle_because(&args.queue, items).await {
         Err(error)
             if error
                 .field()

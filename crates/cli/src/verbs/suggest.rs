@@ -10,8 +10,9 @@ use crate::failure::{Failure, for_people};
 use crate::show;
 
 /// Verbs that are advised and act in a namespace.
-const IN_A_NAMESPACE: [&str; 9] = [
-    "binding", "cancel", "dead", "exchange", "lease", "producer", "publish", "queue", "route",
+const IN_A_NAMESPACE: [&str; 10] = [
+    "binding", "cancel", "dead", "exchange", "lease", "message", "producer", "publish", "queue",
+    "route",
 ];
 
 /// So many namespaces are asked for a queue that is missing.

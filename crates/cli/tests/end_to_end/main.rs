@@ -14,6 +14,7 @@ mod mended;
 mod mistakes;
 mod names;
 mod publishing;
+mod questions;
 mod queues;
 mod routing;
 mod scripts;

@@ -3,7 +3,7 @@
 use crate::dev::{Dev, base_port};
 
 /// Verbs that name a queue; `oders` where `orders` was meant.
-const OF_A_QUEUE: [&str; 23] = [
+const OF_A_QUEUE: [&str; 26] = [
     "publish oders x",
     "publish oders x --idempotent till",
     "receive oders",
@@ -21,6 +21,9 @@ const OF_A_QUEUE: [&str; 23] = [
     "dead redrive oders",
     "dead redrive oders --to invoices",
     "dead delete oders --yes",
+    "message search tea --queue oders",
+    "message delete oders 1 --yes",
+    "message move invoices 1 --to oders",
     "lease list oders",
     "lease end oders --all",
     "binding create logs oders --key kern.#",

@@ -10,10 +10,12 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use ticketrail_client::CancellationToken;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
+use super::relay::Relay;
 use crate::child::stop_with_parent;
 use crate::units::show_duration;
 
@@ -21,6 +23,10 @@ use crate::units::show_duration;
 const END_MAX: Duration = Duration::from_secs(5);
 /// How often it is looked at meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The open files of this process for one command: its three streams, both ends of them while it starts, and the process itself.
+const FILES_PER_COMMAND: libc::rlim_t = 8;
+/// The open files for everything else.
+const FILES_BESIDES: libc::rlim_t = 64;
 
 /// How a command ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +35,25 @@ pub(super) enum Ended {
     BySignal,
     /// It did not end within this time, and was ended.
     After(Duration),
+    /// It ended with 0, but its standard output could not be passed on.
+    OutputLost,
+}
+
+/// A command that has ended.
+#[derive(Debug)]
+pub(super) struct Ran {
+    pub(super) ended: Ended,
+    last_line: Option<String>,
+}
+
+impl Ran {
+    /// Why it failed: its own last words, unless this process knows better.
+    pub(super) fn reason(&self) -> String {
+        match (self.ended, &self.last_line) {
+            (Ended::Code(_) | Ended::BySignal, Some(line)) => line.clone(),
+            (ended, _) => format!("the command {ended}"),
+        }
+    }
 }
 
 /// The commands that run, by their process groups.
@@ -42,11 +67,33 @@ impl Commands {
         mut command: Command,
         input: &[u8],
         limit: Duration,
-    ) -> io::Result<Ended> {
+    ) -> io::Result<Ran> {
+        let mut relay = Relay::attach(&mut command)?;
         command.stdin(Stdio::piped()).kill_on_drop(true);
         in_own_session(&mut command);
         stop_with_parent(&mut command);
-        let mut child = command.spawn()?;
+        let child = command.spawn()?;
+        drop(command);
+        let has_ended = CancellationToken::new();
+        let ending = async {
+            let _at_the_end = has_ended.clone().drop_guard();
+            self.wait_for(child, input, limit).await
+        };
+        // A reader that blocks the output holds the message no longer than a command that hangs.
+        let passing = relay.pass_on_until(has_ended.cancelled());
+        let passing = timeout(limit.saturating_add(2 * END_MAX), passing);
+        let (ended, passed) = tokio::join!(ending, passing);
+        let ended = match ended? {
+            Ended::Code(0) if passed.is_err() || relay.is_output_lost() => Ended::OutputLost,
+            ended => ended,
+        };
+        let last_line = (ended != Ended::Code(0))
+            .then(|| relay.last_line())
+            .flatten();
+        Ok(Ran { ended, last_line })
+    }
+
+    async fn wait_for(&self, mut child: Child, input: &[u8], limit: Duration) -> io::Result<Ended> {
         let group = self.add(&child);
         match timeout(limit, end_of(&mut child, input)).await {
             Ok(status) => Ok(status?.code().map_or(Ended::BySignal, Ended::Code)),
@@ -78,11 +125,28 @@ impl Commands {
     }
 }
 
+/// Raises the limit of open files as far as so many commands at a time need, and no further: they inherit it.
+pub(super) fn allow_files_for(commands: u16) {
+    let wanted = FILES_BESIDES + FILES_PER_COMMAND * libc::rlim_t::from(commands);
+    let mut limit = libc::rlimit {
+        rlim_cur: libc::RLIM_INFINITY,
+        rlim_max: libc::RLIM_INFINITY,
+    };
+    // SAFETY: both calls use a value of ours that lives through them. If one fails, the limit is as it was.
+    unsafe {
+        libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
+        if limit.rlim_cur < wanted {
+            limit.rlim_cur = wanted.min(limit.rlim_max);
+            libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
+        }
+    }
+}
+
 /// Starts a command as the first process of a session, and of a process group of the same number.
 ///
 /// It has no terminal then, and what asks there for a password fails at once. In the background of ours it would be stopped, and
 /// hang.
-fn in_own_session(command: &mut Command) {
+pub(super) fn in_own_session(command: &mut Command) {
     // SAFETY: setsid is async-signal-safe and touches no memory of the parent.
     unsafe {
         command.pre_exec(|| match libc::setsid() {
@@ -152,6 +216,7 @@ impl fmt::Display for Ended {
         match self {
             Self::Code(code) => write!(f, "ended with {code}"),
             Self::BySignal => write!(f, "was killed"),
+            Self::OutputLost => write!(f, "ended with 0, but its output could not be written"),
             Self::After(limit) => {
                 let limit = show_duration(*limit);
                 write!(f, "did not end within {limit} (--job-timeout)")
@@ -167,12 +232,16 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     async fn run(line: &str, input: &[u8], limit: Duration) -> Ended {
+        ran(line, input, limit).await.ended
+    }
+
+    async fn ran(line: &str, input: &[u8], limit: Duration) -> Ran {
         let mut shell = Command::new("sh");
         shell.args(["-c", line]);
         let commands = Commands::default();
-        let ended = commands.run(shell, input, limit).await.unwrap();
+        let ran = commands.run(shell, input, limit).await.unwrap();
         assert!(commands.lock().is_empty());
-        ended
+        ran
     }
 
     #[tokio::test]
@@ -195,6 +264,19 @@ mod tests {
         assert!(
             !matches!(ended, Ended::Code(0) | Ended::After(_)),
             "{ended}"
+        );
+    }
+
+    #[tokio::test]
+    async fn its_last_words_are_the_reason_unless_it_hung() {
+        let reason = async |line, limit| ran(line, b"", limit).await.reason();
+        let limit = 60 * SECOND;
+        assert_eq!(reason("echo no gas >&2; exit 1", limit).await, "no gas");
+        assert_eq!(reason("exit 3", limit).await, "the command ended with 3");
+        let hung = "the command did not end within 100ms (--job-timeout)";
+        assert_eq!(
+            reason("echo begun >&2; sleep 1000", SECOND / 10).await,
+            hung
         );
     }
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ticketrail_client::{CancellationToken, Consumer, Leased};
+use ticketrail_client::{CancellationToken, Consumer, Leased, Settlement};
 use tokio::process::Command;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::fate::{Failed, Fates};
 use super::super::receive::is_settled;
-use super::command::{Commands, Ended};
+use super::command::{Commands, Ended, allow_files_for};
 use super::pace::Pace;
 use super::{all_in_time, variables};
 use crate::args::{Consume, Global};
@@ -58,6 +58,7 @@ impl<'a> Work<'a> {
         commands: Commands,
         fates: Fates,
     ) -> Self {
+        allow_files_for(args.jobs);
         let limit = match args.job_timeout.is_zero() {
             true => Duration::MAX,
             false => args.job_timeout,
@@ -201,19 +202,18 @@ impl Worker {
     async fn work(&self, delivery: Leased) -> Result<Done> {
         let began = Instant::now();
         let command = self.command_for(&delivery);
-        let ended = match self
+        let ran = match self
             .commands
             .run(command, delivery.body(), self.limit)
             .await
         {
-            Ok(Ended::Code(code)) if self.is_missing(code) => {
-                return Err(self
-                    .cannot_run(delivery, &format!("it ended with {code}"))
-                    .await);
-            }
-            Ok(ended) => ended,
+            Ok(ran) => ran,
             Err(error) => return Err(self.cannot_run(delivery, &error.to_string()).await),
         };
+        let ended = ran.ended;
+        if matches!(ended, Ended::Code(code) if self.is_missing(code)) {
+            return Err(self.cannot_run(delivery, &format!("it {ended}")).await);
+        }
         if let (Ended::Code(EXIT_NOT_NOW), Some(delay)) = (ended, self.not_now) {
             return postpone(delivery, delay, began).await;
         }
@@ -223,16 +223,17 @@ impl Worker {
                 self.has_run.store(true, Ordering::Relaxed);
                 (None, delivery.ack())
             }
-            Ended::Code(EXIT_REJECT) => (Some(Failed::Rejected), delivery.reject()),
+            Ended::Code(EXIT_REJECT) => (
+                Some(Failed::Rejected),
+                delivery.reject_because(ran.reason()),
+            ),
             // It died of that, as far as can be told.
-            Ended::Code(_) | Ended::BySignal if is_reader_gone() => {
+            Ended::Code(_) | Ended::BySignal | Ended::OutputLost if is_reader_gone() => {
                 return Err(unread(delivery).await);
             }
             _ => {
-                let settling = match self.retry_after {
-                    Some(delay) => delivery.nack_after(delay),
-                    None => delivery.nack(),
-                };
+                let nack = Settlement::Nack(self.retry_after);
+                let settling = delivery.settle_because(nack, ran.reason());
                 (Some(Failed::Nacked { delivery_count }), settling)
             }
         };

@@ -4,7 +4,9 @@ mod acknowledge;
 mod command;
 mod exclusive;
 mod exec;
+mod last_line;
 mod pace;
+mod relay;
 pub(super) mod variables;
 mod view;
 
@@ -48,13 +50,14 @@ pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
 }
 
 async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
+    let usual_name = || format!("ticketrail consume ({})", std::process::id());
     let mut consumer = context
         .client
         .consumer(&args.queue)
         .exclusive(args.exclusive)
         .prefetch(prefetch(args))
         .auto_extend(true)
-        .name(format!("ticketrail consume ({})", std::process::id()))
+        .name(args.name.clone().unwrap_or_else(usual_name))
         .give_up_after(context.global.timeout);
     if let Some(bytes) = args.prefetch_bytes {
         consumer = consumer.prefetch_bytes(bytes);

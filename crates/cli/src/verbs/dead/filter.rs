@@ -1,10 +1,11 @@
 //! Which dead letters: from the options to what the cluster is asked for, and back to options that can be pasted.
 
 use ticketrail_client::proto::{Header, header_value};
-use ticketrail_client::{Clock, DeathReason, MessageFilter};
+use ticketrail_client::{Clock, DeathReason, FailureKind, MessageFilter};
+use ticketrail_console::json::message::failure_kind;
 
 use super::Context;
-use crate::args::{Ids, LetterFilter, Reason};
+use crate::args::{FailedBy, Ids, LetterFilter, Reason};
 use crate::failure::{Failure, Result};
 use crate::show::message;
 use crate::units::{show_count, show_duration};
@@ -56,6 +57,13 @@ fn without_ages(filter: &LetterFilter) -> Result<MessageFilter> {
         died_before: None,
         headers: filter.headers.iter().map(header).collect(),
         body_text: filter.text.clone().unwrap_or_default(),
+        failure_kinds: filter
+            .failure_kinds
+            .iter()
+            .map(|by| kind(*by).into())
+            .collect(),
+        failure_reason: filter.failure.clone(),
+        failure_pattern: filter.failure_pattern.clone(),
     })
 }
 
@@ -76,6 +84,15 @@ fn death(reason: Reason) -> DeathReason {
     }
 }
 
+fn kind(by: FailedBy) -> FailureKind {
+    match by {
+        FailedBy::Nacked => FailureKind::Nacked,
+        FailedBy::Rejected => FailureKind::Rejected,
+        FailedBy::LeaseExpired => FailureKind::LeaseExpired,
+        FailedBy::ConsumerLost => FailureKind::ConsumerLost,
+    }
+}
+
 /// The options, as the end of a command line.
 pub(super) fn typed(filter: &LetterFilter) -> String {
     let ids = filter.ids.iter().map(|id| format!("--id {id}"));
@@ -87,6 +104,8 @@ pub(super) fn typed(filter: &LetterFilter) -> String {
         Some(value) => format!("--header {}", quoted(&format!("{key}={value}"))),
         None => format!("--header {}", quoted(key)),
     });
+    let kinds = filter.failure_kinds.iter();
+    let kinds = kinds.map(|by| format!("--failure-kind {}", failure_kind(kind(*by))));
     let others = [
         filter
             .from
@@ -102,11 +121,20 @@ pub(super) fn typed(filter: &LetterFilter) -> String {
             .text
             .as_ref()
             .map(|text| format!("--text {}", quoted(text))),
+        filter
+            .failure
+            .as_ref()
+            .map(|text| format!("--failure {}", quoted(text))),
+        filter
+            .failure_pattern
+            .as_ref()
+            .map(|text| format!("--failure-pattern {}", quoted(text))),
     ];
     let all = ids
         .chain(offsets)
         .chain(reasons)
         .chain(headers)
+        .chain(kinds)
         .chain(others.into_iter().flatten());
     all.map(|option| format!(" {option}")).collect()
 }
@@ -156,7 +184,7 @@ mod tests {
 
     #[test]
     fn it_can_be_typed_again() {
-        let line = " --id 7-9 --offset 0-2 --reason max_deliveries --header customer=12 --header city --from jobs --newer-than 1h30m --text resize";
+        let line = " --id 7-9 --offset 0-2 --reason max_deliveries --header customer=12 --header city --failure-kind lease_expired --from jobs --newer-than 1h30m --text resize --failure gas --failure-pattern oven";
         assert_eq!(
             typed(&read(line)),
             line.replace("customer=12", "'customer=12'")

@@ -1,12 +1,12 @@
 //! `ticketrail dead list` and `dead show`.
 
 use ticketrail_client::proto::PeekRequest;
-use ticketrail_client::{DeadLetterSummary, MessageFilter, MessageState};
+use ticketrail_client::{DeadLetterSummary, Error, MessageFilter, MessageState};
 
 use super::{Context, choice, filter, remark, spinner};
 use crate::args::{LetterFilter, OneLetter};
 use crate::failure::{Effect, Failure, Result};
-use crate::show::dead_letter;
+use crate::show::{self, dead_letter};
 use crate::units::show_count;
 use crate::verbs::parked;
 use crate::verbs::queue::each_message;
@@ -46,12 +46,20 @@ pub(super) async fn list(
     if !rows.is_empty() {
         context.show.line(&dead_letter::table(&rows))?;
     }
-    let summary = counted(context, queue, wanted).await?;
+    let summary = counting(context.client.summarize_failures(queue, wanted)).await?;
     if summary.count() == 0 {
         return tell_none(context, queue, filter).await;
     }
     tell_more(context, &summary, count);
     tell(context, queue, &summary);
+    let failures = dead_letter::by_failure(&summary);
+    // The table says the same of a single letter.
+    if summary.count() > 1 && !failures.is_empty() {
+        show::remark(&format!(
+            "their last failures:\n  {}",
+            failures.join("\n  ")
+        ));
+    }
     if are_parked && let Some(why) = parked::why(context, queue).await {
         remark(context, &why);
     }
@@ -66,6 +74,11 @@ pub(super) async fn list(
          delete:         ticketrail dead delete {name}{typed}"
     );
     remark(context, &hints);
+    if failures.len() > 1 {
+        show::remark(
+            "  choose by the failure: add --failure TEXT, --failure-pattern PATTERN or --failure-kind KIND",
+        );
+    }
     Ok(())
 }
 
@@ -93,17 +106,24 @@ pub(super) fn look(queue: &str, filter: Option<MessageFilter>) -> PeekRequest {
     }
 }
 
-/// Counts those that fit. Where the cluster has to read each of them, that takes a while.
+/// Counts those that fit.
 pub(super) async fn counted(
     context: &Context,
     queue: &str,
     filter: Option<MessageFilter>,
 ) -> Result<DeadLetterSummary> {
+    counting(context.client.summarize_dead_letters(queue, filter)).await
+}
+
+/// Waits for a summary. Where the cluster has to read each letter, that takes a while.
+async fn counting(
+    summary: impl Future<Output = Result<DeadLetterSummary, Error>>,
+) -> Result<DeadLetterSummary> {
     let bar = spinner();
     if let Some(bar) = &bar {
         bar.set_message("counting");
     }
-    let summary = context.client.summarize_dead_letters(queue, filter).await;
+    let summary = summary.await;
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }

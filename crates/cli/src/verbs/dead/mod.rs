@@ -8,18 +8,11 @@ mod jobs;
 mod list;
 mod work;
 
-use std::time::Duration;
-
-use indicatif::{ProgressBar, ProgressStyle};
-
 use super::suggest::in_same_place;
 use super::{Context, consent};
 use crate::args::Dead;
 use crate::failure::Result;
-use crate::show;
-
-/// How often progress is drawn.
-const DRAW_EVERY: Duration = Duration::from_millis(100);
+use crate::show::{self, spinner};
 
 pub(super) async fn run(context: &Context, verb: Dead) -> Result {
     match verb {
@@ -49,17 +42,4 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
 /// Says something to people, with commands that act where this one does.
 fn remark(context: &Context, text: &str) {
     show::remark(&in_same_place(text, &context.global));
-}
-
-/// A line that changes, for people who wait.
-fn spinner() -> Option<ProgressBar> {
-    if !show::stderr_is_terminal() {
-        return None;
-    }
-    let bar = ProgressBar::new_spinner();
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
-        bar.set_style(style);
-    }
-    bar.enable_steady_tick(DRAW_EVERY);
-    Some(bar)
 }

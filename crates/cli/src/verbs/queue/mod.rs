@@ -5,11 +5,12 @@ mod needed;
 mod peek;
 pub(super) mod settings;
 mod single_active;
+mod workers;
 
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use serde_json::json;
+use serde_json::{Value, json};
 use ticketrail_client::proto::Queue as QueueInfo;
 use ticketrail_client::{Labelled, Labels, QueueStats};
 
@@ -25,6 +26,7 @@ pub(super) use peek::each_message;
 use settings::Update;
 pub(super) use settings::{declared, retry_options};
 pub(super) use single_active::tell_blocked;
+use workers::Workers;
 
 /// How many queues are asked for their counts at a time, where the list has none.
 const STATS_AT_ONCE: usize = 16;
@@ -126,10 +128,11 @@ pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueSt
 }
 
 async fn list(context: &Context) -> Result {
-    let counted = counted(context).await?;
+    let (counted, workers) = tokio::join!(counted(context), Workers::ask(context, None));
+    let counted = counted?;
     if context.show.is_json() {
         for (queue, stats) in &counted {
-            context.show.json(&show::queue::json(queue, Some(stats)))?;
+            context.show.json(&object(queue, stats, &workers))?;
         }
         return Ok(());
     }
@@ -140,7 +143,9 @@ async fn list(context: &Context) -> Result {
         ));
         return Ok(());
     }
-    context.show.line(&show::queue::table(&counted))?;
+    let table = show::queue::table(&counted, |queue| workers.receivers(queue.incarnation));
+    context.show.line(&table)?;
+    workers.tell_gap();
     let counts = counted.iter();
     let counts = counts.map(|(queue, stats)| (queue.name.as_str(), stats.parked));
     if let Some(text) = parked::summary(counts) {
@@ -151,20 +156,35 @@ async fn list(context: &Context) -> Result {
 
 async fn show(context: &Context, name: String) -> Result {
     let queue = context.client.get_queue(&name).await?;
-    let stats = context.client.queue_stats(&name).await?;
+    let workers = Workers::ask(context, Some(&name));
+    let (stats, workers) = tokio::join!(context.client.queue_stats(&name), workers);
+    let stats = stats?;
     if context.show.is_json() {
-        return Ok(context
-            .show
-            .json(&show::queue::json(&queue, Some(&stats)))?);
+        return Ok(context.show.json(&object(&queue, &stats, &workers))?);
     }
     let until = parked::until(context, &queue).await;
-    let pairs = show::queue::pairs(&queue, &stats, until.as_deref());
+    let receivers = workers.receivers(queue.incarnation);
+    let pairs = show::queue::pairs(&queue, &stats, receivers, until.as_deref());
     context.show.line(&show::pairs(&pairs))?;
+    if let Some(workers) = workers.of_queue(queue.incarnation)
+        && let Some(text) = show::consumer::text(&workers, context.clock().await?)
+    {
+        context.show.line(&format!("\n{text}"))?;
+    }
+    workers.tell_gap();
     parked::tell(context, &queue, stats.parked).await;
     if stats.consumers > 0 {
         tell_blocked(context, &queue).await;
     }
     Ok(())
+}
+
+/// A queue with its counts and with those who work on it.
+fn object(queue: &QueueInfo, stats: &QueueStats, workers: &Workers) -> Value {
+    let mut object = show::queue::json(queue, Some(stats));
+    let workers = workers.of_queue(queue.incarnation);
+    object["workers"] = workers.as_ref().map(show::consumer::json).into();
+    object
 }
 
 async fn update(context: &Context, name: String, changes: QueueChanges) -> Result {

@@ -12,15 +12,7 @@ use crate::show::{self, message};
 const PAGE: u32 = 200;
 
 pub(super) async fn run(context: &Context, args: Peek) -> Result {
-    let mut table = show::table(&[
-        "#OFFSET",
-        "#MESSAGE",
-        "STATE",
-        "#DELIVERIES",
-        "#SIZE",
-        "HEADERS",
-        "BODY",
-    ]);
+    let mut table = show::table(&message::PEEKED_TITLES);
     let request = PeekRequest {
         queue: args.name.clone(),
         states: args.state.iter().map(|state| wire(*state).into()).collect(),

@@ -49,7 +49,8 @@ fn queue(queue: &QueueRow) -> Value {
         "published_per_second": queue.published_per_second,
         "acknowledged_per_second": queue.acknowledged_per_second,
         "oldest_ready_age_seconds": queue.oldest_ready_age.map(|age| age.as_secs_f64()),
-        "consumers": queue.consumers,
+        "consumers": queue.stats.consumers,
+        "receivers": queue.workers.as_ref().map(|workers| workers.receiver_count),
         "paused": queue.paused,
         "full": queue.full,
     })

@@ -115,7 +115,7 @@ fn an_update_names_each_setting() {
 #[test]
 fn queue_show_has_each_setting() {
     let advice = "Give it a line in `pairs` in crates/cli/src/show/limits.rs or queue.rs.";
-    let shown = |settings: &QueueSettings| pairs(&queue(settings), &QueueStats::default(), None);
+    let shown = |settings: &QueueSettings| pairs(&queue(settings), &QueueStats::default(), 0, None);
     each_setting(advice, |setting| {
         // `overflow` is shown only beside a limit.
         let with_limit = |settings: &QueueSettings| QueueSettings {
@@ -131,7 +131,8 @@ fn queue_show_has_each_setting() {
 #[test]
 fn queue_list_has_each_limit() {
     let advice = "Add it to `in_short` in crates/cli/src/show/limits.rs. If it is no limit, add it to `NOT_LISTED` in crates/cli/src/verbs/topology/forgotten.rs.";
-    let listed = |settings: &QueueSettings| table(&[(queue(settings), QueueStats::default())]);
+    let listed =
+        |settings: &QueueSettings| table(&[(queue(settings), QueueStats::default())], |_| 0);
     each_setting(advice, |setting| {
         NOT_LISTED.contains(&setting.name.as_str())
             || listed(&setting.alone) != listed(&QueueSettings::default())

@@ -1,0 +1,185 @@
+//! What a command writes: it is passed on unchanged, and its last line is kept as the reason of a failure.
+//!
+//! Standard output is read only if it is no terminal. A command that writes to a pipe instead of a terminal would buffer its lines
+//! and drop its colours.
+
+use std::fs::File;
+use std::io::{self, IsTerminal, Read, Write};
+use std::process::Stdio;
+
+use tokio::net::unix::pipe;
+use tokio::process::Command;
+
+use super::command::in_own_session;
+use super::last_line::LastLine;
+
+/// A usual pipe holds this much. One read takes all of it, so that no line is torn that was written at once.
+const CHUNK_BYTES: usize = 64 * 1024;
+/// The largest pipe holds this many chunks. Whatever follows them was written after the command had ended.
+const CHUNKS_LEFT_MAX: usize = 16;
+
+/// The standard output and the standard error of one command.
+#[derive(Debug)]
+pub(super) struct Relay {
+    output: Stream,
+    errors: Stream,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Output,
+    Errors,
+}
+
+#[derive(Debug)]
+struct Stream {
+    /// Absent if the stream is not read, or not any more.
+    pipe: Option<pipe::Receiver>,
+    target: Target,
+    last_line: LastLine,
+    /// Some of it could not be passed on.
+    is_lost: bool,
+}
+
+impl Relay {
+    /// Connects a command that is about to start. The pipes end only after `command` is dropped, because it keeps their other ends.
+    pub(super) fn attach(command: &mut Command) -> io::Result<Self> {
+        let mut output = Stream::new(Target::Output);
+        if !io::stdout().is_terminal() {
+            command.stdout(output.open()?);
+        }
+        let mut errors = Stream::new(Target::Errors);
+        command.stderr(errors.open()?);
+        Ok(Self { output, errors })
+    }
+
+    /// Passes on what comes until `end` is there, and then what is left. `end` is not polled while a chunk is written.
+    pub(super) async fn pass_on_until(&mut self, end: impl Future) {
+        let mut end = std::pin::pin!(end);
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut end => break,
+                chunk = self.output.read() => self.output.pass_on(chunk).await,
+                chunk = self.errors.read() => self.errors.pass_on(chunk).await,
+            }
+        }
+        self.output.finish().await;
+        self.errors.finish().await;
+    }
+
+    /// Some of the standard output has reached nobody, so the command must not count as done. Lost remarks do not matter.
+    pub(super) fn is_output_lost(&self) -> bool {
+        self.output.is_lost
+    }
+
+    /// The last line of the standard error, else that of the standard output.
+    pub(super) fn last_line(&self) -> Option<String> {
+        let of_errors = self.errors.last_line.text();
+        of_errors.or_else(|| self.output.last_line.text())
+    }
+}
+
+impl Stream {
+    fn new(target: Target) -> Self {
+        Self {
+            pipe: None,
+            target,
+            last_line: LastLine::default(),
+            is_lost: false,
+        }
+    }
+
+    /// Makes the pipe, and gives the command's end of it.
+    fn open(&mut self) -> io::Result<Stdio> {
+        let (sender, receiver) = pipe::pipe()?;
+        self.pipe = Some(receiver);
+        Ok(sender.into_blocking_fd()?.into())
+    }
+
+    /// The next chunk; an empty one at the end. After the end it waits for ever. Cancelling it loses nothing.
+    async fn read(&self) -> io::Result<Vec<u8>> {
+        let Some(pipe) = &self.pipe else {
+            return std::future::pending().await;
+        };
+        loop {
+            pipe.readable().await?;
+            let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+            match pipe.try_read_buf(&mut chunk) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                read => return read.map(|_| chunk),
+            }
+        }
+    }
+
+    async fn pass_on(&mut self, chunk: io::Result<Vec<u8>>) {
+        match chunk {
+            Ok(chunk) if chunk.is_empty() => self.pipe = None,
+            Ok(chunk) => self.write(chunk).await,
+            Err(_) => (self.pipe, self.is_lost) = (None, true),
+        }
+    }
+
+    async fn write(&mut self, chunk: Vec<u8>) {
+        self.last_line.add(&chunk);
+        let target = self.target;
+        let written = tokio::task::spawn_blocking(move || target.write(&chunk)).await;
+        if !matches!(written, Ok(Ok(()))) {
+            self.is_lost = true;
+            if target == Target::Output {
+                // The command's next write fails, as it would without this relay.
+                self.pipe = None;
+            }
+        }
+    }
+
+    /// Passes on what the command has left in the pipe. It does not wait for the pipe's end: a process that the command has left
+    /// in the background may keep it open.
+    async fn finish(&mut self) {
+        let Some(pipe) = self.pipe.take() else {
+            return;
+        };
+        // The runtime may not have noticed yet that there is something to read, so the pipe is read without it.
+        let Ok(mut pipe) = pipe.into_nonblocking_fd().map(File::from) else {
+            self.is_lost = true;
+            return;
+        };
+        for _ in 0..CHUNKS_LEFT_MAX {
+            let mut chunk = vec![0; CHUNK_BYTES];
+            match pipe.read(&mut chunk) {
+                Ok(0) => return,
+                Ok(length) => chunk.truncate(length),
+                Err(_) => break,
+            }
+            self.write(chunk).await;
+        }
+        if let Err(error) = self.target.hand_over(pipe) {
+            tracing::debug!(%error, "a background process has lost its output");
+        }
+    }
+}
+
+impl Target {
+    fn write(self, chunk: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Output => {
+                let mut output = io::stdout().lock();
+                output.write_all(chunk).and_then(|()| output.flush())
+            }
+            Self::Errors => io::stderr().write_all(chunk),
+        }
+    }
+
+    /// Lets `cat` pass on what background processes write from now on. They may outlive this process, and would die of a pipe that
+    /// nobody reads.
+    fn hand_over(self, pipe: File) -> io::Result<()> {
+        let pipe = pipe::Receiver::from_file(pipe)?.into_blocking_fd()?;
+        let mut cat = Command::new("cat");
+        cat.stdin(pipe).stderr(Stdio::null());
+        if self == Self::Errors {
+            cat.stdout(io::stderr());
+        }
+        in_own_session(&mut cat);
+        cat.spawn().map(drop)
+    }
+}

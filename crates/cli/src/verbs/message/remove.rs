@@ -1,0 +1,214 @@
+//! `ticketrail message delete` and `message move`: each shows the messages, asks, and takes exactly those out of their queue.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use ticketrail_client::MessageFilter;
+use ticketrail_client::proto::{
+    DeleteMessagesRequest, MessageReference, MoveMessagesRequest, PeekRequest, RemovalOutcome,
+};
+use ticketrail_console::json::message::removal;
+
+use super::{Context, messages};
+use crate::args::{Ids, WhichMessages};
+use crate::failure::{Effect, Failure, Result};
+use crate::show::{self, message, name};
+use crate::units::show_count;
+use crate::verbs::cancel::listed;
+use crate::verbs::consent;
+use crate::verbs::queue::each_message;
+use crate::verbs::suggest::quoted;
+
+/// One filter has at most this many ids and offsets, and one call this many messages.
+const MESSAGES_MAX: u32 = 1_000;
+/// This many messages are shown before the question.
+const SHOWN_MAX: usize = 20;
+
+/// The messages that were named.
+#[derive(Debug, Default)]
+struct Chosen {
+    found: Vec<MessageReference>,
+    /// The first of them, as `queue peek` shows them.
+    rows: Vec<[String; 7]>,
+    /// The ids that no message of the queue has.
+    missing: Vec<u64>,
+}
+
+/// Moves the messages to the queue `to`, or deletes them if there is none.
+pub(super) async fn run(
+    context: &Context,
+    which: &WhichMessages,
+    to: Option<&str>,
+    yes: bool,
+) -> Result {
+    let queue = &which.queue;
+    let chosen = choose(context, which, to).await;
+    let chosen = chosen.map_err(|failure| failure.with_effect(Effect::Nothing))?;
+    let mut outcomes = Vec::new();
+    if !chosen.found.is_empty() {
+        if !yes {
+            ask(context, &chosen, queue, to).await?;
+        }
+        outcomes = remove(context, queue, to, chosen.found.clone()).await?;
+    }
+    let found = chosen.found.iter().zip(outcomes);
+    let found = found.map(|(one, outcome)| (one.message_id, Some(one.offset), outcome));
+    let missing = chosen.missing.iter();
+    let missing = missing.map(|id| (*id, None, RemovalOutcome::NotFound));
+    let all: Vec<_> = found.chain(missing).collect();
+    let ids_with = |wanted| {
+        let with = all.iter().filter(|(.., outcome)| *outcome == wanted);
+        with.map(|(id, ..)| *id).collect::<Vec<u64>>()
+    };
+    let done = ids_with(RemovalOutcome::Ok).len();
+    if context.show.is_json() {
+        for (id, offset, outcome) in &all {
+            context.show.json(&json!({
+                "queue": queue, "message_id": id, "offset": offset, "to_queue": to, "outcome": removal(*outcome),
+            }))?;
+        }
+    } else if done > 0 {
+        let (count, queue) = (messages(done as u64), name(queue));
+        context.show.line(&match to {
+            Some(to) => format!("{count} moved from `{queue}` to `{}`", name(to)),
+            None => format!("{count} deleted from `{queue}`"),
+        })?;
+    }
+    match all.len() - done {
+        0 => Ok(()),
+        left => Err(refusal(left as u64, queue, to, ids_with)),
+    }
+}
+
+async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> Result<Chosen> {
+    let too_many = || {
+        let most = show_count(MESSAGES_MAX.into());
+        Failure::Usage(format!(
+            "these are more than {most} messages, the most at a time"
+        ))
+    };
+    let ids = Ids::each(&which.ids, MESSAGES_MAX.into()).ok_or_else(too_many)?;
+    let offsets = Ids::each(&which.offsets, MESSAGES_MAX.into()).ok_or_else(too_many)?;
+    if let Some(to) = to {
+        if to == which.queue {
+            let text = "--to names the queue that contains the messages: name another one";
+            return Err(Failure::Usage(text.to_owned()));
+        }
+        // Nobody is asked about a move that cannot be made.
+        context.client.get_queue(to).await?;
+    }
+    let mut missing: BTreeSet<u64> = ids.iter().copied().collect();
+    let request = PeekRequest {
+        queue: which.queue.clone(),
+        filter: Some(MessageFilter {
+            message_ids: ids,
+            offsets,
+            ..MessageFilter::default()
+        }),
+        ..PeekRequest::default()
+    };
+    let clock = context.clock().await?;
+    let mut chosen = Chosen::default();
+    let bar = show::spinner().inspect(|bar| bar.set_message("looking for the messages"));
+    let looked = each_message(context, request, MESSAGES_MAX + 1, |peeked| {
+        let (offset, message_id) = (peeked.offset, peeked.message_id);
+        missing.remove(&message_id);
+        chosen.found.push(MessageReference { offset, message_id });
+        if chosen.rows.len() < SHOWN_MAX {
+            chosen.rows.push(message::peeked_row(peeked, true, clock));
+        }
+        Ok(())
+    })
+    .await;
+    if let Some(bar) = bar {
+        bar.finish_and_clear();
+    }
+    looked?;
+    if chosen.found.len() > MESSAGES_MAX as usize {
+        return Err(too_many());
+    }
+    chosen.missing = missing.into_iter().collect();
+    Ok(chosen)
+}
+
+/// Shows the messages and asks. A script must give --yes to delete. It is not asked about a move, which loses nothing.
+async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) -> Result {
+    if to.is_some() && !consent::can_ask() {
+        return Ok(());
+    }
+    if !context.show.is_json() {
+        let mut table = show::table(&message::PEEKED_TITLES);
+        table.add_rows(chosen.rows.clone());
+        show::remark(&show::lines(&table));
+        if let more @ 1.. = chosen.found.len() - chosen.rows.len() {
+            show::remark(&format!("and {} more", show_count(more as u64)));
+        }
+    }
+    let count = messages(chosen.found.len() as u64);
+    let what = format!("{count} in `{}`", name(queue));
+    let agrees = match to {
+        Some(to) => consent::ask(format!("move {what} to `{}`?", name(to))).await?,
+        None => consent::to_delete(what).await?,
+    };
+    match agrees {
+        true => Ok(()),
+        false => Err(Failure::Refused(format!("nothing was {}", done_word(to)))),
+    }
+}
+
+async fn remove(
+    context: &Context,
+    queue: &str,
+    to: Option<&str>,
+    messages: Vec<MessageReference>,
+) -> Result<Vec<RemovalOutcome>> {
+    let (client, queue) = (&context.client, queue.to_owned());
+    let Some(to) = to else {
+        let request = DeleteMessagesRequest {
+            queue,
+            messages,
+            ..DeleteMessagesRequest::default()
+        };
+        return Ok(client.delete_messages(request).await?.outcomes().collect());
+    };
+    let request = MoveMessagesRequest {
+        queue,
+        messages,
+        to_queue: to.to_owned(),
+        ..MoveMessagesRequest::default()
+    };
+    Ok(client.move_messages(request).await?.outcomes().collect())
+}
+
+/// Says why `left` messages were not taken, and what to do: one line for each cause.
+fn refusal(
+    left: u64,
+    queue: &str,
+    to: Option<&str>,
+    ids_with: impl Fn(RemovalOutcome) -> Vec<u64>,
+) -> Failure {
+    let mut text = format!("{} could not be {}", messages(left), done_word(to));
+    let mut add = |outcome, line: &dyn Fn(&str, u64) -> String| {
+        let ids = ids_with(outcome);
+        if let Some(first) = ids.first() {
+            text += &format!("\n  {}", line(&listed(&ids), *first));
+        }
+    };
+    add(RemovalOutcome::NotFound, &|ids, first| {
+        let queue = name(queue);
+        format!("not in `{queue}`: {ids}; see why: ticketrail message events {first}")
+    });
+    add(RemovalOutcome::InFlight, &|ids, _| {
+        let queue = quoted(queue);
+        format!("leased by a consumer: {ids}; see by whom: ticketrail lease list {queue}")
+    });
+    add(RemovalOutcome::TargetFull, &|ids, _| {
+        let to = quoted(to.unwrap_or_default());
+        format!("the target is full: {ids}; see its limits: ticketrail queue show {to}")
+    });
+    Failure::Refused(text)
+}
+
+fn done_word(to: Option<&str>) -> &'static str {
+    to.map_or("deleted", |_| "moved")
+}

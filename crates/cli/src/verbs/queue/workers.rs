@@ -1,0 +1,79 @@
+//! Who works on queues, for `queue list` and `queue show`. Both show their counts even if this is not known.
+
+use std::collections::HashMap;
+
+use ticketrail_client::Reason;
+use ticketrail_client::proto::{ListConsumersRequest, ListConsumersResponse, QueueConsumers};
+
+use super::Context;
+use crate::failure::for_people;
+use crate::show;
+
+/// The table of `queue show` has at most this many consumers.
+const ROWS_MAX: u32 = 20;
+
+/// The answer of the cluster, and what it lacks.
+#[derive(Debug, Default)]
+pub(super) struct Workers {
+    by_incarnation: HashMap<u64, QueueConsumers>,
+    /// A queue that is not listed has no consumer.
+    is_complete: bool,
+    /// Why consumers may be missing.
+    gap: Option<String>,
+}
+
+impl Workers {
+    /// Asks for those of one queue, or of all queues of the namespace.
+    pub(super) async fn ask(context: &Context, queue: Option<&str>) -> Self {
+        let is_table = queue.is_some() && !context.show.is_json();
+        let request = ListConsumersRequest {
+            queue: queue.unwrap_or_default().to_owned(),
+            consumers_per_queue: is_table.then_some(ROWS_MAX),
+            ..ListConsumersRequest::default()
+        };
+        match context.client.list_consumers(request).await {
+            Ok(answer) => Self::of(answer),
+            // An older cluster is shown as its own release showed it.
+            Err(error) if error.is(Reason::NotYet) => Self::default(),
+            Err(error) => Self {
+                gap: Some(for_people(&error).to_owned()),
+                ..Self::default()
+            },
+        }
+    }
+
+    fn of(answer: ListConsumersResponse) -> Self {
+        let silent = answer.unanswered_node_ids.iter();
+        let silent: Vec<String> = silent.map(|id| format!("node {id}")).collect();
+        let gap = match (answer.truncated, silent.is_empty()) {
+            (true, _) => Some("there are too many queues for one answer".to_owned()),
+            (false, false) => Some(format!("{} did not list them", silent.join(" and "))),
+            (false, true) => None,
+        };
+        let queues = answer.queues.into_iter();
+        Self {
+            by_incarnation: queues.map(|queue| (queue.incarnation, queue)).collect(),
+            is_complete: !answer.truncated,
+            gap,
+        }
+    }
+
+    /// Those of one queue; none if the cluster cannot tell.
+    pub(super) fn of_queue(&self, incarnation: u64) -> Option<QueueConsumers> {
+        let listed = self.by_incarnation.get(&incarnation).cloned();
+        listed.or_else(|| self.is_complete.then(QueueConsumers::default))
+    }
+
+    /// The number of programs that call Receive, as far as they are known.
+    pub(super) fn receivers(&self, incarnation: u64) -> u32 {
+        let listed = self.by_incarnation.get(&incarnation);
+        listed.map_or(0, |workers| workers.receiver_count)
+    }
+
+    /// Says so if consumers may be missing.
+    pub(super) fn tell_gap(&self) {
+        if let Some(gap) = &self.gap {
+            show::remark(&format!("programs that call Receive may be missing: {gap}"));
+        }
+    }
+}
