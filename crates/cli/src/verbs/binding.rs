@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::{Binding, BindingFilter, ExchangeType, Labelled, Labels, proto};
+use ticketrail_console::dead_end::looks_like_pattern;
 
 use super::suggest::quoted;
 use super::{Context, labels};
@@ -98,11 +99,6 @@ async fn look_at_key(context: &Context, options: &BindingOptions) {
         let exchange = &options.exchange;
         show::remark(&format!("`{exchange}` is a direct exchange: {remark}"));
     }
-}
-
-/// Whether a key was perhaps written for a topic exchange.
-pub(super) fn looks_like_pattern(key: &str) -> bool {
-    key.contains('*') || key.split('.').any(|word| word == "#")
 }
 
 async fn list(context: &Context, exchange: Option<String>, queue: Option<String>) -> Result {
