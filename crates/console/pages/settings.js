@@ -1,103 +1,236 @@
-// The settings of a queue: changed in a form, which says what would change before it does.
+// The settings of a queue: the forms that create a queue and change one, and what the settings mean for messages that fail.
 
-import { action, field, fill, h } from "./dom.js";
+import { action, field, fill, form, h, named } from "./dom.js";
+import { count } from "./format.js";
+import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
+import { live, queueOf } from "./live.js";
 import { post } from "./server.js";
 
-/** @typedef {{name: string, label: string, kind: "seconds" | "number" | "queue" | "flag" | string[], hint?: string}} Setting */
+export { queueActions } from "./queue-actions.js";
+
+/** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], empty?: string, hint?: string}} Setting */
+/** @typedef {{fields: Element[], read: () => any, write: (value: any) => void}} Control */
+/** @typedef {Record<string, any>} Settings as the console's server names them; null is the default */
+
+/** The default of `max_deliveries` for a queue with a dead-letter target. Without one it is 0, which is no limit. */
+const DELIVERIES_WITH_TARGET = 10;
 
 /** What the words of the API mean. @type {Record<string, string>} */
 const WORDS = {
-  drop: "it is removed", park: "it stays here, parked",
+  drop: "is dropped", park: "stays here, parked",
   reject_publish: "it refuses new messages", drop_head: "it drops the oldest", dead_letter_head: "the oldest are dead letters",
 };
 
 /** @type {Setting[]} */
 const SETTINGS = [
-  { name: "lease_seconds", label: "Lease, in seconds", kind: "seconds", hint: "how long a consumer may stay silent about a message" },
-  { name: "max_deliveries", label: "Deliveries until it is given up", kind: "number", hint: "0 is never; empty: 10 with a dead-letter queue, else never" },
-  { name: "dead_letter", label: "Dead-letter queue", kind: "queue", hint: "empty: parked after too many failures; dropped when expired, and by default when rejected" },
-  { name: "on_reject", label: "What a consumer rejects without one", kind: ["drop", "park"] },
-  { name: "message_ttl_seconds", label: "Messages expire after, in seconds", kind: "seconds", hint: "empty: never" },
-  { name: "max_messages", label: "Most messages", kind: "number", hint: "empty: any number" },
-  { name: "max_bytes", label: "Most bytes", kind: "number", hint: "empty: any number" },
+  { name: "dead_letter", label: "Dead letters go to", kind: "target" },
+  { name: "max_deliveries", label: "Deliveries until it is given up", kind: "whole", hint: "0 is never" },
+  { name: "on_reject", label: "A rejected message", kind: ["drop", "park"], hint: "if dead letters go nowhere" },
+  { name: "lease_seconds", label: "Lease", kind: "seconds", empty: "30", hint: "how long a consumer may stay silent about a message" },
+  { name: "message_ttl_seconds", label: "Messages expire after", kind: "seconds", empty: "never" },
+  { name: "max_messages", label: "Most messages", kind: "whole", empty: "any number" },
+  { name: "max_bytes", label: "Most bytes", kind: "whole", empty: "any number" },
   { name: "overflow", label: "When it is full", kind: ["reject_publish", "drop_head", "dead_letter_head"] },
-  { name: "messages_per_second", label: "Deliveries a second", kind: "seconds", hint: "empty: any number" },
-  { name: "idle_expiry_seconds", label: "Deleted when unused for, in seconds", kind: "seconds", hint: "empty: never" },
+  { name: "messages_per_second", label: "Deliveries a second", kind: "real", empty: "any number" },
+  { name: "idle_expiry_seconds", label: "Deleted when unused for", kind: "seconds", empty: "never", hint: "with all its messages" },
   { name: "single_active_consumer", label: "One consumer at a time", kind: "flag" },
+  { name: "retry_backoff", label: "Wait before a retry", kind: "backoff" },
 ];
 
-/** @param {{namespace: string, queue: string}} of */
-export function settingsForm(of) {
-  /** @type {Record<string, any>} */
-  let known = {};
-  const controls = SETTINGS.map((setting) => [setting, control(setting)]);
-  const preview = h("ul", { class: "changes", role: "status" });
-  const apply = h("span");
+/** The default waits before retries. */
+const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 25, first_at_once: true };
 
-  /** What differs from what is set. */
-  function changes() {
-    const given = controls.map(([setting, input]) => [setting.name, read(setting, input)]);
-    return Object.fromEntries(given.filter(([name, value]) => !same(value, written(known, name))));
-  }
+/**
+ * What becomes of a message that fails, is rejected or expires, with the defaults as they take effect.
+ * @param {string} namespace
+ * @param {Settings} settings
+ */
+export function givenUp(namespace, settings) {
+  const target = settings.dead_letter;
+  const deliveries = settings.max_deliveries ?? defaultDeliveries(settings);
+  const moves = () => ["moves to ", target.exchange ? ["the exchange ", exchangeLink(namespace, target.exchange)] : queueLink(namespace, target.routing_key)];
+  const times = deliveries === 1 ? "once" : `${count(deliveries)} times`;
+  const isLimited = (settings.max_messages ?? settings.max_bytes ?? null) !== null;
+  return [
+    deliveries === 0 ? "A message that fails is tried again for ever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "],
+    target ? ["One that is rejected or expires ", deliveries === 0 ? moves() : "goes there, too", "."]
+      : settings.on_reject === "park" ? `One that is rejected ${WORDS.park}. One that expires is dropped.` : "One that is rejected or expires is dropped.",
+    isLimited && ` When the queue is full, ${WORDS[settings.overflow]}.`,
+  ];
+}
+
+/** @param {Settings} settings */
+function defaultDeliveries(settings) {
+  return settings.dead_letter ? DELIVERIES_WITH_TARGET : 0;
+}
+
+/** A setting in a plan of the cluster, in the words of the form. @param {{name: string, before: string, after: string}} change */
+export function settingChange({ name, before, after }) {
+  const stem = (/** @type {string} */ one) => one.replace(/_(seconds|duration)$/, "");
+  const setting = SETTINGS.find((one) => stem(one.name) === stem(name));
+  const label = setting?.label ?? (name === "alternate_exchange" ? "Alternate exchange" : name.replace(/^labels\./, "Label "));
+  const words = (/** @type {string} */ value) => named(Array.isArray(setting?.kind) ? WORDS[value] ?? value : value);
+  return [`${label}: `, words(before), " → ", words(after)];
+}
+
+/**
+ * The form that changes a queue. It says what would change before it does.
+ * @param {{namespace: string, queue: string}} of
+ * @returns {{element: HTMLElement, show: (settings: Settings) => void}}
+ */
+export function settingsForm(of) {
+  const fields = settingsFields(of.namespace);
+  const plan = h("div", { class: "plan", role: "status" });
+  /** The settings that the cluster told last, and what the form had before somebody edited it. */
+  let [told, before, untouched] = ["", fields.read(), fields.typed()];
+  const settle = () => {
+    [before, untouched] = [fields.read(), fields.typed()];
+  };
 
   async function look() {
-    const settings = changes();
-    const told = await post("queue/settings", { ...of, settings, preview: true });
-    const lines = told.changes.flatMap((/** @type {any} */ change) => change.settings)
-      .map((/** @type {any} */ one) => h("li", {}, `${one.name}: ${one.before} → ${one.after}`));
-    fill(preview, lines.length > 0 ? lines : h("li", {}, "Nothing would change."));
-    fill(apply, lines.length > 0 ? action("Change it", async () => {
+    const [typed, all] = [fields.typed(), fields.read()];
+    const settings = Object.fromEntries(Object.entries(all).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(before[name])));
+    fill(plan);
+    const { changes } = await post("queue/settings", { ...of, settings, preview: true });
+    if (typed !== fields.typed()) return;
+    const lines = changes.flatMap((/** @type {any} */ change) => change.settings).map((/** @type {any} */ one) => h("li", {}, settingChange(one)));
+    const apply = async () => {
       await post("queue/settings", { ...of, settings });
-      fill(preview, h("li", {}, "Changed."));
-      fill(apply);
-      // Not nothing: the next look would write over what somebody types until then.
-      known = { ...known, ...settings };
-    }) : null);
+      [before, untouched] = [all, typed];
+      fill(plan, h("p", {}, "Changed."));
+    };
+    fill(plan, lines.length > 0 ? [h("ul", {}, lines), action("Change it", apply, { class: "danger" })] : h("p", {}, "Nothing would change."));
   }
 
+  // A plan is for the values that it was made of.
+  fields.element.addEventListener("input", () => fill(plan));
   return {
-    element: h("details", {}, h("summary", {}, "See and change them"),
-      h("div", { class: "form" }, controls.map(([setting, input]) => field(setting.label, input, setting.hint)),
-        action("What would change?", look), preview, apply)),
-    /** Shows them, unless somebody is changing them. @param {Record<string, any>} settings */
+    element: h("details", { class: "folded" }, h("summary", {}, "See and change them"),
+      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary" }), plan)),
+    /** Shows them, unless somebody is changing them. */
     show(settings) {
-      if (Object.keys(known).length > 0 && Object.keys(changes()).length > 0) return;
-      known = settings;
-      for (const [setting, input] of controls) write(setting, input, written(settings, setting.name));
+      if (JSON.stringify(settings) === told || fields.typed() !== untouched) return;
+      told = JSON.stringify(settings);
+      fields.write(settings);
+      settle();
     },
   };
 }
 
-/** @param {Setting} setting */
-function control(setting) {
-  if (Array.isArray(setting.kind)) return h("select", {}, setting.kind.map((word) => h("option", { value: word }, WORDS[word])));
-  if (setting.kind === "flag") return h("input", { type: "checkbox" });
-  if (setting.kind === "queue") return h("input", { maxlength: 255 });
-  return h("input", { type: "number", min: 0, step: setting.kind === "seconds" ? "any" : 1 });
+/** The form that creates a queue. @param {string} namespace */
+export function newQueueForm(namespace) {
+  const name = h("input", { placeholder: "orders", spellcheck: "false" });
+  const fields = settingsFields(namespace);
+  const defaults = fields.read();
+  const made = h("p", { role: "status" });
+  const create = async () => {
+    fill(made);
+    const queue = name.value;
+    const chosen = Object.entries(fields.read()).filter(([setting, value]) => JSON.stringify(value) !== JSON.stringify(defaults[setting]));
+    const created = await post("queue/create", { namespace, queue, settings: Object.fromEntries(chosen) });
+    fill(made, "The queue ", queueLink(namespace, queue), created.already_existed ? " was there already, with these settings." : " is created.");
+  };
+  fields.effect.again();
+  return form(null, h("div", { class: "form" }, field("Name of the queue", name)), h("details", {}, h("summary", {}, "Its settings"), fields.element),
+    fields.effect.element, action("Create the queue", create, { class: "primary" }), made);
 }
 
-/** The value of a setting as a control has it. @param {Record<string, any>} settings @param {string} name */
-function written(settings, name) {
-  const value = settings[name] ?? null;
-  // One that goes to an exchange is changed by `ticketrail queue update`.
-  return name === "dead_letter" ? (value?.routing_key ?? null) : value;
+/** The controls of all settings, and the sentence on their effect. @param {string} namespace */
+function settingsFields(namespace) {
+  const controls = new Map(SETTINGS.map((setting) => [setting.name, control(namespace, setting)]));
+  const element = h("div", { class: "form" }, Array.from(controls.values(), (one) => one.fields));
+  /** @returns {Settings} */
+  const read = () => Object.fromEntries(Array.from(controls, ([name, one]) => [name, one.read()]));
+  const deliveries = controls.get("max_deliveries")?.fields[0].querySelector("input");
+  const effect = foreseen(element, () => {
+    const settings = read();
+    deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
+    return [h("p", {}, givenUp(namespace, settings)), missingTarget(namespace, settings.dead_letter)];
+  });
+  return {
+    element, effect, read,
+    /** All that is typed, whether or not it can be read. */
+    typed: () => JSON.stringify(Array.from(element.querySelectorAll("input, select"), (/** @type {any} */ one) => [one.value, one.checked])),
+    /** @param {Settings} settings */
+    write(settings) {
+      // The default stays empty, because it follows the dead-letter target.
+      const shown = { ...settings, max_deliveries: settings.max_deliveries === defaultDeliveries(settings) ? null : settings.max_deliveries };
+      for (const [name, one] of controls) one.write(shown[name] ?? null);
+      effect.again();
+    },
+  };
 }
 
-/** @param {Setting} setting @param {any} input */
-function read(setting, input) {
-  if (setting.kind === "flag") return input.checked;
-  if (Array.isArray(setting.kind)) return input.value;
-  if (input.value === "") return null;
-  return setting.kind === "queue" ? { exchange: "", routing_key: input.value } : Number(input.value);
+/** @param {string} namespace @param {{exchange: string, routing_key: string | null} | null} target */
+function missingTarget(namespace, target) {
+  const queue = target?.exchange === "" ? target.routing_key : null;
+  if (!queue || !live.connected || live.cluster.more_queues || queueOf(namespace, queue)) return null;
+  const create = async () => {
+    await post("queue/create", { namespace, queue });
+    fill(element, "The queue ", queueLink(namespace, queue), " is created.");
+  };
+  const element = h("p", {}, "There is no queue ", named(queue), ". Until there is, dead letters stay here, parked. ", action("Create it now", create));
+  return element;
 }
 
-/** @param {Setting} setting @param {any} input @param {any} value */
-function write(setting, input, value) {
-  if (setting.kind === "flag") input.checked = value;
-  else input.value = value ?? "";
+/** @param {string} namespace @param {Setting} setting @returns {Control} */
+function control(namespace, { kind, label, empty, hint }) {
+  if (kind === "target") return targetControl(namespace, label);
+  if (kind === "backoff") return backoffControl(label);
+  if (kind === "flag") {
+    const box = h("input", { type: "checkbox" });
+    return { fields: [field(label, box, hint)], read: () => box.checked, write: (checked) => Object.assign(box, { checked }) };
+  }
+  const input = Array.isArray(kind) ? h("select", {}, kind.map((word) => h("option", { value: word }, WORDS[word])))
+    : h("input", { type: "number", min: 0, step: kind === "whole" ? 1 : "any", placeholder: empty });
+  return {
+    fields: [field(kind === "seconds" ? `${label}, in seconds` : label, input, hint)],
+    read: () => (Array.isArray(kind) ? input.value : numberIn(input)),
+    write: (value) => Object.assign(input, { value: value ?? "" }),
+  };
 }
 
-/** @param {any} value @param {any} before */
-function same(value, before) {
-  return value !== null && typeof value === "object" ? value.routing_key === before : value === before;
+/** @param {string} namespace @param {string} label @returns {Control} */
+function targetControl(namespace, label) {
+  const follow = () => {
+    [nameField.hidden, keyField.hidden] = [kind.value === "", kind.value !== "exchange"];
+    fill(nameField.firstChild, `Dead-letter ${kind.value}`);
+  };
+  const kind = h("select", { oninput: follow }, [["", "nowhere"], ["queue", "a queue"], ["exchange", "an exchange"]].map(([value, words]) => h("option", { value }, words)));
+  const name = nameInput(namespace, () => kind.value);
+  const key = h("input", { placeholder: "the one they came with", spellcheck: "false" });
+  const [nameField, keyField] = [field("", name.element), field("Key of the dead letters", key)];
+  follow();
+  return {
+    fields: [field(label, kind), nameField, keyField],
+    read() {
+      if (kind.value === "") return null;
+      if (name.input.value === "") throw new Error(`name the dead-letter ${kind.value}`);
+      return kind.value === "queue" ? { exchange: "", routing_key: name.input.value } : { exchange: name.input.value, routing_key: key.value || null };
+    },
+    write(target) {
+      kind.value = !target ? "" : target.exchange ? "exchange" : "queue";
+      name.input.value = target ? target.exchange || target.routing_key : "";
+      key.value = target?.exchange ? target.routing_key ?? "" : "";
+      follow();
+    },
+  };
+}
+
+/** An empty field has the default that it shows. @param {string} label @returns {Control} */
+function backoffControl(label) {
+  const parts = [
+    ["base_seconds", "First wait, in seconds", "any"], ["factor", "Each further one, times", "any"],
+    ["max_seconds", "Longest wait, in seconds", "any"], ["jitter_percent", "Shortened by up to, in percent", 1],
+  ].map(([name, words, step]) => ({ name, words, input: h("input", { type: "number", min: 0, step, placeholder: BACKOFF[name] }) }));
+  const atOnce = h("input", { type: "checkbox", checked: BACKOFF.first_at_once });
+  const fields = h("div", { class: "form compact" }, parts.map((part) => field(part.words, part.input)), field("The first retry is at once", atOnce));
+  return {
+    fields: [h("fieldset", { class: "whole" }, h("legend", {}, label), fields)],
+    read: () => ({ ...Object.fromEntries(parts.map(({ name, input }) => [name, numberIn(input) ?? BACKOFF[name]])), first_at_once: atOnce.checked }),
+    write(backoff) {
+      for (const { name, input } of parts) input.value = backoff?.[name] ?? "";
+      atOnce.checked = (backoff ?? BACKOFF).first_at_once;
+    },
+  };
 }

@@ -1,39 +1,38 @@
-//! Exchanges: what is known of one, and which way a message would go through it.
+//! Exchanges: what is known of one, and creating, changing and deleting it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{Query, State};
+use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures::try_join;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use ticketrail_client::{BindingFilter, Message, Publication};
+use serde_json::json;
+use ticketrail_client::proto::binding::Destination;
+use ticketrail_client::proto::{
+    ApplyTopologyRequest, DeclaredExchange, DeclaredQueue, Exchange, Topology,
+};
+use ticketrail_client::{
+    Binding, BindingFilter, Client, Error, ExchangeSettings, ExchangeType, Reason,
+};
 
-use super::messages::header;
-use super::{Answer, DRAWN_MAX, NamespaceName};
-use crate::Shared;
-use crate::json::{binding, exchange, route};
+use super::{Answer, DRAWN_MAX, Refused, done};
+use crate::json::{binding, change, exchange};
+use crate::{Shared, plan};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
-        .route("/api/topology", get(topology))
         .route("/api/exchange", get(show))
-        .route("/api/route", post(explain))
+        .route("/api/exchange/neighbours", get(neighbours))
+        .route("/api/exchange/create", post(create))
+        .route("/api/exchange/alternate", post(set_alternate))
+        .route("/api/exchange/keep", post(keep))
+        .route("/api/exchange/delete", post(delete))
 }
 
-/// Exchanges and bindings, for the picture.
-async fn topology(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
-    let client = shared.of(&of.namespace);
-    let exchanges = client.list_exchanges().await?;
-    let page = client.list_bindings_page(None, "").await?;
-    Ok(Json(json!({
-        "exchanges": exchanges.iter().take(DRAWN_MAX).map(exchange::json).collect::<Vec<_>>(),
-        "bindings": page.bindings.iter().take(DRAWN_MAX).map(binding::json).collect::<Vec<_>>(),
-    })))
-}
-
-#[derive(Deserialize)]
+#[derive(Debug, Deserialize)]
 struct ExchangeName {
     namespace: String,
     exchange: String,
@@ -41,37 +40,199 @@ struct ExchangeName {
 
 async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
     let client = shared.of(&of.namespace);
-    let its_own = BindingFilter::Exchange(of.exchange.clone());
+    let key = format!("exchange {of:?}");
+    shared.cached(key, look(&client, &of.exchange)).await
+}
+
+async fn look(client: &Client, name: &str) -> Answer {
+    let its_own = BindingFilter::Exchange(name.to_owned());
     let (found, page) = try_join!(
-        client.get_exchange(&of.exchange),
+        client.get_exchange(name),
         client.list_bindings_page(Some(its_own), ""),
     )?;
     let bindings = page.bindings.iter().take(DRAWN_MAX);
     Ok(Json(json!({
         "exchange": exchange::json(&found),
-        "bindings": bindings.map(binding::with_labels).collect::<Vec<_>>(),
+        "bindings": bindings.map(binding::exact).collect::<Vec<_>>(),
     })))
 }
 
-/// A message that somebody thinks of.
-#[derive(Deserialize)]
-struct Thought {
-    namespace: String,
-    exchange: String,
-    #[serde(default)]
-    routing_key: String,
-    #[serde(default)]
-    headers: Map<String, Value>,
+/// The exchanges before and behind one. This lists all exchanges, so a page asks for it only after a change.
+async fn neighbours(State(shared): State<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
+    let (client, name) = (shared.of(&of.namespace), &of.exchange);
+    let (own, to_it, all) = try_join!(
+        client.list_bindings_page(Some(BindingFilter::Exchange(name.clone())), ""),
+        client.list_bindings_page(Some(BindingFilter::ToExchange(name.clone())), ""),
+        client.list_exchanges(),
+    )?;
+    let before: BTreeSet<_> = to_it.bindings.iter().map(|one| &one.exchange).collect();
+    let behind = own
+        .bindings
+        .iter()
+        .filter_map(|one| match &one.destination {
+            Some(Destination::ToExchange(to)) => Some(to),
+            Some(Destination::Queue(_)) | None => None,
+        });
+    let behind: BTreeSet<_> = behind.collect();
+    let names = |wanted: &dyn Fn(&Exchange) -> bool| {
+        let found = all.iter().filter(|other| wanted(other)).take(DRAWN_MAX);
+        found.map(|other| other.name.as_str()).collect::<Vec<_>>()
+    };
+    Ok(Json(json!({
+        "bound_from": names(&|other| before.contains(&other.name)),
+        "alternate_of": names(&|other| alternate(other) == Some(name)),
+        // What is lost there is counted here, and an alternate exchange here does not get it.
+        "may_lose_at": names(&|other| behind.contains(&other.name) && !keeps_all(other)),
+    })))
 }
 
-async fn explain(State(shared): State<Arc<Shared>>, Json(thought): Json<Thought>) -> Answer {
-    let headers = thought.headers.into_iter();
-    let message = headers.fold(Message::default(), |message, (key, value)| {
-        message.header(key, header(value))
-    });
-    let (exchange, key) = (thought.exchange, thought.routing_key);
-    let publication = Publication::to_exchange(&exchange, &key, message);
-    let client = shared.of(&thought.namespace);
-    let way = client.explain_route(&publication).await?;
-    Ok(Json(route::json(&exchange, &key, &way)))
+fn alternate(of: &Exchange) -> Option<&str> {
+    of.settings.as_ref().and_then(exchange::alternate)
+}
+
+fn type_of(exchange: &Exchange) -> ExchangeType {
+    let settings = exchange.settings.as_ref();
+    settings.map_or(ExchangeType::Unspecified, ExchangeSettings::r#type)
+}
+
+/// Whether the exchange has a next hop for every message.
+fn keeps_all(exchange: &Exchange) -> bool {
+    let copies_all = type_of(exchange) == ExchangeType::Fanout && exchange.bindings > 0;
+    copies_all || alternate(exchange).is_some()
+}
+
+fn settings(kind: ExchangeType, alternate: Option<String>) -> ExchangeSettings {
+    ExchangeSettings {
+        r#type: kind.into(),
+        alternate_exchange: alternate.unwrap_or_default(),
+    }
+}
+
+#[derive(Deserialize)]
+struct New {
+    #[serde(flatten)]
+    of: ExchangeName,
+    r#type: String,
+    alternate_exchange: Option<String>,
+}
+
+async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+    let kind = ExchangeType::from_word(&new.r#type).ok_or_else(|| {
+        let known: Vec<_> = ExchangeType::all().map(ExchangeType::word).collect();
+        let text = format!("`type` must be one of {}", known.join(", "));
+        Refused::field("type", &text)
+    })?;
+    let client = shared.of(&new.of.namespace);
+    let wanted = settings(kind, new.alternate_exchange);
+    let created = client.create_exchange(new.of.exchange, wanted).await?;
+    Ok(Json(json!({ "already_existed": created.already_existed })))
+}
+
+#[derive(Deserialize)]
+struct Alternate {
+    #[serde(flatten)]
+    of: ExchangeName,
+    /// Null is none.
+    alternate_exchange: Option<String>,
+}
+
+async fn set_alternate(State(shared): State<Arc<Shared>>, Json(wanted): Json<Alternate>) -> Answer {
+    let client = shared.of(&wanted.of.namespace);
+    let changed = client.set_alternate_exchange(wanted.of.exchange, wanted.alternate_exchange);
+    changed.await?;
+    done()
+}
+
+/// Asks to keep the messages that match no binding of an exchange.
+#[derive(Deserialize)]
+struct Keep {
+    #[serde(flatten)]
+    of: ExchangeName,
+    /// The name of the alternate exchange, and of the queue behind it.
+    name: String,
+    /// Say what would change, and change nothing.
+    #[serde(default)]
+    preview: bool,
+}
+
+async fn keep(State(shared): State<Arc<Shared>>, Json(wanted): Json<Keep>) -> Answer {
+    let client = shared.of(&wanted.of.namespace);
+    let request = ApplyTopologyRequest {
+        topology: Some(keeping(&client, &wanted.of.exchange, &wanted.name).await?),
+        ..ApplyTopologyRequest::default()
+    };
+    let planned = plan::of(&client, &request).await?;
+    if !wanted.preview {
+        let made = plan::carry_out(&client, &request, planned.len()).await;
+        made.map_err(|(error, _)| error)?;
+    }
+    let changes = planned.iter().map(change::exact);
+    Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
+}
+
+/// Declares a fanout exchange with a queue as the alternate exchange. A fanout exchange or a queue that has this name is used as it is.
+async fn keeping(client: &Client, exchange: &str, name: &str) -> Result<Topology, Refused> {
+    if name.is_empty() || name == exchange {
+        let text = "`name` must name the queue that keeps them, and differ from this exchange's";
+        return Err(Refused::field("name", text));
+    }
+    let losing = client.get_exchange(exchange).await?;
+    if let Some(other) = alternate(&losing).filter(|other| *other != name) {
+        let text =
+            format!("`{exchange}` has the alternate exchange `{other}`: bind a queue to that one");
+        return Err(Refused::new(StatusCode::CONFLICT, "ALREADY_EXISTS", &text));
+    }
+    let declared = |name: &str, settings| DeclaredExchange {
+        name: name.to_owned(),
+        settings: Some(settings),
+        ..DeclaredExchange::default()
+    };
+    let with_alternate = settings(type_of(&losing), Some(name.to_owned()));
+    let mut topology = Topology {
+        exchanges: vec![declared(exchange, with_alternate)],
+        bindings: vec![Binding::to_queue(name, name).into()],
+        ..Topology::default()
+    };
+    match if_there(client.get_exchange(name).await, Reason::ExchangeNotFound)? {
+        Some(there) if type_of(&there) == ExchangeType::Fanout => {}
+        Some(there) => {
+            let kind = type_of(&there).word();
+            let text = format!("`{name}` is a {kind} exchange already: choose another name");
+            return Err(Refused::field("name", &text));
+        }
+        None => {
+            let fanout = settings(ExchangeType::Fanout, None);
+            topology.exchanges.push(declared(name, fanout));
+        }
+    }
+    if if_there(client.get_queue(name).await, Reason::QueueNotFound)?.is_none() {
+        topology.queues.push(DeclaredQueue {
+            name: name.to_owned(),
+            ..DeclaredQueue::default()
+        });
+    }
+    Ok(topology)
+}
+
+fn if_there<T>(found: Result<T, Error>, missing: Reason) -> Result<Option<T>, Error> {
+    match found {
+        Err(error) if error.is(missing) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+#[derive(Deserialize)]
+struct Delete {
+    #[serde(flatten)]
+    of: ExchangeName,
+    /// Without it, an exchange that has bindings stays.
+    #[serde(default)]
+    with_bindings: bool,
+}
+
+async fn delete(State(shared): State<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+    let client = shared.of(&delete.of.namespace);
+    let deleted = client.delete_exchange(delete.of.exchange, delete.with_bindings);
+    let bindings = deleted.await?.deleted_bindings;
+    Ok(Json(json!({ "deleted_bindings": bindings })))
 }

@@ -7,13 +7,16 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures::try_join;
 use serde::Deserialize;
-use serde_json::{Value, json};
-use ticketrail_client::proto::{ApplyTopologyRequest, DeclaredQueue, Topology};
-use ticketrail_client::{BindingFilter, QueueSettings};
+use serde_json::{Map, Value, json};
+use ticketrail_client::proto::topology_change::Subject;
+use ticketrail_client::proto::{
+    ApplyTopologyRequest, ChangeKind, DeclaredQueue, Topology, TopologyChange,
+};
+use ticketrail_client::{BindingFilter, Client, QueueSettings};
 
-use super::{Answer, DRAWN_MAX, QueueName, done, settings};
-use crate::Shared;
+use super::{Answer, DRAWN_MAX, QueueName, Refused, done, settings};
 use crate::json::{binding, change, lease, queue};
+use crate::{Shared, plan};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -28,6 +31,11 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 
 async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
+    let key = format!("queue {of:?}");
+    shared.cached(key, look(&client, &of)).await
+}
+
+async fn look(client: &Client, of: &QueueName) -> Answer {
     let to_it = BindingFilter::Queue(of.queue.clone());
     let (namespace, found, stats, holders, bindings) = try_join!(
         client.get_namespace(&of.namespace),
@@ -41,37 +49,70 @@ async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) ->
         "queue": queue::json(&found, Some(&stats)),
         "namespace_labels": namespace.labels,
         "holders": holders.map(|holder| lease::json(&of.queue, holder)).collect::<Vec<_>>(),
-        "bindings": bindings.iter().take(DRAWN_MAX).map(binding::with_labels).collect::<Vec<_>>(),
+        "bindings": bindings.iter().take(DRAWN_MAX).map(binding::exact).collect::<Vec<_>>(),
         "binding_count": bindings.len(),
     })))
 }
 
-async fn create(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
-    let client = shared.of(&of.namespace);
-    client
-        .create_queue(&of.queue, QueueSettings::default())
-        .await?;
-    done()
-}
-
+/// Settings for a queue.
 #[derive(Deserialize)]
 struct Change {
     #[serde(flatten)]
     of: QueueName,
     /// As `queue show --output json` names them; null is the default.
-    settings: serde_json::Map<String, Value>,
+    settings: Map<String, Value>,
     /// Say what would change, and change nothing.
     #[serde(default)]
     preview: bool,
 }
 
-async fn change_settings(State(shared): State<Arc<Shared>>, Json(wanted): Json<Change>) -> Answer {
-    let client = shared.of(&wanted.of.namespace);
-    let now = client.get_queue(&wanted.of.queue).await?;
-    let mut changed = now.settings.unwrap_or_default();
+#[derive(Deserialize)]
+struct New {
+    #[serde(flatten)]
+    of: QueueName,
+    /// As in a [`Change`].
+    #[serde(default)]
+    settings: Map<String, Value>,
+}
+
+async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+    let mut wanted = QueueSettings::default();
+    settings::change(&mut wanted, &new.settings)?;
+    let client = shared.of(&new.of.namespace);
+    let created = client.create_queue(&new.of.queue, wanted).await?;
+    Ok(Json(json!({ "already_existed": created.already_existed })))
+}
+
+async fn change_settings(
+    State(shared): State<Arc<Shared>>,
+    Json(mut wanted): Json<Change>,
+) -> Answer {
+    let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
+    let now = client.get_queue(name).await?.settings.unwrap_or_default();
+    settings::let_default_follow(&now, &mut wanted.settings);
+    let mut changed = now.clone();
     let fields = settings::change(&mut changed, &wanted.settings)?;
+    let told = difference(&client, name, &now, changed).await?;
+    if !wanted.preview && !fields.is_empty() {
+        // An update refuses settings that its mask does not name.
+        let mut named = QueueSettings::default();
+        settings::change(&mut named, &wanted.settings)?;
+        client.update_queue(name, named, fields).await?;
+    }
+    let changes = told.iter().map(change::json);
+    Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
+}
+
+/// Lets the cluster check the new settings, and tells what differs in effect.
+async fn difference(
+    client: &Client,
+    name: &str,
+    now: &QueueSettings,
+    changed: QueueSettings,
+) -> Result<Option<TopologyChange>, Refused> {
+    let deliveries = settings::deliveries_change(now, &changed);
     let declared = DeclaredQueue {
-        name: wanted.of.queue.clone(),
+        name: name.to_owned(),
         settings: Some(changed),
         ..DeclaredQueue::default()
     };
@@ -80,18 +121,19 @@ async fn change_settings(State(shared): State<Arc<Shared>>, Json(wanted): Json<C
             queues: vec![declared],
             ..Topology::default()
         }),
-        validate_only: true,
         ..ApplyTopologyRequest::default()
     };
-    let changes = client.apply_topology(request).await?;
-    if !wanted.preview && !fields.is_empty() {
-        // An update refuses settings that its mask does not name.
-        let mut named = QueueSettings::default();
-        settings::change(&mut named, &wanted.settings)?;
-        client.update_queue(&wanted.of.queue, named, fields).await?;
-    }
-    let changes = changes.iter().map(change::json);
-    Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
+    let planned = plan::of(client, &request).await?.into_iter();
+    // A plan says `default` for the deliveries, whatever number that is.
+    let others = planned.flat_map(|change| change.settings);
+    let others = others.filter(|setting| setting.name != settings::MAX_DELIVERIES);
+    let all: Vec<_> = others.chain(deliveries).collect();
+    Ok((!all.is_empty()).then(|| TopologyChange {
+        kind: ChangeKind::Update.into(),
+        subject: Some(Subject::Queue(name.to_owned())),
+        settings: all,
+        ..TopologyChange::default()
+    }))
 }
 
 async fn pause(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
@@ -104,17 +146,37 @@ async fn resume(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) ->
     done()
 }
 
-async fn purge(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
-    let purged = shared
-        .of(&of.namespace)
-        .purge_queue(&of.queue, false)
-        .await?;
-    Ok(Json(json!({ "purged": purged.purged })))
+#[derive(Deserialize)]
+struct Purge {
+    #[serde(flatten)]
+    of: QueueName,
+    #[serde(default)]
+    include_delayed: bool,
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
-    let deleted = shared.of(&of.namespace).delete_queue(&of.queue).await?;
-    Ok(Json(
-        json!({ "deleted_messages": deleted.deleted_messages }),
-    ))
+async fn purge(State(shared): State<Arc<Shared>>, Json(purge): Json<Purge>) -> Answer {
+    let client = shared.of(&purge.of.namespace);
+    let purged = client.purge_queue(purge.of.queue, purge.include_delayed);
+    Ok(Json(json!({ "purged": purged.await?.purged })))
+}
+
+#[derive(Deserialize)]
+struct Delete {
+    #[serde(flatten)]
+    of: QueueName,
+    /// The page has said that the queue is empty. Nobody agreed to lose what has arrived since.
+    #[serde(default)]
+    only_if_empty: bool,
+}
+
+async fn delete(State(shared): State<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+    let client = shared.of(&delete.of.namespace);
+    let deleted = match delete.only_if_empty {
+        true => client.delete_empty_queue(delete.of.queue).await?,
+        false => client.delete_queue(delete.of.queue).await?,
+    };
+    Ok(Json(json!({
+        "deleted_messages": deleted.deleted_messages,
+        "deleted_bindings": deleted.deleted_bindings,
+    })))
 }

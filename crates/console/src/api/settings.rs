@@ -3,11 +3,53 @@
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use ticketrail_client::proto::SettingChange;
 use ticketrail_client::{
     DeadLetterTarget, OverflowPolicy, QueueSettings, RejectPolicy, RetryBackoff,
 };
 
 use super::Refused;
+
+/// The name of the setting whose default depends on another one.
+pub(super) const MAX_DELIVERIES: &str = "max_deliveries";
+/// Its default with a dead-letter target. Without one it is 0, which means no limit.
+const DELIVERIES_WITH_TARGET: u32 = 10;
+
+/// Lets a default number of deliveries follow a new dead-letter target. The cluster fills defaults in, and does not tell whether somebody
+/// chose the same number. So the change names the default, and does in both cases what its preview says.
+pub(super) fn let_default_follow(now: &QueueSettings, wanted: &mut Map<String, Value>) {
+    if wanted.contains_key("dead_letter") && deliveries(now) == default_deliveries(now) {
+        wanted.entry(MAX_DELIVERIES).or_insert(Value::Null);
+    }
+}
+
+/// How the number of deliveries in force changes, if it does.
+pub(super) fn deliveries_change(
+    before: &QueueSettings,
+    after: &QueueSettings,
+) -> Option<SettingChange> {
+    let words = |settings| match deliveries(settings) {
+        0 => "never given up".to_owned(),
+        number => number.to_string(),
+    };
+    (deliveries(before) != deliveries(after)).then(|| SettingChange {
+        name: MAX_DELIVERIES.to_owned(),
+        before: words(before),
+        after: words(after),
+    })
+}
+
+fn deliveries(settings: &QueueSettings) -> u32 {
+    let chosen = settings.max_deliveries;
+    chosen.unwrap_or_else(|| default_deliveries(settings))
+}
+
+fn default_deliveries(settings: &QueueSettings) -> u32 {
+    match settings.dead_letter {
+        Some(_) => DELIVERIES_WITH_TARGET,
+        None => 0,
+    }
+}
 
 /// Changes what is named; null is the default. Tells which fields of the settings these are.
 ///
@@ -172,9 +214,6 @@ mod forgotten {
     use super::*;
     use crate::json::queue::settings_json;
 
-    /// Settings that the form does not offer.
-    const NOT_IN_THE_FORM: &[&str] = &["retry_backoff"];
-
     /// The keys and values in which the JSON of this setting differs from that of the defaults.
     fn written(setting: &Setting) -> Map<String, Value> {
         let default = settings_json(&QueueSettings::default());
@@ -205,8 +244,7 @@ mod forgotten {
         let page = include_str!("../../pages/settings.js");
         each_setting(advice, |setting| {
             let is_in_form = |key: &String| page.contains(&format!("{{ name: \"{key}\""));
-            NOT_IN_THE_FORM.contains(&setting.name.as_str())
-                || written(setting).keys().any(is_in_form)
+            written(setting).keys().any(is_in_form)
         });
     }
 }

@@ -5,7 +5,10 @@ use ticketrail_client::HeaderValue;
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{Binding, HeaderMatch, HeadersMatch};
 
-use super::message::header_json;
+use super::message::{header_json, header_text};
+
+/// Stands for the type of a header of which a binding takes any value.
+pub(crate) const ANY_VALUE: &str = "any";
 
 /// A binding: what it takes, and where that goes.
 pub fn json(binding: &Binding) -> Value {
@@ -37,6 +40,31 @@ pub fn with_labels(binding: &Binding) -> Value {
     let mut object = json(binding);
     object["labels"] = json!(binding.labels);
     object
+}
+
+/// A binding for a page: with its labels, and each header's value also as `text` with its `type`. A browser rounds large numbers, and
+/// must be able to name the very binding again.
+pub(crate) fn exact(binding: &Binding) -> Value {
+    let mut object = with_labels(binding);
+    for (place, header) in binding.headers.iter().enumerate() {
+        let value = value(header);
+        let told = &mut object["headers"][place];
+        told["type"] = value.as_ref().map_or(ANY_VALUE, type_word).into();
+        told["text"] = value.as_ref().map(header_text).unwrap_or_default().into();
+    }
+    object
+}
+
+/// The type of a header's value, as pages name it.
+pub(crate) fn type_word(value: &HeaderValue) -> &'static str {
+    match value {
+        HeaderValue::Text(_) => "text",
+        HeaderValue::Integer(_) => "integer",
+        HeaderValue::Real(_) => "real",
+        HeaderValue::Boolean(_) => "boolean",
+        HeaderValue::Bytes(_) => "bytes",
+        HeaderValue::Time(_) => "time",
+    }
 }
 
 /// The value that a header must have; none where any will do.

@@ -31,3 +31,12 @@ pub fn json(change: &TopologyChange) -> Value {
         "messages": change.messages,
     })
 }
+
+/// The same for a page, with a [`binding::exact`] binding.
+pub(crate) fn exact(change: &TopologyChange) -> Value {
+    let mut object = json(change);
+    if let Some(Subject::Binding(binding)) = &change.subject {
+        object["binding"] = binding::exact(binding);
+    }
+    object
+}

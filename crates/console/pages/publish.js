@@ -1,0 +1,110 @@
+// The form that publishes a message. It says where the message would go, and then where it went.
+
+import { action, field, fill, form, h, named, path } from "./dom.js";
+import { clock, many } from "./format.js";
+import { folded, given, headersEditor, listed, numberIn } from "./forms.js";
+import { foreseenWay } from "./route.js";
+import { post } from "./server.js";
+
+/** @typedef {{namespace: string, queue?: string, exchange?: string}} Address */
+
+/** So many copies are linked; the message's own page has all. */
+const COPIES_MAX = 30;
+/** After these the message may be stored or not. */
+const UNSURE = ["NO_CONSOLE", "OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED"];
+
+/** @param {Address} of a queue or an exchange @returns {HTMLElement} */
+export function publishForm(of) {
+  return folded("Publish a message", () => whole(of));
+}
+
+/** @param {Address} of */
+function whole(of) {
+  const key = h("input", { placeholder: "orders.paid", spellcheck: "false" });
+  const headers = headersEditor();
+  const content = contentFields();
+  const addressed = () => ({ exchange: of.exchange ?? "", routing_key: of.queue ?? key.value, headers: headers.read() });
+  const routing = h("div", { class: "form" }, of.exchange && field("Key", key), headers.element);
+  const way = foreseenWay(of.namespace, routing, key, addressed);
+  const went = h("div", { class: "went", role: "status" });
+  /** The last message that was sent, under which id, and the answer to it. @type {{text: string, id: string, stored: any} | null} */
+  let last = null;
+
+  async function send() {
+    const message = { namespace: of.namespace, ...addressed(), ...content.read() };
+    const text = JSON.stringify(message);
+    if (last?.text !== text) last = { text, id: requestId(), stored: null };
+    const attempt = last;
+    const isRepeated = attempt.stored !== null;
+    fill(went);
+    attempt.stored ??= await post("publish", { ...message, request_id: attempt.id }).catch((error) => {
+      if (UNSURE.includes(error.reason)) error.message += " It may be stored. Press Publish again within five minutes, and it is stored once.";
+      throw error;
+    });
+    const another = () => {
+      last = null;
+      button.querySelector("button")?.click();
+    };
+    fill(went, whereItWent(of.namespace, attempt.stored, isRepeated), timing(message),
+      h("p", {}, h("button", { type: "button", onclick: another }, "Send another one like it")));
+  }
+
+  const button = action("Publish", send, { class: "primary" });
+  way.again();
+  return form(null, content.body, routing, content.properties, way.element, button, went);
+}
+
+/** The body and the properties of a message. */
+function contentFields() {
+  const body = h("textarea", { rows: 3, placeholder: '{"order": 17}', spellcheck: "false" });
+  const encoding = h("select", {}, h("option", { value: "text" }, "text"), h("option", { value: "base64" }, "bytes, written in base64"));
+  const type = h("input", { placeholder: "application/json", spellcheck: "false" });
+  const priority = h("input", { type: "number", min: 0, max: 31, placeholder: "4" });
+  const [delay, ttl] = [h("input", { type: "number", min: 0, step: "any" }), h("input", { type: "number", min: 0, step: "any", placeholder: "for ever" })];
+  const at = h("input", { type: "datetime-local", step: 1 });
+  const [delayField, atField] = [field("Delay, in seconds", delay), field("Ready at", at, "in the time zone of this browser")];
+  const follow = () => {
+    [delayField.hidden, atField.hidden] = [when.value !== "delay", when.value !== "time"];
+  };
+  const when = h("select", { oninput: follow }, [["now", "at once"], ["delay", "after a delay"], ["time", "at a time"]].map(([value, words]) => h("option", { value }, words)));
+  follow();
+
+  function read() {
+    const time = when.value === "time" ? given(at) : null;
+    const seconds = when.value === "delay" ? numberIn(delay) : null;
+    if (when.value !== "now" && time === null && seconds === null) throw new Error("say when it is ready, or choose “at once”");
+    return {
+      body: { [encoding.value]: encoding.value === "text" ? body.value : body.value.replace(/\s/g, "") },
+      content_type: type.value, priority: numberIn(priority), ttl_seconds: numberIn(ttl),
+      delay_seconds: seconds, deliver_at: time && new Date(time).toISOString(),
+    };
+  }
+
+  return {
+    body: h("div", { class: "form" }, field("Body", body)),
+    properties: h("div", { class: "form compact" }, field("The body is", encoding), field("Content type", type), field("Priority, 0 to 31", priority),
+      field("Time to live, in seconds", ttl), field("It is ready", when), delayField, atField),
+    read,
+  };
+}
+
+/** `crypto.randomUUID` exists only on loopback and HTTPS addresses. */
+function requestId() {
+  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** @param {string} namespace @param {any} stored @param {boolean} isRepeated */
+function whereItWent(namespace, stored, isRepeated) {
+  const id = stored.message_id;
+  const copy = (/** @type {string} */ queue) => h("a", { href: path("queues", namespace, queue, "messages", id) }, named(queue));
+  const queues = stored.route ? [stored.queues > 1 && `${many(stored.queues, "queue")}: `, listed(stored.route.queues, copy, stored.queues, COPIES_MAX)]
+    : many(stored.queues, "queue");
+  return h("p", {}, h("a", { href: path("messages", namespace, id) }, `Message ${id}`), " is stored on a majority of the nodes. It went to ", queues, ".",
+    (isRepeated || stored.duplicate) && h("b", {}, " It was stored before, and not again."));
+}
+
+/** @param {{delay_seconds: number | null, deliver_at: string | null}} message */
+function timing(message) {
+  if (message.deliver_at) return h("p", {}, `No consumer gets it before ${clock(message.deliver_at)}.`);
+  return message.delay_seconds ? h("p", {}, `It is ready ${message.delay_seconds} s after it was stored.`) : null;
+}

@@ -1,0 +1,111 @@
+//! Bindings: listing, adding and removing them.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use serde::Deserialize;
+use serde_json::json;
+use ticketrail_client::{Binding, BindingFilter, proto};
+
+use super::headers::Typed;
+use super::{Answer, Refused, done};
+use crate::Shared;
+use crate::json::binding;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/bindings", get(list))
+        .route("/api/binding/create", post(create))
+        .route("/api/binding/delete", post(delete))
+}
+
+/// A binding as [`binding::exact`] writes it.
+#[derive(Deserialize)]
+pub(super) struct Written {
+    exchange: String,
+    queue: Option<String>,
+    to_exchange: Option<String>,
+    #[serde(default)]
+    routing_key: String,
+    #[serde(default)]
+    headers: Vec<Typed>,
+    #[serde(default)]
+    r#match: Match,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Match {
+    #[default]
+    All,
+    Any,
+}
+
+impl Written {
+    pub(super) fn binding(self) -> Result<proto::Binding, Refused> {
+        let mut binding = match (self.queue, self.to_exchange) {
+            (Some(queue), None) => Binding::to_queue(self.exchange, queue),
+            (None, Some(other)) => Binding::to_exchange(self.exchange, other),
+            _ => {
+                let text = "a binding leads to one place: name either `queue` or `to_exchange`";
+                return Err(Refused::field("queue", text));
+            }
+        };
+        for header in &self.headers {
+            binding = match header.wanted()? {
+                Some(value) => binding.header(&header.key, value),
+                None => binding.header_exists(&header.key),
+            };
+        }
+        let binding = binding.key(self.routing_key);
+        Ok(match self.r#match {
+            Match::All => binding.into(),
+            Match::Any => binding.any_header().into(),
+        })
+    }
+}
+
+/// The bindings to a queue, those of an exchange, or else all of a namespace.
+#[derive(Debug, Deserialize)]
+struct Which {
+    namespace: String,
+    queue: Option<String>,
+    exchange: Option<String>,
+    #[serde(default)]
+    page_token: String,
+}
+
+async fn list(State(shared): State<Arc<Shared>>, Query(which): Query<Which>) -> Answer {
+    let key = format!("bindings {which:?}");
+    let client = shared.of(&which.namespace);
+    let filter = which.queue.map(BindingFilter::Queue);
+    let filter = filter.or(which.exchange.map(BindingFilter::Exchange));
+    let look = async {
+        let page = client.list_bindings_page(filter, which.page_token).await?;
+        Ok(Json(json!({
+            "bindings": page.bindings.iter().map(binding::exact).collect::<Vec<_>>(),
+            "next_page_token": page.next_page_token,
+        })))
+    };
+    shared.cached(key, look).await
+}
+
+#[derive(Deserialize)]
+struct One {
+    namespace: String,
+    binding: Written,
+}
+
+async fn create(State(shared): State<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+    let client = shared.of(&one.namespace);
+    let created = client.create_binding(one.binding.binding()?).await?;
+    Ok(Json(json!({ "already_existed": created.already_existed })))
+}
+
+async fn delete(State(shared): State<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+    let client = shared.of(&one.namespace);
+    client.delete_binding(one.binding.binding()?).await?;
+    done()
+}

@@ -1,0 +1,45 @@
+//! The changes that make a namespace match a declaration: listing them, and making all of them. The command line and the pages do both alike.
+
+use ticketrail_client::proto::{ApplyTopologyRequest, TopologyChange};
+use ticketrail_client::{Client, Error};
+
+/// What the request would change. Nothing is changed.
+///
+/// # Errors
+/// As [`Client::apply_topology`].
+pub async fn of(
+    client: &Client,
+    request: &ApplyTopologyRequest,
+) -> Result<Vec<TopologyChange>, Error> {
+    let mut request = request.clone();
+    request.validate_only = true;
+    client.apply_topology(request).await
+}
+
+/// Makes all `left` changes of a plan. What one call has left when its time is over, the next one does.
+///
+/// # Errors
+/// The error that stopped it, and how many changes are left.
+pub async fn carry_out(
+    client: &Client,
+    request: &ApplyTopologyRequest,
+    mut left: usize,
+) -> Result<(), (Error, usize)> {
+    loop {
+        let Err(error) = client.apply_topology(request.clone()).await else {
+            return Ok(());
+        };
+        let before = left;
+        let planned = of(client, request).await.map(|rest| rest.len());
+        if let Ok(0) = planned {
+            return Ok(());
+        }
+        // What stopped it may keep it from being planned, too.
+        let made = error.metadata("made").and_then(|made| made.parse().ok());
+        left = planned.unwrap_or(before.saturating_sub(made.unwrap_or(0)));
+        let may_go_on = error.is_outcome_unknown() || error.is_retryable();
+        if !may_go_on || left >= before {
+            return Err((error, left));
+        }
+    }
+}
