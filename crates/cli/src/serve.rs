@@ -17,6 +17,7 @@ use crate::args::Serve;
 use crate::environment;
 use crate::failure::{Failure, Result};
 use crate::logging;
+use crate::verbs::topology::Format;
 
 /// Ends the process itself: the last words of other verbs wait for a standard error that blocks.
 pub(crate) async fn run(args: Serve) -> Result {
@@ -90,7 +91,9 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
         nodes: None,
     };
     let console = Console::bind(client, options).await.map_err(wrong)?;
-    tracing::info!(address = console.address(), "the console is there");
+    let (address, hint) = (console.address(), console.hint());
+    tracing::info!(address, hint, "the console is there");
+    let console = console.with_topology_file(&Format);
     Ok(Some(console.admitting_while(has_files_to_spare)))
 }
 

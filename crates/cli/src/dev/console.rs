@@ -6,6 +6,7 @@ use tokio::sync::mpsc;
 
 use super::plan::Plan;
 use super::say;
+use crate::verbs::topology::Format;
 
 /// Starts it, and tells where it is; or why there is none, which stops nobody from using the nodes.
 pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> String {
@@ -20,6 +21,7 @@ pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> Strin
     };
     match Console::bind(client, options).await {
         Ok(console) => {
+            let console = console.with_topology_file(&Format);
             let address = console.address();
             tokio::spawn(async move {
                 if let Err(error) = console.serve(std::future::pending()).await {

@@ -1,5 +1,6 @@
 //! `ticketrail topology ...`: queues, exchanges and bindings as a file declares them.
 
+mod file;
 #[cfg(test)]
 mod forgotten;
 mod header;
@@ -18,6 +19,7 @@ use serde_json::json;
 use ticketrail_client::Error;
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ApplyTopologyRequest, ChangeKind, TopologyChange};
+use ticketrail_console::plan;
 
 use super::queue::look_at_declared;
 use super::suggest::quoted;
@@ -27,6 +29,7 @@ use crate::failure::{Failure, Result};
 use crate::records::read_text;
 use crate::show::{self, change};
 use crate::units::show_count;
+pub(crate) use file::Format;
 use read::Declared;
 use write::Document;
 
@@ -72,7 +75,9 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         ..Default::default()
     };
     let explained = |error| explained(error, declared, &args.file);
-    let planned = plan(context, &request).await.map_err(explained)?;
+    let planned = plan::of(&context.client, &request)
+        .await
+        .map_err(explained)?;
     if !context.show.is_json() {
         for change in &planned {
             context.show.line(&change::line(change))?;
@@ -95,14 +100,18 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
         // People take their time, and others work meanwhile: what these made was not agreed to.
-        if plan(context, &request).await.map_err(explained)? != planned {
+        if plan::of(&context.client, &request)
+            .await
+            .map_err(explained)?
+            != planned
+        {
             return Err(Failure::Refused(
                 "somebody else changed the namespace meanwhile, and nothing was done: run the same command again"
                     .to_owned(),
             ));
         }
     }
-    if let Err((error, left)) = carry_out(context, &request, planned.len()).await {
+    if let Err((error, left)) = plan::carry_out(&context.client, &request, planned.len()).await {
         let done = planned.len().saturating_sub(left);
         let failure = explained(error);
         return Err(match done {
@@ -142,41 +151,6 @@ fn told(context: &Context, changes: &[TopologyChange], is_done: bool) -> Result 
     Ok(context.show.done(&sentence, &object)?)
 }
 
-async fn plan(
-    context: &Context,
-    request: &ApplyTopologyRequest,
-) -> Result<Vec<TopologyChange>, Error> {
-    let mut request = request.clone();
-    request.validate_only = true;
-    context.client.apply_topology(request).await
-}
-
-/// Makes all changes, however many: what a call has left when its time is over, the next one does. An error comes with how many
-/// are left.
-async fn carry_out(
-    context: &Context,
-    request: &ApplyTopologyRequest,
-    mut left: usize,
-) -> Result<(), (Error, usize)> {
-    loop {
-        let Err(error) = context.client.apply_topology(request.clone()).await else {
-            return Ok(());
-        };
-        let before = left;
-        let planned = plan(context, request).await.map(|rest| rest.len());
-        if let Ok(0) = planned {
-            return Ok(());
-        }
-        // What stopped it may keep it from being planned, too.
-        let made = error.metadata("made").and_then(|made| made.parse().ok());
-        left = planned.unwrap_or(before.saturating_sub(made.unwrap_or(0)));
-        let may_go_on = error.is_outcome_unknown() || error.is_retryable();
-        if !may_go_on || left >= before {
-            return Err((error, left));
-        }
-    }
-}
-
 fn declared(path: &Path) -> Result<Declared> {
     let wrong = |cause: &dyn std::fmt::Display| Failure::local(source(path), cause);
     let text = match path == Path::new("-") {
@@ -197,9 +171,7 @@ fn source(path: &Path) -> String {
 
 /// A refusal with the lines that it is about, and what to do.
 fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
-    // Once something is made, it matters how much.
-    let is_mistake = error.reason() == "INVALID_FIELD" && error.metadata("made").is_none();
-    if is_mistake && let Some(mistakes) = declared.mistakes(error.violations()) {
+    if let Some(mistakes) = mistakes(&error, declared) {
         return Failure::Refused(format!("{}: {mistakes}", source(path)));
     }
     let line = error.field().and_then(|field| declared.line(field));
@@ -217,4 +189,11 @@ fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
         ));
     }
     failure
+}
+
+/// The mistakes for which the cluster refuses a whole file, with their lines.
+fn mistakes(error: &Error, declared: &Declared) -> Option<String> {
+    // Once something is made, it matters how much.
+    let is_mistake = error.reason() == "INVALID_FIELD" && error.metadata("made").is_none();
+    declared.mistakes(error.violations()).filter(|_| is_mistake)
 }

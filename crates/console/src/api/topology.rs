@@ -1,0 +1,198 @@
+//! The topology of a namespace as a whole: for the map, as a file, and from a file.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use ticketrail_client::proto::binding::Destination;
+use ticketrail_client::proto::{ApplyTopologyRequest, Binding};
+use ticketrail_client::{Client, Error};
+
+use super::{Answer, DRAWN_MAX, NamespaceName, Refused};
+use crate::json::{binding, change, exchange};
+use crate::{Declaration, Shared, TopologyFile, plan};
+
+/// So many pages of bindings are searched for those between exchanges.
+const BINDING_PAGES_MAX: usize = 4;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/topology", get(show))
+        .route("/api/topology/namespaces", get(namespaces))
+        .route("/api/topology/export", get(export))
+        .route("/api/topology/import", post(import))
+}
+
+async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
+    let client = shared.of(&of.namespace);
+    let key = format!("topology {of:?}");
+    shared.cached(key, look(&client)).await
+}
+
+async fn look(client: &Client) -> Answer {
+    let mut exchanges = client.list_exchanges().await?;
+    if exchanges.len() > DRAWN_MAX {
+        // Those that have lost messages are not left out.
+        exchanges.sort_by_key(|one| one.unroutable == 0);
+    }
+    let (mut bindings, mut page_token) = (Vec::new(), String::new());
+    for _ in 0..BINDING_PAGES_MAX {
+        let page = client.list_bindings_page(None, page_token).await?;
+        bindings.extend(page.bindings);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            break;
+        }
+    }
+    // A map that lacks a way between exchanges misleads more than one that lacks some queues.
+    bindings.sort_by_key(|one: &Binding| matches!(one.destination, Some(Destination::Queue(_))));
+    Ok(Json(json!({
+        "exchanges": exchanges.iter().take(DRAWN_MAX).map(exchange::json).collect::<Vec<_>>(),
+        "bindings": bindings.iter().take(DRAWN_MAX).map(binding::exact).collect::<Vec<_>>(),
+        "exchange_count": exchanges.len(),
+        "binding_count": exchanges.iter().map(|one| one.bindings).sum::<u64>(),
+        "more": exchanges.len().max(bindings.len()) > DRAWN_MAX || !page_token.is_empty(),
+    })))
+}
+
+/// The names of all namespaces, and the one to show with its labels.
+async fn namespaces(State(shared): State<Arc<Shared>>, Query(shown): Query<Shown>) -> Answer {
+    let name = shown.namespace.as_deref();
+    let name = name.unwrap_or(shared.client.namespace());
+    let found = shared.client.get_namespace(name).await?;
+    let all = shared.client.list_namespaces().await?;
+    Ok(Json(json!({
+        "namespace": found.name,
+        "labels": found.labels,
+        "namespaces": all.iter().map(|one| &one.name).collect::<Vec<_>>(),
+    })))
+}
+
+#[derive(Deserialize)]
+struct Shown {
+    /// Absent: the one that the console begins with.
+    namespace: Option<String>,
+}
+
+async fn export(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
+    let format = file_format(&shared)?;
+    let topology = shared.of(&of.namespace).export_topology().await?;
+    Ok(Json(json!({
+        "queues": topology.queues.len(),
+        "exchanges": topology.exchanges.len(),
+        "bindings": topology.bindings.len(),
+        "text": aside(move || format.write(topology)).await?,
+    })))
+}
+
+#[derive(Deserialize)]
+struct Import {
+    namespace: String,
+    /// The bytes of the file, as base64.
+    file: String,
+    /// Delete what the file does not declare.
+    #[serde(default)]
+    delete_others: bool,
+    /// The `plan` of an earlier answer. Without it nothing is changed.
+    agreed: Option<String>,
+}
+
+async fn import(State(shared): State<Arc<Shared>>, Json(import): Json<Import>) -> Answer {
+    let declared = read(file_format(&shared)?, &import.file).await?;
+    let topology = declared.topology().clone();
+    let objects = topology.queues.len() + topology.exchanges.len() + topology.bindings.len();
+    if import.delete_others && objects == 0 {
+        let text = "the file declares nothing, so all that the namespace has would be deleted: choose another file";
+        return Err(Refused::field("file", text));
+    }
+    let request = ApplyTopologyRequest {
+        topology: Some(topology),
+        delete_others: import.delete_others,
+        ..ApplyTopologyRequest::default()
+    };
+    let client = shared.of(&import.namespace);
+    let planned = plan::of(&client, &request).await;
+    let planned = planned.map_err(|error| refusal(error, &*declared))?;
+    let changes: Value = planned.iter().map(change::exact).collect();
+    let fingerprint = fingerprint(&changes);
+    if let Some(agreed) = &import.agreed {
+        // People take their time, and others work meanwhile.
+        if *agreed != fingerprint {
+            let text = "the namespace has changed since this plan was shown, and nothing was done: look at the new plan";
+            return Err(Refused::new(StatusCode::CONFLICT, "PLAN_CHANGED", text));
+        }
+        if let Err((error, left)) = plan::carry_out(&client, &request, planned.len()).await {
+            return Err(stopped(refusal(error, &*declared), planned.len(), left));
+        }
+    }
+    Ok(Json(json!({
+        "changes": changes,
+        "plan": fingerprint,
+        "applied": import.agreed.is_some(),
+    })))
+}
+
+fn file_format(shared: &Shared) -> Result<&'static dyn TopologyFile, Refused> {
+    let text = "this console reads and writes no topology files: use `ticketrail topology`";
+    let missing = || Refused::new(StatusCode::NOT_IMPLEMENTED, "NO_FILE_FORMAT", text);
+    shared.topology_file.ok_or_else(missing)
+}
+
+async fn read(
+    format: &'static dyn TopologyFile,
+    base64: &str,
+) -> Result<Box<dyn Declaration>, Refused> {
+    let bytes = STANDARD.decode(base64);
+    let bytes = bytes.map_err(|_| Refused::field("file", "`file` must be base64"))?;
+    let declared = aside(move || format.read(bytes)).await?;
+    declared.map_err(|mistakes| Refused::field("file", &mistakes))
+}
+
+/// Does long work on a thread of its own: a console may share the others with a node.
+async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refused> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| {
+        let text = format!("the console failed at this file: {error}");
+        Refused::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", &text)
+    })
+}
+
+/// The cluster's refusal, with the lines that it is about.
+fn refusal(error: Error, declared: &dyn Declaration) -> Refused {
+    let with_lines = declared.refusal(&error);
+    let mut refused = Refused::from(error);
+    if let Some(text) = with_lines {
+        refused.told["message"] = text.into();
+        refused.told["field"] = "file".into();
+        // They say the same in the names of the API.
+        refused.told["violations"] = json!([]);
+    }
+    refused
+}
+
+/// Adds how far an import came.
+fn stopped(mut refused: Refused, planned: usize, left: usize) -> Refused {
+    let made = planned.saturating_sub(left);
+    if made > 0 {
+        let why = refused.told["message"].as_str().unwrap_or_default();
+        let text = format!(
+            "{why}\n{made} of {planned} changes are made: import the file again for the rest"
+        );
+        refused.told["message"] = text.into();
+    }
+    refused
+}
+
+/// Tells one plan from another. It is text, since a browser rounds large numbers.
+fn fingerprint(changes: &Value) -> String {
+    let mut hasher = DefaultHasher::new();
+    changes.to_string().hash(&mut hasher);
+    format!("{:016x}", hasher.finish())
+}
