@@ -1,12 +1,23 @@
 //! Queues, their messages and settings, and the exchanges that lead to them.
 
+mod exchanges;
+mod file;
+mod publishing;
+
+use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, Message, QueueSettings, Wanted};
+use ticketrail_client::{
+    Binding, Client, ExchangeSettings, ExchangeType, Message, QueueSettings, Target, Wanted,
+};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Command;
 
+use super::http::Served;
 use super::letters::parking;
 use super::{Shop, each, has};
+use crate::dev::{Dev, base_port};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -17,6 +28,141 @@ pub(super) async fn all(shop: &Shop) {
     a_button_is_for_one_queue(shop).await;
     a_setting_changes_alone_and_not_in_a_preview(shop).await;
     exchanges_and_queues_show_their_own_bindings(shop).await;
+    // This console was given no format.
+    let export = shop
+        .console
+        .get("topology/export", &json!({ "namespace": "shop" }));
+    assert_eq!(export.json(501)["reason"], "NO_FILE_FORMAT");
+}
+
+/// On the console of `ticketrail console`, because the format of topology files is the program's.
+#[tokio::test(flavor = "multi_thread")]
+async fn forms_publish_and_change_the_topology() {
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::with_nodes(folder.path(), base_port(), 1);
+    let twins = Client::connect([&dev.endpoints]).await.unwrap();
+    twins.create_namespace("shop").await.unwrap();
+    let shop = Shop {
+        console: console_of_the_program(&dev).await,
+        client: twins.with_namespace("shop"),
+        twins,
+    };
+    publishing::all(&shop).await;
+    exchanges::all(&shop).await;
+    a_preview_tells_the_deliveries_in_force(&shop).await;
+    a_queue_is_created_purged_and_deleted_as_asked(&shop).await;
+    file::all(&shop, &dev).await;
+    let untouched = shop.twins.export_topology().await.unwrap();
+    assert_eq!(untouched, Default::default());
+    shop.console.stop().await;
+}
+
+async fn console_of_the_program(dev: &Dev) -> Served {
+    let command = dev.command(&["console", "--output", "json", "--listen", "127.0.0.1:0"]);
+    let mut command = Command::from(command);
+    let command = command.stdout(Stdio::piped()).kill_on_drop(true);
+    let mut process = command.spawn().unwrap();
+    let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+    let told: Value = serde_json::from_str(&lines.next_line().await.unwrap().unwrap()).unwrap();
+    Served::of(process, told["address"].as_str().unwrap())
+}
+
+/// The default of `max_deliveries` follows the dead-letter target, and the cluster does not tell a default from the same number.
+async fn a_preview_tells_the_deliveries_in_force(shop: &Shop) {
+    let late = || json!({ "exchange": "", "routing_key": "late" });
+    let never = "never given up";
+    for (chosen, had_target, wanted, told, in_force) in [
+        (
+            None,
+            false,
+            json!({ "dead_letter": late() }),
+            Some((never, "10")),
+            10,
+        ),
+        (
+            Some(0),
+            false,
+            json!({ "dead_letter": late() }),
+            Some((never, "10")),
+            10,
+        ),
+        (
+            None,
+            false,
+            json!({ "dead_letter": late(), "max_deliveries": 0 }),
+            None,
+            0,
+        ),
+        (Some(3), false, json!({ "dead_letter": late() }), None, 3),
+        (
+            None,
+            true,
+            json!({ "dead_letter": null }),
+            Some(("10", never)),
+            0,
+        ),
+        (
+            Some(3),
+            true,
+            json!({ "max_deliveries": null }),
+            Some(("3", "10")),
+            10,
+        ),
+        (
+            Some(10),
+            false,
+            json!({ "max_deliveries": null }),
+            Some(("10", never)),
+            0,
+        ),
+    ] {
+        let settings = QueueSettings {
+            max_deliveries: chosen,
+            dead_letter: had_target.then(|| Target::queue("late").into()),
+            ..QueueSettings::default()
+        };
+        shop.client.create_queue("tries", settings).await.unwrap();
+        let change = |preview: bool| {
+            let change = json!({ "queue": "tries", "settings": wanted, "preview": preview });
+            shop.post("queue/settings", change)["changes"][0]["settings"].take()
+        };
+        let preview = change(true);
+        let mut lines = preview.as_array().unwrap().iter();
+        let line = lines.find(|line| line["name"] == "max_deliveries");
+        let expected = told.map(
+            |(before, after)| json!({ "name": "max_deliveries", "before": before, "after": after }),
+        );
+        assert_eq!(line, expected.as_ref(), "{chosen:?}, {wanted}");
+        change(false);
+        let now = shop.client.get_queue("tries").await.unwrap().settings;
+        assert_eq!(now.unwrap().max_deliveries, Some(in_force), "{wanted}");
+        shop.client.delete_queue("tries").await.unwrap();
+    }
+}
+
+async fn a_queue_is_created_purged_and_deleted_as_asked(shop: &Shop) {
+    let new = |settings: Value| json!({ "queue": "mails", "settings": settings });
+    let wrong = shop.answered(400, "queue/create", new(json!({ "overflow": "burst" })));
+    assert_eq!(wrong["field"], "overflow");
+    for existed in [false, true] {
+        let created = shop.post("queue/create", new(json!({ "max_messages": 7 })));
+        assert_eq!(created["already_existed"], existed);
+    }
+    let created = shop.client.get_queue("mails").await.unwrap();
+    assert_eq!(created.settings.unwrap().max_messages, Some(7));
+
+    let both = || [Message::new("now"), Message::new("later").delay(HOUR)];
+    shop.publish("mails", both()).await;
+    let all = json!({ "queue": "mails", "include_delayed": true });
+    assert_eq!(shop.post("queue/purge", all)["purged"], 2);
+    shop.publish("mails", both()).await;
+    let delete = |if_empty: bool| json!({ "queue": "mails", "only_if_empty": if_empty });
+    let kept = shop.answered(409, "queue/delete", delete(true));
+    assert_eq!(kept["reason"], "QUEUE_NOT_EMPTY");
+    let binding = Binding::to_queue("events", "mails").key("mail");
+    shop.client.create_binding(binding).await.unwrap();
+    let gone = json!({ "deleted_messages": 2, "deleted_bindings": 1 });
+    assert_eq!(shop.post("queue/delete", delete(false)), gone);
 }
 
 async fn messages_are_listed_by_pages_states_and_text(shop: &Shop) {
