@@ -41,7 +41,7 @@ def consume(consumer, open_frame):
 
 def main(queue_name):
     consumer = consuming_grpc.ConsumerServiceStub(connect())
-    open_frame = consuming.ConsumeOpen(queue=queue_name, prefetch=50)
+    open_frame = consuming.ConsumeOpen(queue=queue_name, prefetch=50, consumer_name="example consumer")
     while True:
         try:
             consume(consumer, open_frame)

@@ -37,7 +37,10 @@ publishing_grpc.PublisherServiceStub(channel).Publish(publishing.PublishRequest(
 # A worker that understands none of them.
 consumer = consuming_grpc.ConsumerServiceStub(channel)
 taken = consumer.Receive(consuming.ReceiveRequest(queue="drinks", max_messages=3), timeout=30).deliveries
-hopeless = [consuming.SettleItem(receipt=d.receipt, kind=consuming.SETTLE_KIND_REJECT) for d in taken]
+hopeless = [
+    consuming.SettleItem(receipt=d.receipt, kind=consuming.SETTLE_KIND_REJECT, failure_reason="not on the menu")
+    for d in taken
+]
 if hopeless:  # another worker may have been quicker
     consumer.Settle(consuming.SettleRequest(queue="drinks", items=hopeless), timeout=30)
 

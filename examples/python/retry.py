@@ -31,7 +31,7 @@ item = publishing.PublishItem(routing_key="mail", message=messages.Message(body=
 publishing_grpc.PublisherServiceStub(channel).Publish(publishing.PublishRequest(items=[item]), timeout=30)
 
 consumer = consuming_grpc.ConsumerServiceStub(channel)
-request = consuming.ReceiveRequest(queue="mail", wait=Duration(seconds=5))
+request = consuming.ReceiveRequest(queue="mail", wait=Duration(seconds=5), consumer_name="mailer")
 failed_at = time.monotonic()
 for _ in range(settings.max_deliveries):
     deliveries = consumer.Receive(request, timeout=30).deliveries
@@ -40,7 +40,9 @@ for _ in range(settings.max_deliveries):
     delivery = deliveries[0]
     print(f"try {delivery.delivery_count}, after {time.monotonic() - failed_at:.1f}s", flush=True)
     # With `delay=Duration(...)` the worker says when to try again, where it knows better than the queue.
-    failed = consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_NACK)
+    failed = consuming.SettleItem(
+        receipt=delivery.receipt, kind=consuming.SETTLE_KIND_NACK, failure_reason="no such address"
+    )
     consumer.Settle(consuming.SettleRequest(queue="mail", items=[failed]), timeout=30)
     failed_at = time.monotonic()
 

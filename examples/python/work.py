@@ -26,6 +26,7 @@ def main(queue):
             max_messages=10,
             wait=Duration(seconds=10),
             receive_attempt_id=str(uuid.uuid4()),
+            consumer_name="example receiver",
         )
         deliveries = consumer.Receive(request, timeout=30).deliveries
         if not deliveries:
@@ -35,6 +36,7 @@ def main(queue):
             print("worked on", delivery.message.body.decode(errors="replace"), flush=True)
 
         # NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
+        # With either, `failure_reason` tells operators why.
         items = [
             consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
             for delivery in deliveries

@@ -153,6 +153,23 @@ def handlers(cluster: tr.Cluster) -> None:
     tr.work(queue, forks, cluster=cluster)
     assert ends == [-signal.SIGTERM], ends
 
+    operators_see_the_worker_and_its_error(cluster)
+
+
+def operators_see_the_worker_and_its_error(cluster: tr.Cluster) -> None:
+    queue, seen = created(cluster, "told", max_deliveries=1), []
+    cluster.publish(queue, b"order 4711")
+
+    def fails(_: tr.Delivery) -> None:
+        seen.extend(cluster.consumer.ListConsumers(tr.ListConsumersRequest(queue=queue)).queues[0].consumers)
+        os.kill(os.getpid(), signal.SIGTERM)
+        raise ValueError("no file \udcff" + "é" * 200)
+
+    tr.work(queue, fails, cluster=cluster, name="cook")
+    assert [(one.name, one.program.split()[0]) for one in seen] == [("cook", "copied.py")], seen
+    (found,) = cluster.messages.SearchMessages(tr.SearchMessagesRequest(queue=queue, text="4711")).matches
+    assert found.message.failures.reason == "ValueError: no file ?" + "é" * 117, found
+
 
 def tables(cluster: tr.Cluster) -> None:
     """A table from before `batches.py` had its own key, with rules that refuse at once, at the commit, and all."""

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -23,12 +24,13 @@ func main() {
 	}
 	publisher := ticketrail.NewPublisherServiceClient(connect.Cluster())
 	// With a longest time: one asker whose queue is full must not hold a handler for ever.
-	connect.Work(os.Args[1], 50, connect.Within(30*time.Second, func(ctx context.Context, question *ticketrail.Delivery) ticketrail.SettleKind {
+	connect.Handle(os.Args[1], 50, connect.Within(30*time.Second, func(ctx context.Context, question *ticketrail.Delivery) (ticketrail.SettleKind, error) {
 		var a, b int
 		asked := question.Message.Properties
 		if _, err := fmt.Sscanf(string(question.Message.Body), "%d * %d", &a, &b); err != nil || asked.GetReplyTo() == "" {
-			log.Printf("message %d: a question is such as `6 * 7`, and has a `reply_to`", question.MessageId)
-			return ticketrail.SettleKind_SETTLE_KIND_REJECT
+			why := errors.New("a question is such as `6 * 7`, and has a `reply_to`")
+			log.Printf("message %d: %v", question.MessageId, why)
+			return ticketrail.SettleKind_SETTLE_KIND_REJECT, why
 		}
 		answer := &ticketrail.PublishItem{RoutingKey: asked.GetReplyTo(), Message: &ticketrail.Message{
 			Body:       []byte(fmt.Sprint(a * b)),
@@ -39,8 +41,8 @@ func main() {
 		})
 		if err != nil && status.Code(err) != codes.FailedPrecondition { // who asked is gone, and the queue too
 			log.Printf("message %d will be retried: %v", question.MessageId, err)
-			return ticketrail.SettleKind_SETTLE_KIND_NACK
+			return ticketrail.SettleKind_SETTLE_KIND_NACK, err
 		}
-		return ticketrail.SettleKind_SETTLE_KIND_ACK
+		return ticketrail.SettleKind_SETTLE_KIND_ACK, nil
 	}))
 }

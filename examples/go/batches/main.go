@@ -39,7 +39,7 @@ func main() {
 	consumer := ticketrail.NewConsumerServiceClient(cluster)
 	for interrupted := connect.Interrupted(); interrupted.Err() == nil; {
 		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
-			Queue: queue, MaxMessages: proto.Uint32(500), ReceiveAttemptId: connect.NewID(),
+			Queue: queue, MaxMessages: proto.Uint32(500), ReceiveAttemptId: connect.NewID(), ConsumerName: connect.Name,
 			Wait: durationpb.New(2 * time.Second), MaxBatchWait: durationpb.New(time.Second),
 		})
 		connect.Must(err)

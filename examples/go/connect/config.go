@@ -13,6 +13,7 @@ const serviceConfig = `{
         { "service": "ticketrail.v1.TopologyService" },
         { "service": "ticketrail.v1.QueueAdminService" },
         { "service": "ticketrail.v1.DeadLetterService" },
+        { "service": "ticketrail.v1.MessageService" },
         { "service": "ticketrail.v1.ClusterService" }
       ],
       "retryPolicy": {

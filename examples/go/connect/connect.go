@@ -10,6 +10,8 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -30,6 +32,15 @@ import (
 // Lease is how long a message stays with us without another word.
 var Lease = durationpb.New(30 * time.Second)
 
+// The file name of this program, as one word. `ticketrail queue show` lists consumers by it.
+var program = regexp.MustCompile(`[^A-Za-z0-9.+-]`).ReplaceAllString(fmt.Sprintf("%.50s", filepath.Base(os.Args[0])), "_")
+
+// Name is the name by which operators see this consumer. A program may set another one before it consumes.
+var Name = fmt.Sprintf("%s (%d)", program, os.Getpid())
+
+// The cluster keeps no more of the reason of a failure.
+const failureReasonBytesMax = 256
+
 // Cluster connects to the nodes that TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS names, or to those of `ticketrail dev`.
 func Cluster() *grpc.ClientConn {
 	nodes := os.Getenv("TICKETRAIL_NODES")
@@ -41,7 +52,7 @@ func Cluster() *grpc.ClientConn {
 	}
 	known, err := newNodes(nodes)
 	Must(err)
-	connection, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known.resolver), grpc.WithInsecure(),
+	connection, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known.resolver), grpc.WithInsecure(), grpc.WithUserAgent(program),
 		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithUnaryInterceptor(repeat), grpc.WithStreamInterceptor(openInOurNamespace),
 		// Else HTTPS_PROXY gets the connections.
 		grpc.WithNoProxy(),
@@ -121,19 +132,24 @@ func repeat(ctx context.Context, method string, request, answer interface{}, con
 
 // Settle says how messages ended that Receive gave, up to 1,000 at a time; EXTEND keeps them for a Lease from now.
 func Settle(consumer ticketrail.ConsumerServiceClient, kind ticketrail.SettleKind, deliveries ...*ticketrail.Delivery) {
+	SettleBecause(consumer, kind, nil, deliveries...)
+}
+
+// SettleBecause is Settle with the error that led to a NACK or a REJECT. Operators see its text with the message.
+func SettleBecause(consumer ticketrail.ConsumerServiceClient, kind ticketrail.SettleKind, why error, deliveries ...*ticketrail.Delivery) {
 	if len(deliveries) == 0 {
 		return // another worker was quicker
 	}
 	request := &ticketrail.SettleRequest{}
 	for _, delivery := range deliveries {
-		request.Items = append(request.Items, settlement(delivery.Receipt, kind))
+		request.Items = append(request.Items, settlement(delivery.Receipt, kind, why))
 	}
 	_, err := consumer.Settle(context.Background(), request)
 	Must(err)
 }
 
-// SetAside gives up a message that Receive gave, logs why, and never loses it. It becomes a dead letter. Where the queue would drop it
-// instead, it counts as failed and is delivered again.
+// SetAside gives up a message that Receive gave, tells the log and the cluster why, and never loses it. It becomes a dead letter. Where the
+// queue would drop it instead, it counts as failed and is delivered again.
 func SetAside(connection *grpc.ClientConn, queue string, delivery *ticketrail.Delivery, why error) {
 	kept, err := keepsRejected(context.Background(), connection, queue)
 	Must(err)
@@ -142,7 +158,7 @@ func SetAside(connection *grpc.ClientConn, queue string, delivery *ticketrail.De
 		kind, fate = ticketrail.SettleKind_SETTLE_KIND_NACK, "is delivered again, since the queue has no dead-letter queue"
 	}
 	log.Printf("message %d of `%s` %s: %v", delivery.MessageId, queue, fate, why)
-	Settle(ticketrail.NewConsumerServiceClient(connection), kind, delivery)
+	SettleBecause(ticketrail.NewConsumerServiceClient(connection), kind, why, delivery)
 }
 
 // keepsRejected says whether a message that is rejected there becomes a dead letter. Otherwise it is dropped.
@@ -173,10 +189,17 @@ func Batches(items []*ticketrail.PublishItem) (batches [][]*ticketrail.PublishIt
 	return batches
 }
 
-func settlement(receipt []byte, kind ticketrail.SettleKind) *ticketrail.SettleItem {
+func settlement(receipt []byte, kind ticketrail.SettleKind, why error) *ticketrail.SettleItem {
 	item := &ticketrail.SettleItem{Receipt: receipt, Kind: kind}
 	if kind == ticketrail.SettleKind_SETTLE_KIND_EXTEND {
 		item.LeaseDuration = Lease
+	}
+	if why != nil && (kind == ticketrail.SettleKind_SETTLE_KIND_NACK || kind == ticketrail.SettleKind_SETTLE_KIND_REJECT) {
+		text := why.Error()
+		if len(text) > failureReasonBytesMax {
+			text = text[:failureReasonBytesMax]
+		}
+		item.FailureReason = strings.ToValidUTF8(text, "") // protobuf sends nothing else
 	}
 	return item
 }

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log"
 	"time"
@@ -16,35 +17,44 @@ import (
 // A node that is silent for so long while we hold messages is left: 7 s after it froze, others would get them.
 const silenceMax = 3 * time.Second
 
+// Handler works on a message, and says how to settle it. With a NACK or a REJECT, operators see the text of its error with the message.
+type Handler func(*ticketrail.Delivery) (ticketrail.SettleKind, error)
+
 // job is a message that is worked on, or whose end the cluster has not confirmed.
 type job struct {
 	key     string
 	receipt []byte
 	kind    ticketrail.SettleKind // EXTEND, which keeps the lease, until the handler has ended
+	why     error                 // of a NACK or a REJECT
 	toldIn  uint64                // the settlement of this stream that told the end; 0: none did
 }
 
 type worker struct {
 	open        *ticketrail.ConsumeOpen
-	handle      func(*ticketrail.Delivery) ticketrail.SettleKind
+	handle      Handler
 	jobs        map[string]*job // by Key: what is delivered again meanwhile is not worked on twice
 	ended       chan job
 	interrupted <-chan struct{}
 }
 
-// Work has the messages of a queue handled, up to atOnce at a time, keeps their leases meanwhile, and settles them as handle says: ACK, NACK (again,
+// Work is Handle for a handler that gives no reasons.
+func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketrail.SettleKind) {
+	Handle(queue, atOnce, func(delivery *ticketrail.Delivery) (ticketrail.SettleKind, error) { return handle(delivery), nil })
+}
+
+// Handle has the messages of a queue handled, up to atOnce at a time, keeps their leases meanwhile, and settles them as handle says: ACK, NACK (again,
 // later) or REJECT (a dead letter; dropped and logged where the queue has no dead-letter queue). After an interrupt nothing more comes, and it
 // returns when the rest is done. A handler that hangs keeps its message for ever: see Within.
-func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketrail.SettleKind) {
+func Handle(queue string, atOnce uint32, handle Handler) {
 	interrupted := Interrupted()
-	open := &ticketrail.ConsumeOpen{Queue: queue, Prefetch: &atOnce, LeaseDuration: Lease}
+	open := &ticketrail.ConsumeOpen{Queue: queue, Prefetch: &atOnce, LeaseDuration: Lease, ConsumerName: Name}
 	connection := Cluster()
-	logged := func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
-		kind := handle(delivery)
+	logged := func(delivery *ticketrail.Delivery) (ticketrail.SettleKind, error) {
+		kind, why := handle(delivery)
 		if kind == ticketrail.SettleKind_SETTLE_KIND_REJECT {
 			logIfDropped(connection, queue, delivery)
 		}
-		return kind
+		return kind, why
 	}
 	w := worker{open, logged, map[string]*job{}, make(chan job), interrupted.Done()}
 	consumer := ticketrail.NewConsumerServiceClient(connection)
@@ -65,18 +75,21 @@ func Work(queue string, atOnce uint32, handle func(*ticketrail.Delivery) ticketr
 
 // Within gives a handler a longest time for each message. Then the message counts as failed, and the handler's context is over. Go cannot end a
 // goroutine: a handler that does not look at its context goes on, and its result is ignored.
-func Within(longest time.Duration, handle func(context.Context, *ticketrail.Delivery) ticketrail.SettleKind) func(*ticketrail.Delivery) ticketrail.SettleKind {
-	return func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
+func Within(longest time.Duration, handle func(context.Context, *ticketrail.Delivery) (ticketrail.SettleKind, error)) Handler {
+	return func(delivery *ticketrail.Delivery) (ticketrail.SettleKind, error) {
 		ctx, end := context.WithTimeout(context.Background(), longest)
 		defer end()
-		result := make(chan ticketrail.SettleKind, 1)
-		go func() { result <- handle(ctx, delivery) }()
+		result := make(chan job, 1)
+		go func() {
+			kind, why := handle(ctx, delivery)
+			result <- job{kind: kind, why: why}
+		}()
 		select {
-		case kind := <-result:
-			return kind
+		case ended := <-result:
+			return ended.kind, ended.why
 		case <-ctx.Done():
 			log.Printf("message %d will be retried: its handler still runs after %v", delivery.MessageId, longest)
-			return ticketrail.SettleKind_SETTLE_KIND_NACK
+			return ticketrail.SettleKind_SETTLE_KIND_NACK, fmt.Errorf("the handler still runs after %v", longest)
 		}
 	}
 }
@@ -110,7 +123,7 @@ func (w *worker) stream(consumer ticketrail.ConsumerServiceClient) error {
 		if job.kind != ticketrail.SettleKind_SETTLE_KIND_EXTEND {
 			job.toldIn = settlements
 		}
-		settlement := &ticketrail.ConsumeSettlement{Items: []*ticketrail.SettleItem{settlement(job.receipt, job.kind)}}
+		settlement := &ticketrail.ConsumeSettlement{Items: []*ticketrail.SettleItem{settlement(job.receipt, job.kind, job.why)}}
 		_ = stream.Send(&ticketrail.ConsumeRequest{Frame: &ticketrail.ConsumeRequest_Settlement{Settlement: settlement}})
 	}
 	for _, job := range w.jobs {
@@ -146,7 +159,7 @@ func (w *worker) stream(consumer ticketrail.ConsumerServiceClient) error {
 				return status.Error(codes.Unavailable, "the node stops")
 			}
 		case end := <-ended:
-			w.jobs[end.key].kind = end.kind
+			w.jobs[end.key].kind, w.jobs[end.key].why = end.kind, end.why
 			settle(w.jobs[end.key])
 		case <-interrupted:
 			interrupted = nil
@@ -176,8 +189,11 @@ func (w *worker) take(delivery *ticketrail.Delivery) {
 		known.receipt, known.toldIn = delivery.Receipt, 0
 		return
 	}
-	w.jobs[key] = &job{key, delivery.Receipt, ticketrail.SettleKind_SETTLE_KIND_EXTEND, 0}
-	go func() { w.ended <- job{key: key, kind: w.handle(delivery)} }()
+	w.jobs[key] = &job{key: key, receipt: delivery.Receipt, kind: ticketrail.SettleKind_SETTLE_KIND_EXTEND}
+	go func() {
+		kind, why := w.handle(delivery)
+		w.ended <- job{key: key, kind: kind, why: why}
+	}()
 }
 
 // received reads a stream until it breaks or its context is over.

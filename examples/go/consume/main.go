@@ -26,7 +26,7 @@ func main() {
 		log.Fatal("usage: consume QUEUE")
 	}
 	consumer := ticketrail.NewConsumerServiceClient(connect.Cluster())
-	open := &ticketrail.ConsumeOpen{Queue: os.Args[1], Prefetch: proto.Uint32(50)}
+	open := &ticketrail.ConsumeOpen{Queue: os.Args[1], Prefetch: proto.Uint32(50), ConsumerName: connect.Name}
 	for {
 		err := consume(consumer, open)
 		switch {

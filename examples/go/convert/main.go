@@ -28,6 +28,7 @@ func main() {
 	for interrupted := connect.Interrupted(); interrupted.Err() == nil; {
 		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
 			Queue: os.Args[1], Wait: durationpb.New(2 * time.Second), LeaseDuration: connect.Lease, ReceiveAttemptId: connect.NewID(),
+			ConsumerName: connect.Name,
 		})
 		connect.Must(err)
 		for _, job := range received.Deliveries { // one, or none

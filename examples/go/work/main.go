@@ -29,7 +29,7 @@ func main() {
 		// The attempt id makes a repeated call give the same leases once more, and no others.
 		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
 			Queue: queue, MaxMessages: proto.Uint32(10), Wait: durationpb.New(10 * time.Second),
-			ReceiveAttemptId: connect.NewID(),
+			ReceiveAttemptId: connect.NewID(), ConsumerName: connect.Name,
 		})
 		connect.Must(err)
 		if len(received.Deliveries) == 0 {
@@ -40,6 +40,7 @@ func main() {
 		for _, delivery := range received.Deliveries {
 			fmt.Printf("worked on %s\n", delivery.Message.Body)
 			// NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
+			// With either, FailureReason tells operators why.
 			settle.Items = append(settle.Items, &ticketrail.SettleItem{
 				Receipt: delivery.Receipt, Kind: ticketrail.SettleKind_SETTLE_KIND_ACK,
 			})

@@ -21,11 +21,11 @@ func main() {
 	}
 	threads, err := strconv.ParseUint(os.Args[2], 10, 16)
 	connect.Must(err)
-	connect.Work(os.Args[1], uint32(threads), func(delivery *ticketrail.Delivery) ticketrail.SettleKind {
+	connect.Handle(os.Args[1], uint32(threads), func(delivery *ticketrail.Delivery) (ticketrail.SettleKind, error) {
 		takes, name := job(delivery.Message.Body)
 		time.Sleep(takes)
 		fmt.Println("done", name)
-		return ticketrail.SettleKind_SETTLE_KIND_ACK
+		return ticketrail.SettleKind_SETTLE_KIND_ACK, nil // or NACK, with the error of the work
 	})
 }
 

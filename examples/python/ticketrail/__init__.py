@@ -16,6 +16,7 @@ from ticketrail.v1.cluster_service_pb2 import *
 from ticketrail.v1.consumer_service_pb2 import *
 from ticketrail.v1.dead_letter_service_pb2 import *
 from ticketrail.v1.message_pb2 import *
+from ticketrail.v1.message_service_pb2 import *
 from ticketrail.v1.publisher_service_pb2 import *
 from ticketrail.v1.queue_admin_service_pb2 import *
 from ticketrail.v1.topology_service_pb2 import *

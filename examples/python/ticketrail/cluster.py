@@ -3,7 +3,10 @@
 import copy
 import json
 import os
+import re
+import sys
 import time
+import traceback
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -18,6 +21,7 @@ from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from ticketrail.v1.consumer_service_pb2_grpc import ConsumerServiceStub
 from ticketrail.v1.dead_letter_service_pb2_grpc import DeadLetterServiceStub
 from ticketrail.v1.message_pb2 import Message
+from ticketrail.v1.message_service_pb2_grpc import MessageServiceStub
 from ticketrail.v1.publisher_service_pb2_grpc import PublisherServiceStub
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
@@ -28,7 +32,7 @@ ONCE = [
     {"service": "ticketrail.v1.QueueAdminService", "method": "EndLeases"},
     {"service": "ticketrail.v1.DeadLetterService", "method": "DeleteDeadLetters"},
 ]
-SERVICES = ("Publisher", "Consumer", "Topology", "QueueAdmin", "DeadLetter", "Cluster")
+SERVICES = ("Publisher", "Consumer", "Topology", "QueueAdmin", "DeadLetter", "Message", "Cluster")
 RETRIES = {"maxAttempts": 5, "initialBackoff": "0.05s", "maxBackoff": "2s", "backoffMultiplier": 4}
 # As proto/retry-service-config.json has it, so that this folder can be copied alone.
 SERVICE_CONFIG = {
@@ -69,6 +73,7 @@ NOTHING_DONE = ("NO_LEADER", "OVERLOADED", "QUEUE_FULL", "SHUTTING_DOWN")
 BATCH_MESSAGES_MAX = 100
 BATCH_BYTES_MAX = 4 << 20
 SETTLED_AT_ONCE_MAX = 1_000
+FAILURE_REASON_BYTES_MAX = 256  # the cluster keeps no more
 
 
 def connect(nodes: str = "") -> grpc.Channel:
@@ -78,7 +83,25 @@ def connect(nodes: str = "") -> grpc.Channel:
     stands for all of its addresses, and is looked up again while the channel is used.
     """
     nodes = nodes or os.environ.get("TICKETRAIL_NODES") or os.environ.get("TICKETRAIL_ENDPOINTS", "")
-    return Nodes(parse(nodes or "127.0.0.1:7400,7401,7402"), OPTIONS)
+    return Nodes(parse(nodes or "127.0.0.1:7400,7401,7402"), [*OPTIONS, ("grpc.primary_user_agent", program())])
+
+
+def program() -> str:
+    """The file name of the running script, as one word. `ticketrail queue show` lists consumers by it."""
+    return re.sub(r"[^A-Za-z0-9.+-]", "_", os.path.basename(sys.argv[0]))[:50].lstrip("-") or "python"
+
+
+def usual_name() -> str:
+    """The name of a consumer that gives itself none."""
+    return f"{program()} ({os.getpid()})"
+
+
+def failure_reason(why: object) -> str:
+    """What a nack or a reject tells operators. An exception is named by its type, too."""
+    lines = traceback.format_exception_only(type(why), why) if isinstance(why, BaseException) else [str(why)]
+    text = " ".join(line.strip() for line in lines)
+    # Protobuf refuses the surrogates with which Python reads a file name that is no UTF-8.
+    return text.encode(errors="replace")[:FAILURE_REASON_BYTES_MAX].decode(errors="ignore")
 
 
 def said(error: grpc.RpcError, key: str) -> str:
@@ -137,10 +160,11 @@ class Repeat(grpc.UnaryUnaryClientInterceptor):
 
 
 def known_again(request: Any) -> Any:
-    """A copy with an id, so that it is done once, where neither that nor a producer's sequence is given."""
+    """A copy with an id, so that it is done once, where neither that nor a producer's sequence is given. A Receive gets a name, too."""
     named = copy.deepcopy(request)
     if isinstance(request, consuming.ReceiveRequest):
         named.receive_attempt_id = request.receive_attempt_id or str(uuid.uuid4())
+        named.consumer_name = request.consumer_name or usual_name()
     if isinstance(request, publishing.PublishRequest) and not request.HasField("producer"):
         named.request_id = request.request_id or str(uuid.uuid4())
     return named
@@ -179,6 +203,7 @@ class Cluster:
         self.topology = TopologyServiceStub(channel)
         self.queues = QueueAdminServiceStub(channel)
         self.dead_letters = DeadLetterServiceStub(channel)
+        self.messages = MessageServiceStub(channel)
         self.nodes = ClusterServiceStub(channel)
 
     def publish(self, queue: str, *messages: bytes | Message, timeout: float | None = None) -> None:
@@ -207,22 +232,23 @@ class Cluster:
         self.settle(deliveries, consuming.SETTLE_KIND_ACK)
 
     def set_aside(self, queue: str, delivery: consuming.Delivery, why: object) -> None:
-        """Gives up a message that Receive gave, logs why, and never loses it.
+        """Gives up a message that Receive gave, tells the log and the cluster why, and never loses it.
 
         It becomes a dead letter. Where the queue would drop it instead, it counts as failed and is delivered again.
         """
         is_kept = self.keeps_rejected(queue)
         fate = "is a dead letter" if is_kept else "is delivered again, since the queue has no dead-letter queue"
         log.warning("message %d of `%s` %s: %s", delivery.message_id, queue, fate, why)
-        self.settle([delivery], consuming.SETTLE_KIND_REJECT if is_kept else consuming.SETTLE_KIND_NACK)
+        self.settle([delivery], consuming.SETTLE_KIND_REJECT if is_kept else consuming.SETTLE_KIND_NACK, why)
 
     def keeps_rejected(self, queue: str, timeout: float | None = None) -> bool:
         """Whether a message that is rejected there becomes a dead letter. Otherwise it is dropped."""
         settings = self.topology.GetQueue(topology.GetQueueRequest(name=queue), timeout=timeout).queue.settings
         return settings.HasField("dead_letter") or settings.on_reject == topology.REJECT_POLICY_PARK
 
-    def settle(self, deliveries: Iterable[consuming.Delivery], kind: "consuming.SettleKind") -> None:
-        """Ends the leases of any number of messages in one way."""
-        items = [consuming.SettleItem(receipt=delivery.receipt, kind=kind) for delivery in deliveries]
+    def settle(self, deliveries: Iterable[consuming.Delivery], kind: "consuming.SettleKind", why: object = "") -> None:
+        """Ends the leases of any number of messages in one way. `why` is for a nack or a reject: a text or an exception."""
+        text = failure_reason(why)
+        items = [consuming.SettleItem(receipt=one.receipt, kind=kind, failure_reason=text) for one in deliveries]
         for first in range(0, len(items), SETTLED_AT_ONCE_MAX):
             self.consumer.Settle(consuming.SettleRequest(items=items[first : first + SETTLED_AT_ONCE_MAX]))

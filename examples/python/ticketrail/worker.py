@@ -12,7 +12,7 @@ from queue import SimpleQueue
 
 import grpc
 
-from ticketrail.cluster import Cluster, is_passing, key, log, reason
+from ticketrail.cluster import Cluster, failure_reason, is_passing, key, log, reason, usual_name
 from ticketrail.signals import handled_by
 from ticketrail.timed import Timed, TooManyHang
 from ticketrail.v1 import consumer_service_pb2 as consuming
@@ -39,12 +39,19 @@ class NotNow(Exception):
 
 
 def work(
-    queue: str, handler: Handler, threads: int = 1, cluster: Cluster | None = None, job_timeout: float | None = None
+    queue: str,
+    handler: Handler,
+    threads: int = 1,
+    cluster: Cluster | None = None,
+    job_timeout: float | None = None,
+    name: str = "",
 ) -> None:
     """Calls the handler with each message, in up to 1,000 threads, until Ctrl-C or SIGTERM; then finishes what runs.
 
     When the handler returns, however late, the message is done. When it raises, the message is delivered again, or see
     `Reject` and `NotNow`. Only the main thread can call this.
+
+    Operators see the exception with the message, and the worker by its `name`: by default the script and its process id.
 
     A handler that hangs keeps its message for ever, unless `job_timeout` gives it so many seconds. Then the message
     counts as failed. Python cannot end a thread, so that handler goes on beside the others and its result is ignored.
@@ -59,7 +66,7 @@ def work(
     if any(is_kind(handler) for is_kind in kinds):
         raise TypeError(NOT_RUN)
     timed = None if job_timeout is None else Timed(handler, job_timeout)
-    worker = Worker(queue, timed or handler, threads, cluster or Cluster())
+    worker = Worker(queue, timed or handler, threads, cluster or Cluster(), name)
     with handled_by(worker.stop):
         while not worker.read_stream():
             time.sleep(0.2)  # the session has 5 s to come back
@@ -70,10 +77,10 @@ def work(
 class Worker:
     """A consumer, which opens one stream after the other: each takes over the leases of the one before."""
 
-    def __init__(self, queue: str, handler: Handler, threads: int, cluster: Cluster) -> None:
+    def __init__(self, queue: str, handler: Handler, threads: int, cluster: Cluster, name: str = "") -> None:
         self.handler, self.threads, self.cluster = handler, threads, cluster
         self.pool = ThreadPoolExecutor(threads)
-        self.opening = consuming.ConsumeOpen(queue=queue, prefetch=threads)
+        self.opening = consuming.ConsumeOpen(queue=queue, prefetch=threads, consumer_name=name or usual_name())
         self.is_stopping = False
         self.gave_up: TooManyHang | None = None
         self.lock = threading.Lock()  # for what follows
@@ -159,13 +166,13 @@ class Worker:
             if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
                 raise TypeError(NOT_RUN)  # behind a decorator or a lambda, where `work` did not see it
         except Reject as why:
-            item.kind = consuming.SETTLE_KIND_REJECT
+            item.kind, item.failure_reason = consuming.SETTLE_KIND_REJECT, failure_reason(str(why))
             self.log_if_dropped(delivery, why)
         except NotNow as why:
             item = consuming.SettleItem(kind=consuming.SETTLE_KIND_RELEASE, delay=why.delay)
         except BaseException as error:
             log.exception("message %s will be retried", delivery.message_id)
-            item.kind = consuming.SETTLE_KIND_NACK
+            item.kind, item.failure_reason = consuming.SETTLE_KIND_NACK, failure_reason(error)
             if isinstance(error, TooManyHang) and not self.gave_up:
                 self.gave_up = error
                 self.drain()
