@@ -18,7 +18,7 @@
 //! | `cluster` | members, health, upgrades |
 //! | `broker` | [`Broker`], which contains the parts above |
 //! | `publishing` | batches, streams, producers |
-//! | `contents` | the messages in a queue, for operators: peek, leases, delayed messages |
+//! | `contents` | the messages in a queue, for operators: peek, search, events, leases, changes of single messages |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `start` | makes the parts and spawns the tasks |
@@ -58,18 +58,25 @@ pub use consuming::consume::{
 };
 pub use consuming::deliver::{Deliveries, Delivery};
 pub use consuming::delivery_ids;
+pub use consuming::reasons::FailureReasons;
 pub use consuming::receipts::{Receipts, read_receipt};
 pub use consuming::receive::ReceiveRequest;
 pub use consuming::settle::{SETTLE_MESSAGES_MAX, Settled};
+pub use consuming::workers::{
+    QueueWorkers, ServedQueue, Worker, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
+};
+pub use contents::events::{MessageEvent, MessageEventKind, MessageEvents};
 pub use contents::filter::MessageFilter;
 pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, Replacing};
+pub use contents::search::{MessageMatch, Offered, SearchAgenda, SearchScope, Searched};
+pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, Replacing};
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::{BatchPart, MessageLimits};
 pub use input::message::{NewMessage, check_headers, read_message};
 pub use input::namespace::namespace_or_default;
+pub use input::search_text::{SearchText, TextMatch};
 pub use input::trace::{Trace, is_traceparent, traceparent_of};
 pub use input::{check, limits};
 pub use log::peers::PeerProcess;

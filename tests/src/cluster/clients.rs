@@ -7,6 +7,7 @@ use std::time::Duration;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
+use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
@@ -34,6 +35,8 @@ pub struct Clients {
     pub admin: QueueAdminServiceClient<Channel>,
     /// What they do with dead letters.
     pub dead_letters: DeadLetterServiceClient<Channel>,
+    /// What they do with single messages.
+    pub messages: MessageServiceClient<Channel>,
     /// The cluster.
     pub cluster: ClusterServiceClient<Channel>,
 }
@@ -65,6 +68,7 @@ impl Clients {
             topology: client!(TopologyServiceClient),
             admin: client!(QueueAdminServiceClient),
             dead_letters: client!(DeadLetterServiceClient),
+            messages: client!(MessageServiceClient),
             cluster: client!(ClusterServiceClient),
             channel,
         }

@@ -181,7 +181,7 @@ impl Cluster {
     ) -> QueueStats {
         until(what, secs(30), async || {
             let stats = self.stats(queue).await;
-            is_so(&stats).then_some(stats).ok_or(stats)
+            if is_so(&stats) { Ok(stats) } else { Err(stats) }
         })
         .await
     }

@@ -5,7 +5,7 @@
 //! what holds still.
 
 #[cfg(target_os = "linux")]
-mod cold;
+pub(crate) mod cold;
 mod load;
 
 use std::collections::BTreeMap;

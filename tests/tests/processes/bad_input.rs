@@ -4,6 +4,7 @@
 mod consuming;
 mod dead_letters;
 mod frames;
+mod messages;
 mod publishing;
 mod topology;
 mod watched;
@@ -48,6 +49,7 @@ async fn whatever_is_sent_is_refused_by_name_and_changes_nothing() {
     consuming::consuming(&cluster).await;
     consuming::settling(&cluster).await;
     dead_letters::dead_letters(&cluster).await;
+    messages::messages(&cluster).await;
     consuming::frames_of_a_stream(&cluster).await;
     receipts_of_an_earlier_incarnation(&cluster).await;
     a_queue_named_like_a_path_touches_no_file(&cluster).await;

@@ -10,6 +10,7 @@
 //! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000 of one shape | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
 //! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | does not run | `3072`, `21` (`--ignored`; release) | the backlog that `backlog::cold` reads from the disk |
+//! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | does not run | `1000000`, `21` (release) | the messages that `search::long_form` reads from the disk |
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |
@@ -63,6 +64,7 @@ mod real_input;
 mod redrive;
 mod released_data;
 mod rolling;
+mod search;
 mod set_up_wrongly;
 mod settings;
 mod single_active_consumer;

@@ -1,10 +1,11 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
 //! memory for normal traffic and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
 //!
-//! Start at [`Bodies`]. `pace` says how fast a backlog may be read.
+//! Start at [`Bodies`]. `pace` says how fast a backlog may be read. `sieve` finds the messages that have a text.
 
 mod cold;
 mod pace;
+mod sieve;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,6 +21,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::cold::Cold;
 pub(crate) use self::pace::{Cost, Pace};
+pub(crate) use self::sieve::{Sieve, Sieves};
 use crate::runtime::Enclose;
 
 /// New entries that are kept decoded.
@@ -36,6 +38,7 @@ pub(crate) struct Bodies {
     replica: Replica,
     recent: Mutex<Recent>,
     cold: Cold,
+    sieves: Sieves,
 }
 
 /// The messages of an entry of the log.
@@ -94,6 +97,7 @@ impl Bodies {
     pub(crate) fn new(replica: Replica, enclose: &Enclose, bytes_max: usize) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), bytes_max),
+            sieves: Sieves::default(),
             replica,
             recent: Mutex::new(Recent {
                 entries: BTreeMap::new(),
@@ -112,6 +116,11 @@ impl Bodies {
             bytes: 0,
             until,
         }
+    }
+
+    /// For searches.
+    pub(crate) fn sieves(&self) -> &Sieves {
+        &self.sieves
     }
 
     /// An entry, where that takes no wait.

@@ -3,9 +3,10 @@
 use std::str::FromStr;
 
 use prost::Message as _;
-use ticketrail_core::limits::JOB_FILTER_BYTES_MAX;
-use ticketrail_core::{Death, DeathReason, MessageId, Offset, Peeked, WallTime};
+use ticketrail_core::limits::{JOB_FILTER_BYTES_MAX, REASON_BYTES_MAX};
+use ticketrail_core::{Death, DeathReason, Failures, MessageId, Offset, Peeked, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::failure::pattern;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 
@@ -24,7 +25,8 @@ const TEXT_BYTES_MAX: usize = 1_024;
 const _: () = {
     let ids = 2 * 10 * IDS_MAX;
     let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
-    assert!(ids + headers + TEXT_BYTES_MAX + 1_024 <= JOB_FILTER_BYTES_MAX);
+    let texts = TEXT_BYTES_MAX + 2 * REASON_BYTES_MAX;
+    assert!(ids + headers + texts + 1_024 <= JOB_FILTER_BYTES_MAX);
 };
 
 /// A client's filter, held to its bounds. The default one fits all messages.
@@ -80,6 +82,9 @@ impl MessageFilter {
         }
         check_headers(&with_values(&given.headers))?;
         at_most(given.body_text.len(), TEXT_BYTES_MAX, "body_text")?;
+        check_failure(&given)?;
+        given.failure_kinds.sort_unstable();
+        given.failure_kinds.dedup();
         given.message_ids.sort_unstable();
         given.message_ids.dedup();
         given.offsets.sort_unstable();
@@ -137,6 +142,7 @@ impl MessageFilter {
         is_among(&self.given.message_ids, message.message_id.0)
             && is_among(&self.given.offsets, message.offset.0)
             && self.fits_death(message.deaths.last())
+            && self.fits_failures(message.failures.as_ref())
     }
 
     /// The first offset from this one on at which a message may fit.
@@ -161,6 +167,17 @@ impl MessageFilter {
             && self
                 .died_before
                 .is_none_or(|before| last.last_time < before)
+    }
+
+    /// A message that never failed has the kind `UNSPECIFIED` and an empty reason, as its group in a summary does.
+    fn fits_failures(&self, failures: Option<&Failures>) -> bool {
+        let given = &self.given;
+        let kind = failures.map_or(v1::FailureKind::Unspecified, |last| last.kind.into());
+        let reason = failures.map_or("", |last| &last.reason);
+        let (exact, like) = (&given.failure_reason, &given.failure_pattern);
+        (given.failure_kinds.is_empty() || given.failure_kinds.contains(&kind.into()))
+            && exact.as_ref().is_none_or(|exact| exact == reason)
+            && like.as_ref().is_none_or(|like| *like == pattern(reason))
     }
 
     /// Whether the message itself must be read, too.
@@ -188,6 +205,21 @@ fn reasons(given: &[i32]) -> Result<Vec<DeathReason>, Problem> {
         }
     };
     given.iter().enumerate().map(reason).collect()
+}
+
+fn check_failure(given: &v1::MessageFilter) -> Result<(), Problem> {
+    for (place, kind) in given.failure_kinds.iter().enumerate() {
+        if v1::FailureKind::try_from(*kind).is_err() {
+            let must = format!(
+                "NACKED, REJECTED, LEASE_EXPIRED, CONSUMER_LOST or UNSPECIFIED, it is {kind}"
+            );
+            let field = format!("failure_kinds[{place}]");
+            return Err(Problem::invalid_field(field, must));
+        }
+    }
+    let (reason, pattern) = (given.failure_reason(), given.failure_pattern());
+    at_most(reason.len(), REASON_BYTES_MAX, "failure_reason")?;
+    at_most(pattern.len(), REASON_BYTES_MAX, "failure_pattern")
 }
 
 /// The headers of a filter as a message would have them: where any value fits, it is an empty one.

@@ -15,4 +15,4 @@ mod tried;
 
 pub(crate) use self::desk::work;
 pub use self::replace::Replacing;
-pub use self::summary::{DeadLetterGroup, DeadLetterSummary};
+pub use self::summary::{DeadLetterGroup, DeadLetterSummary, FailureGroup};

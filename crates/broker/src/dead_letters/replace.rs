@@ -1,20 +1,17 @@
 //! A dead letter that is sent again with another body, other headers or another key.
 
-use ticketrail_core::command::{MessageAt, Timing};
-use ticketrail_core::{MessageId, Offset, Outcome, Peeked, QueueId, Rejection};
+use ticketrail_core::command::{MessageAt, Taken};
+use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::store::StoredCorrection;
-use ticketrail_proto::stored::encode_corrected;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
 use crate::broker::state::Written;
 use crate::contents::filter::MessageFilter;
-use crate::contents::peek::PeekedMessage;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
-use crate::input::message::{NewMessage, read_message};
-use crate::log::submit::{not_proposed, unexpected};
-use crate::publishing::publish::{Publishing, command};
+use crate::contents::replace::in_place_of;
+use crate::input::message::NewMessage;
+use crate::log::submit::not_proposed;
 
 /// So many letters of one id are listed in a refusal.
 const LISTED_MAX: usize = 10;
@@ -52,13 +49,10 @@ impl Broker {
         namespace: &str,
         queue: &str,
         replacing: Replacing,
-        message: NewMessage,
+        mut message: NewMessage,
         deadline: Instant,
     ) -> Result<Written<(MessageId, u32)>, Problem> {
-        self.admission().check_publish()?;
-        if !replacing.keep_times {
-            self.check_deliver_at(&message)?;
-        }
+        self.check_replacement(&message, replacing.keep_times)?;
         let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
         let not_found = || self.log().problem(&Rejection::DeadLetterNotFound);
@@ -74,29 +68,16 @@ impl Broker {
         };
         let letter = self.peeked_message(id, found, deadline).await?;
         let letter = letter.ok_or_else(not_found)?;
-        let message = in_place_of(letter, queue, message, replacing.keep_times)?;
-        let (command, bodies) = command(
-            namespace,
-            Publishing {
-                known_by: None,
-                atomic: true,
-                takes: Some(takes),
-                state_version: self.log().state_version(),
-            },
-            vec![message],
-        );
-        let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
-        let Outcome::Published { accepted, refused } = &outcome else {
-            return Err(unexpected(&outcome));
-        };
-        match (accepted.first(), refused.first()) {
-            (Some(stored), _) => Ok(Written {
-                position: Some(position),
-                value: (stored.first_message_id, stored.queues),
-            }),
-            (None, Some(refused)) => Err(self.refusal(namespace, &refused.rejection)),
-            (None, None) => Err(unexpected(&outcome)),
+        // A message that says nothing of where it goes is for the queue that gave the letter up last.
+        if message.exchange.is_empty()
+            && message.routing_key.is_empty()
+            && let Some(last) = letter.peeked.deaths.last()
+        {
+            message.routing_key = last.queue.clone();
         }
+        let message = in_place_of(letter, queue, message, replacing.keep_times)?;
+        self.publish_in_place(namespace, Taken::Letter(takes), message, deadline)
+            .await
     }
 
     /// The letters that fit, up to one more than are listed.
@@ -148,46 +129,4 @@ fn ambiguous(letters: &[Peeked]) -> Problem {
     };
     let must = format!("given, since several dead letters have this id: {listed}{more}");
     Problem::invalid_field("offset", must)
-}
-
-/// The message as it is published in the place of a letter of this queue.
-fn in_place_of(
-    letter: PeekedMessage,
-    queue: &str,
-    mut new: NewMessage,
-    keep_times: bool,
-) -> Result<NewMessage, Problem> {
-    let mut message = read_message(new.message)?;
-    if keep_times {
-        let old = read_message(letter.message)?.properties;
-        if old.is_some() || message.properties.is_some() {
-            let old = old.unwrap_or_default();
-            let times = message.properties.get_or_insert_default();
-            (times.ttl, times.delay, times.deliver_at) = (old.ttl, old.delay, old.deliver_at);
-        }
-        new.timing = Timing::default();
-    }
-    let (exchange, routing_key) = match new.exchange.is_empty() {
-        true => (letter.exchange, letter.routing_key),
-        false => (new.exchange.clone(), new.routing_key.clone()),
-    };
-    // A message that says nothing of where it goes is for the queue that gave the letter up last.
-    if new.exchange.is_empty()
-        && new.routing_key.is_empty()
-        && let Some(last) = letter.peeked.deaths.last()
-    {
-        new.routing_key = last.queue.clone();
-    }
-    let correction = StoredCorrection {
-        queue: queue.to_owned(),
-        offset: letter.peeked.offset.0,
-        message_id: letter.peeked.message_id.0,
-        exchange,
-        routing_key,
-    };
-    Ok(NewMessage {
-        mandatory: true,
-        message: encode_corrected(&message, correction),
-        ..new
-    })
 }

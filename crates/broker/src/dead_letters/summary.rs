@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::{Death, DeathReason, MessageState, Offset, QueueId, WallTime};
+use ticketrail_core::{
+    Death, DeathReason, FailureKind, Failures, MessageState, Offset, QueueId, WallTime,
+};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::failure::pattern;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
@@ -13,6 +16,10 @@ use crate::runtime::half_way;
 
 /// Groups that one part may contain: any answer does for so many.
 const GROUPS_MAX: usize = 8_000;
+/// The same where they have the reasons of failures.
+const FAILURE_GROUPS_MAX: usize = 1_000;
+/// Different reasons that a group counts.
+const REASONS_MAX: usize = 10;
 
 /// Dead letters that one queue gave up last for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,12 +34,25 @@ pub struct DeadLetterGroup {
     pub first_time: WallTime,
     /// When the last of them was.
     pub last_time: WallTime,
+    /// How their last deliveries failed. None where that was not asked for, or is not recorded.
+    pub failure: Option<FailureGroup>,
+}
+
+/// Failures of one kind whose reasons have one pattern.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureGroup {
+    /// The kind.
+    pub kind: FailureKind,
+    /// The pattern; empty for failures without a reason.
+    pub pattern: String,
+    /// The first different reasons, each with its number of letters.
+    pub reasons: Vec<(String, u64)>,
 }
 
 /// A part of the dead letters of a queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterSummary {
-    /// By source queue and reason.
+    /// By source queue, reason and failure.
     pub groups: Vec<DeadLetterGroup>,
     /// So many of all these are held by consumers.
     pub in_flight: u64,
@@ -40,8 +60,8 @@ pub struct DeadLetterSummary {
     pub next: Option<(QueueId, Offset)>,
 }
 
-/// Groups by their queue and reason.
-type Groups = BTreeMap<(String, DeathReason), DeadLetterGroup>;
+/// Groups by their queue and reason, and by the kind and pattern of their failures.
+type Groups = BTreeMap<(String, DeathReason, Option<(FailureKind, String)>), DeadLetterGroup>;
 
 impl Broker {
     /// Counts the dead letters that fit, from a place on, among a bounded number of messages. Where the queue was created anew since, nothing
@@ -54,6 +74,35 @@ impl Broker {
         namespace: &str,
         queue: &str,
         filter: &MessageFilter,
+        from: Option<(QueueId, Offset)>,
+        deadline: Instant,
+    ) -> Result<DeadLetterSummary, Problem> {
+        self.summarize(namespace, queue, filter, false, from, deadline)
+            .await
+    }
+
+    /// As [`Self::summarize_dead_letters`], with groups that also tell failures apart.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn summarize_failures(
+        &self,
+        namespace: &str,
+        queue: &str,
+        filter: &MessageFilter,
+        from: Option<(QueueId, Offset)>,
+        deadline: Instant,
+    ) -> Result<DeadLetterSummary, Problem> {
+        self.summarize(namespace, queue, filter, true, from, deadline)
+            .await
+    }
+
+    async fn summarize(
+        &self,
+        namespace: &str,
+        queue: &str,
+        filter: &MessageFilter,
+        by_failure: bool,
         from: Option<(QueueId, Offset)>,
         deadline: Instant,
     ) -> Result<DeadLetterSummary, Problem> {
@@ -79,7 +128,11 @@ impl Broker {
             half_way(deadline),
         );
         let mut groups = Groups::new();
-        while groups.len() < GROUPS_MAX {
+        let groups_max = match by_failure {
+            true => FAILURE_GROUPS_MAX,
+            false => GROUPS_MAX,
+        };
+        while groups.len() < groups_max {
             let mut letter = match reader.next().await {
                 Some(Found::Fits(letter)) => letter,
                 Some(Found::Unreadable(_, unreadable)) => return Err(unreadable.told()),
@@ -87,7 +140,7 @@ impl Broker {
             };
             summary.in_flight += u64::from(letter.state == MessageState::InFlight);
             if let Some(last) = letter.deaths.pop() {
-                count(&mut groups, last);
+                count(&mut groups, last, letter.failures.filter(|_| by_failure));
             }
         }
         summary.groups = groups.into_values().collect();
@@ -96,20 +149,41 @@ impl Broker {
     }
 }
 
-/// Counts a letter by its last death.
-fn count(groups: &mut Groups, last: Death) {
+/// Counts a letter by its last death and its last failure.
+fn count(groups: &mut Groups, last: Death, failures: Option<Failures>) {
     let (reason, time) = (last.reason, last.last_time);
-    let group = groups.entry((last.queue, reason));
-    let group = group.or_insert_with_key(|(queue, _)| DeadLetterGroup {
+    let failure = failures
+        .as_ref()
+        .map(|last| (last.kind, pattern(&last.reason)));
+    let group = groups.entry((last.queue, reason, failure));
+    let group = group.or_insert_with_key(|(queue, _, failure)| DeadLetterGroup {
         source_queue: queue.clone(),
         reason,
         count: 0,
         first_time: time,
         last_time: time,
+        failure: failure.clone().map(|(kind, pattern)| FailureGroup {
+            kind,
+            pattern,
+            reasons: Vec::new(),
+        }),
     });
     group.count += 1;
     group.first_time = group.first_time.min(time);
     group.last_time = group.last_time.max(time);
+    if let Some((group, failures)) = group.failure.as_mut().zip(failures) {
+        group.count(failures.reason);
+    }
+}
+
+impl FailureGroup {
+    fn count(&mut self, reason: String) {
+        if let Some((_, count)) = self.reasons.iter_mut().find(|(known, _)| *known == reason) {
+            *count += 1;
+        } else if self.reasons.len() < REASONS_MAX && !reason.is_empty() {
+            self.reasons.push((reason, 1));
+        }
+    }
 }
 
 #[cfg(test)]
@@ -133,7 +207,7 @@ mod tests {
                 last_time: WallTime(at),
                 routing_key: queue.to_owned(),
             };
-            count(&mut groups, death);
+            count(&mut groups, death, None);
         }
         let told: Vec<_> = groups
             .values()

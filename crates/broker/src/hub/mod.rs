@@ -4,13 +4,14 @@
 //! gets position and outcome; for each event that concerns a session served here, that session
 //! gets it; long polls are woken. Nothing here blocks and nothing allocates per message.
 //!
-//! The hub also takes notes for those who come later: `counts` and `recent_losses` for metrics, `given_up_log` for the operator's log, and
-//! `dead_letter_news` for the work on dead letters.
+//! The hub also takes notes for those who come later: `counts` and `recent_losses` for metrics, `given_up_log` for the operator's log,
+//! `event_ring` for the past of a message, and `dead_letter_news` for the work on dead letters.
 //!
 //! Start at `applied` in this file, then `waiters` and `sessions`.
 
 pub(crate) mod counts;
 pub(crate) mod dead_letter_news;
+pub(crate) mod event_ring;
 pub(crate) mod given_up_log;
 mod progress;
 pub(crate) mod recent_losses;
@@ -28,6 +29,7 @@ use tokio::time::Instant;
 
 use self::counts::Counts;
 use self::dead_letter_news::News;
+use self::event_ring::EventRing;
 use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
@@ -56,6 +58,7 @@ pub(crate) struct Hub {
     counts: Counts,
     given_up: given_up_log::Notes,
     losses: RecentLosses,
+    events: EventRing,
     letters: News,
     pace: Pace,
 }
@@ -86,6 +89,7 @@ impl Hub {
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
             losses: RecentLosses::default(),
+            events: EventRing::default(),
             letters: News::default(),
             pace: Pace::default(),
         }
@@ -109,6 +113,11 @@ impl Hub {
     /// What queues lost lately, for alerts.
     pub(crate) fn losses(&self) -> &RecentLosses {
         &self.losses
+    }
+
+    /// What happened to messages lately.
+    pub(crate) fn events(&self) -> &EventRing {
+        &self.events
     }
 
     /// Whether there is work on dead letters.
@@ -198,6 +207,7 @@ impl AppliedSink for Hub {
         self.tell_sessions(&applied, state.lease_now(), now);
         self.letters.applied(&applied.entry.commands);
         self.losses.applied(state, applied.events);
+        self.events.applied(state, &applied);
         self.note_progress(state, applied.term);
         self.answer(&applied);
     }
@@ -210,6 +220,7 @@ impl AppliedSink for Hub {
         self.note_progress(state, replaced.term);
         self.letters.parked_somewhere();
         self.losses.replaced(state);
+        self.events.replaced(state);
         lock(&self.waiters).replaced(replaced.term);
     }
 

@@ -27,6 +27,7 @@ fn apply(hub: &Hub, index: u64, term: u64, origins: &[Option<Origin>]) {
             origins,
             outcomes: &outcomes,
             events: &[],
+            trace: &[],
             replaying: false,
         },
     );
@@ -131,6 +132,7 @@ async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
             origins: &[],
             outcomes: &[],
             events: &[ended],
+            trace: &[],
             replaying: true,
         },
     );

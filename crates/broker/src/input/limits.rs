@@ -30,6 +30,17 @@ pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
 /// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
 pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
 
+/// The text of a search.
+pub const SEARCH_TEXT_BYTES_MAX: usize = 1_024;
+/// Searches that run at once on a node. More wait for their turn.
+pub const SEARCHES_MAX: usize = 4;
+/// Events of messages that a node remembers, unless their texts are long. A range of messages counts as one.
+pub const EVENTS_KEPT: usize = 1_000_000;
+/// All memory for them.
+pub const EVENTS_BYTES_MAX: usize = 64 << 20;
+/// Events of a message that one answer lists.
+pub const LISTED_EVENTS_MAX: usize = 1_000;
+
 /// An answer that holds messages: gRPC clients of every language refuse a larger one unless told otherwise. Only a message that is
 /// larger by itself comes alone.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;

@@ -4,7 +4,7 @@ use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_core::command::{MessageAt, ProducerSequence, Publish, PublishRequest, PublishRun};
+use ticketrail_core::command::{ProducerSequence, Publish, PublishRequest, PublishRun, Taken};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
 use ticketrail_core::version::LASTING_NAMES;
 use ticketrail_core::{Command, Outcome, Position, ProducerId, WallTime};
@@ -147,8 +147,8 @@ pub(crate) struct Publishing<'a> {
     pub(crate) known_by: Option<KnownBy<'a>>,
     /// All or nothing.
     pub(crate) atomic: bool,
-    /// The dead letter whose place they take.
-    pub(crate) takes: Option<MessageAt>,
+    /// The message whose place they take.
+    pub(crate) takes: Option<Taken>,
     /// By which the cluster decides.
     pub(crate) state_version: u32,
 }

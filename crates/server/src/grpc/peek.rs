@@ -6,7 +6,7 @@ use ticketrail_broker::{
     MessageFilter, PeekFilter, PeekedMessage, PeekedPart, check, read_message,
 };
 use ticketrail_core::view::{MessageState, Peeked};
-use ticketrail_core::{Offset, QueueId};
+use ticketrail_core::{LeaseTime, Offset, QueueId, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -37,7 +37,7 @@ impl Consumer {
         let tag = tag(&request, &messages);
         let mut from = peek_from(&request, &tag)?;
         let broker = &self.0.broker;
-        let lease_now = broker.replica().with_state(|state| state.lease_now().0);
+        let lease_now = broker.replica().with_state(State::lease_now);
         let _from_disk = broker.admission().answer_from_disk(deadline).await?;
         let mut share = broker.admission().answer(deadline).await?;
         let mut page = Page {
@@ -82,7 +82,7 @@ impl Consumer {
         &self,
         queue: QueueId,
         messages: Vec<Peeked>,
-        lease_now_ms: u64,
+        lease_now: LeaseTime,
         page: &mut Page,
         deadline: Instant,
     ) -> Checked<Option<Offset>> {
@@ -90,7 +90,7 @@ impl Consumer {
             let offset = peeked.offset;
             let message = self.0.broker.peeked_message(queue, peeked, deadline);
             if let Some(message) = message.await?
-                && !page.add(message, lease_now_ms)?
+                && !page.add(message, lease_now)?
             {
                 return Ok(Some(offset));
             }
@@ -159,46 +159,13 @@ struct Page {
 
 impl Page {
     /// Adds a message if it fits, or if the page is empty.
-    fn add(&mut self, found: PeekedMessage, lease_now_ms: u64) -> Checked<bool> {
-        let PeekedMessage {
-            peeked,
-            exchange,
-            routing_key,
-            message,
-        } = found;
-        let corrected_from = convert::corrected_from(&message);
-        let mut message = read_message(message)?;
-        let body_bytes = message.body.len();
-        if self.without_bodies {
+    fn add(&mut self, found: PeekedMessage, lease_now: LeaseTime) -> Checked<bool> {
+        let mut message = peeked_to_proto(found, lease_now)?;
+        if self.without_bodies
+            && let Some(message) = &mut message.message
+        {
             message.body = bytes::Bytes::new();
         }
-        let state = match peeked.state {
-            MessageState::Ready => v1::MessageState::Ready,
-            MessageState::Delayed => v1::MessageState::Delayed,
-            MessageState::InFlight => v1::MessageState::InFlight,
-            MessageState::Parked => v1::MessageState::Parked,
-        };
-        let remaining = |due: ticketrail_core::LeaseTime| {
-            Duration::from_millis(due.0.saturating_sub(lease_now_ms))
-        };
-        let deaths = convert::deaths(&peeked.deaths, &exchange, &routing_key);
-        let message = v1::PeekedMessage {
-            state: state as i32,
-            message_id: peeked.message_id.0,
-            offset: peeked.offset.0,
-            delivery_count: peeked.delivery_count,
-            published_at: Some(convert::timestamp(peeked.published_at)),
-            position: Some(convert::commit_position(peeked.body.position)),
-            exchange,
-            routing_key,
-            message: Some(message),
-            body_bytes: body_bytes as u64,
-            deaths,
-            time_remaining: peeked.due.map(|due| duration_to_proto(remaining(due))),
-            expires_at: peeked.expires_at.map(convert::timestamp),
-            redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
-            corrected_from,
-        };
         let bytes = message.encoded_len() + limits::FIELD_BYTES;
         if self.bytes + bytes > ANSWER_BYTES_MAX && !self.messages.is_empty() {
             return Ok(false);
@@ -207,4 +174,46 @@ impl Page {
         self.messages.push(message);
         Ok(true)
     }
+}
+
+/// A message as a client sees it.
+pub(super) fn peeked_to_proto(
+    found: PeekedMessage,
+    lease_now: LeaseTime,
+) -> Checked<v1::PeekedMessage> {
+    let PeekedMessage {
+        peeked,
+        exchange,
+        routing_key,
+        message,
+    } = found;
+    let corrected_from = convert::corrected_from(&message);
+    let message = read_message(message)?;
+    let body_bytes = message.body.len();
+    let state = match peeked.state {
+        MessageState::Ready => v1::MessageState::Ready,
+        MessageState::Delayed => v1::MessageState::Delayed,
+        MessageState::InFlight => v1::MessageState::InFlight,
+        MessageState::Parked => v1::MessageState::Parked,
+    };
+    let remaining = |due: LeaseTime| Duration::from_millis(due.0.saturating_sub(lease_now.0));
+    let deaths = convert::deaths(&peeked.deaths, &exchange, &routing_key);
+    Ok(v1::PeekedMessage {
+        state: state as i32,
+        message_id: peeked.message_id.0,
+        offset: peeked.offset.0,
+        delivery_count: peeked.delivery_count,
+        published_at: Some(convert::timestamp(peeked.published_at)),
+        position: Some(convert::commit_position(peeked.body.position)),
+        exchange,
+        routing_key,
+        message: Some(message),
+        body_bytes: body_bytes as u64,
+        deaths,
+        time_remaining: peeked.due.map(|due| duration_to_proto(remaining(due))),
+        expires_at: peeked.expires_at.map(convert::timestamp),
+        redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
+        corrected_from,
+        failures: peeked.failures.map(Into::into),
+    })
 }

@@ -6,6 +6,7 @@ use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::cluster_service_server::ClusterServiceServer;
 use ticketrail_proto::v1::consumer_service_server::ConsumerServiceServer;
 use ticketrail_proto::v1::dead_letter_service_server::DeadLetterServiceServer;
+use ticketrail_proto::v1::message_service_server::MessageServiceServer;
 use ticketrail_proto::v1::publisher_service_server::PublisherServiceServer;
 use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
 use ticketrail_proto::v1::topology_service_server::TopologyServiceServer;
@@ -18,6 +19,7 @@ use super::call::CallLayer;
 use super::cluster::Cluster;
 use super::consumer::Consumer;
 use super::dead_letters::DeadLetters;
+use super::messages::Messages;
 use super::publisher::Publisher;
 use super::queue_admin::QueueAdmin;
 use super::topology::Topology;
@@ -52,6 +54,7 @@ pub(crate) fn routes(
         .add_service(service!(TopologyServiceServer, Topology))
         .add_service(service!(QueueAdminServiceServer, QueueAdmin))
         .add_service(service!(DeadLetterServiceServer, DeadLetters))
+        .add_service(service!(MessageServiceServer, Messages))
         .add_service(service!(ClusterServiceServer, Cluster))
         .add_service(health);
     if reflection {

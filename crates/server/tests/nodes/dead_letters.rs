@@ -72,7 +72,7 @@ impl Cluster {
     }
 
     /// Waits for the end of a job.
-    async fn ended(&self, job: Option<v1::Job>) -> v1::Job {
+    pub(crate) async fn ended(&self, job: Option<v1::Job>) -> v1::Job {
         let job_id = job.unwrap().id;
         let ended = async {
             loop {

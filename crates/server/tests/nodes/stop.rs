@@ -259,6 +259,7 @@ async fn reflection_shows_the_public_services_only() {
         "TopologyService",
         "QueueAdminService",
         "DeadLetterService",
+        "MessageService",
         "ClusterService",
     ] {
         assert!(

@@ -53,7 +53,7 @@ impl Consume {
     }
 
     /// Closes this side; the node ends the stream well.
-    async fn close(mut self) {
+    pub(crate) async fn close(mut self) {
         drop(self.frames);
         let end = timeout(PATIENCE, self.answers.message()).await.unwrap();
         assert!(end.unwrap().is_none());

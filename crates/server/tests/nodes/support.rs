@@ -10,6 +10,7 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
+use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
@@ -231,6 +232,10 @@ impl Cluster {
 
     pub(crate) fn dead_letters(&self, place: usize) -> DeadLetterServiceClient<Channel> {
         DeadLetterServiceClient::new(self.channel(place))
+    }
+
+    pub(crate) fn messages(&self, place: usize) -> MessageServiceClient<Channel> {
+        MessageServiceClient::new(self.channel(place))
     }
 
     pub(crate) fn cluster(&self, place: usize) -> ClusterServiceClient<Channel> {

@@ -103,7 +103,7 @@ async fn with_reader(cluster: &Cluster, load: impl Future<Output = Value>) -> Va
     measured
 }
 
-async fn bench(cluster: &Cluster, line: &str) -> Value {
+pub(crate) async fn bench(cluster: &Cluster, line: &str) -> Value {
     let output = command(cluster, line).args(["-o", "json"]).output();
     let output = output.await.unwrap();
     assert!(output.status.success(), "{line}: {output:?}");
@@ -126,7 +126,7 @@ fn command(cluster: &Cluster, line: &str) -> Command {
 }
 
 /// Of the files of the logs; it needs no rights.
-fn drop_page_cache(cluster: &Cluster) {
+pub(crate) fn drop_page_cache(cluster: &Cluster) {
     for id in cluster.ids() {
         let names = fs::read_dir(cluster.data_dir(id).join("log")).unwrap();
         for file in names.flat_map(|name| File::open(name?.path())) {

@@ -125,6 +125,9 @@ async fn filters(watched: &Watched<'_>, node: &mut Clients) {
         ("17 headers", MessageFilter { headers: vec![header.clone(); 17], ..none() }, "filter.headers"),
         ("a header of no kind", MessageFilter { headers: vec![header], ..none() }, "filter.headers[0].value"),
         ("a long text", MessageFilter { body_text: "x".repeat(1_025), ..none() }, "filter.body_text"),
+        ("an unknown failure", MessageFilter { failure_kinds: vec![1, 99], ..none() }, "filter.failure_kinds[1]"),
+        ("a long reason", MessageFilter { failure_reason: Some("x".repeat(257)), ..none() }, "filter.failure_reason"),
+        ("a long pattern", MessageFilter { failure_pattern: Some("x".repeat(257)), ..none() }, "filter.failure_pattern"),
     ];
     let queue = || DEAD.to_owned();
     for (what, filter, field) in rows {

@@ -27,6 +27,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.messages().await;
     asking.consumers().await;
     asking.operations().await;
+    asking.single_messages().await;
     asking.settings(cluster).await;
 }
 
@@ -300,6 +301,87 @@ impl Asking {
             filter: with!(MessageFilter { offsets: [0] })
         });
         self.expect(3, "offsets", dead_letters.delete_dead_letters(delete).await);
+        for (field, filter) in [
+            (
+                "failure_kinds",
+                with!(MessageFilter {
+                    failure_kinds: [FailureKind::Nacked as i32]
+                }),
+            ),
+            (
+                "failure_reason",
+                with!(MessageFilter {
+                    failure_reason: String::new()
+                }),
+            ),
+            (
+                "failure_pattern",
+                with!(MessageFilter {
+                    failure_pattern: String::new()
+                }),
+            ),
+        ] {
+            let delete = with!(DeleteDeadLettersRequest {
+                queue: &self.name,
+                filter: filter
+            });
+            self.expect(3, field, dead_letters.delete_dead_letters(delete).await);
+        }
+        // A node answers it without the log.
+        let list = with!(ListConsumersRequest { queue: &self.name });
+        let listed = self.clients.consumer.list_consumers(list).await;
+        self.expect(1, "consumers", listed);
+    }
+
+    async fn single_messages(&mut self) {
+        let mut messages = self.clients.messages.clone();
+        let queue = format!("{} single", self.name);
+        let create = with!(CreateQueueRequest { name: &queue });
+        self.clients.topology.create_queue(create).await.unwrap();
+        let request = batch(vec![item(&queue, "needle"); 3]);
+        self.clients.publisher.publish(request).await.unwrap();
+        // What only reads needs no new version.
+        let search = with!(SearchMessagesRequest {
+            queue: &queue,
+            text: "needle"
+        });
+        let found = messages.search_messages(search).await.unwrap().into_inner();
+        let at = |nth: usize| {
+            let found = found.matches[nth].message.as_ref().unwrap();
+            with!(MessageReference {
+                offset: found.offset,
+                message_id: found.message_id
+            })
+        };
+        let events = with!(ListMessageEventsRequest {
+            message_id: at(0).message_id
+        });
+        self.expect(1, "events", messages.list_message_events(events).await);
+        let delete = with!(DeleteMessagesRequest {
+            queue: &queue,
+            messages: [at(0)]
+        });
+        self.expect(
+            3,
+            "deleting a message",
+            messages.delete_messages(delete).await,
+        );
+        let request = with!(MoveMessagesRequest {
+            queue: &queue,
+            messages: [at(1)],
+            to_queue: &self.name
+        });
+        self.expect(3, "moving a message", messages.move_messages(request).await);
+        let replace = with!(ReplaceMessageRequest {
+            queue: &queue,
+            old: at(2),
+            message: Message::default()
+        });
+        self.expect(
+            3,
+            "replacing a message",
+            messages.replace_message(replace).await,
+        );
     }
 
     /// Each one in a new queue, and as a change of one that is there.

@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use ticketrail_core::{BodyRef, MessageState, Offset};
+use ticketrail_core::{BodyRef, FailureKind, MessageState, Offset};
 
 use super::*;
 
@@ -61,6 +61,7 @@ fn letter() -> Peeked {
         due: None,
         expires_at: None,
         redriven_by: None,
+        failures: None,
     }
 }
 
@@ -95,6 +96,53 @@ fn a_letter_fits_by_its_id_and_its_last_death() {
     let fits = |id, offset| MessageFilter::of(Some(MessageId(id)), offset).fits(&letter());
     assert!(fits(7, None) && fits(7, Some(there)));
     assert!(!fits(7, Some(there.plus(1))) && !fits(8, Some(there)));
+}
+
+#[test]
+fn a_message_fits_by_its_last_failure() {
+    let failures = Some(Failures {
+        count: 2,
+        kind: FailureKind::Rejected,
+        reason: "order 4711 is unknown".to_owned(),
+    });
+    let failed = Peeked {
+        failures,
+        ..letter()
+    };
+    // Whether that one fits, and one that never failed.
+    let table: &[(Change, [bool; 2])] = &[
+        (|f| f.failure_kinds = vec![3, 2], [true, false]),
+        (|f| f.failure_kinds = vec![1], [false, false]),
+        (|f| f.failure_kinds = vec![0], [false, true]),
+        (
+            |f| f.failure_reason = Some("order 4711 is unknown".into()),
+            [true, false],
+        ),
+        (
+            |f| f.failure_reason = Some("order * is unknown".into()),
+            [false, false],
+        ),
+        (|f| f.failure_reason = Some(String::new()), [false, true]),
+        (
+            |f| f.failure_pattern = Some("order * is unknown".into()),
+            [true, false],
+        ),
+        (
+            |f| f.failure_pattern = Some("order *".into()),
+            [false, false],
+        ),
+        (|f| f.failure_pattern = Some(String::new()), [false, true]),
+    ];
+    for (place, (change, fits)) in table.iter().enumerate() {
+        // As a job reads it.
+        let filter = MessageFilter::decode(&filter(*change).unwrap().encode()).unwrap();
+        assert_eq!(
+            [&failed, &letter()].map(|one| filter.fits(one)),
+            *fits,
+            "{place}"
+        );
+        assert!(!filter.fits_all());
+    }
 }
 
 #[test]

@@ -5,12 +5,15 @@ const OURS: &str = "/ticketrail.v1.";
 /// What a call of this path does; `None` where it is not one of ours, such as health and reflection.
 pub(super) fn kind_of(path: &str) -> Option<CallKind> {
     let kind = match path.strip_prefix(OURS)? {
-        "PublisherService/Publish" | "DeadLetterService/ReplaceDeadLetter" => CallKind::Publish,
+        "PublisherService/Publish"
+        | "DeadLetterService/ReplaceDeadLetter"
+        | "MessageService/ReplaceMessage" => CallKind::Publish,
         "PublisherService/PublishStream" => CallKind::PublishStream,
         "ConsumerService/Consume" => CallKind::Consume,
         "ConsumerService/Receive" => CallKind::Receive,
         "ConsumerService/Settle" => CallKind::Settle,
         "ConsumerService/Peek"
+        | "ConsumerService/ListConsumers"
         | "PublisherService/ListProducers"
         | "TopologyService/GetNamespace"
         | "TopologyService/ListNamespaces"
@@ -26,6 +29,8 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "DeadLetterService/SummarizeDeadLetters"
         | "DeadLetterService/GetJob"
         | "DeadLetterService/ListJobs"
+        | "MessageService/SearchMessages"
+        | "MessageService/ListMessageEvents"
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
         | "ClusterService/Backup" => CallKind::Read,

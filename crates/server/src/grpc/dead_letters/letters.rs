@@ -22,15 +22,25 @@ pub(super) async fn summarize(
         queue,
         filter,
         page_token,
+        by_failure,
     } = request;
     check::queue(&namespace, &queue, "queue")?;
     let filter = MessageFilter::new(filter)?;
-    let tag = convert::page_tag(&namespace, &queue, &convert::filter_tag(&filter));
+    let mut asked = convert::filter_tag(&filter);
+    // Without it a token is that of release 0.2.0, so that pages go on while a cluster is upgraded.
+    if by_failure {
+        asked += "/by_failure";
+    }
+    let tag = convert::page_tag(&namespace, &queue, &asked);
     let from = place(&page_token, &tag)?;
-    let summary = node
-        .broker
-        .summarize_dead_letters(&namespace, &queue, &filter, from, deadline)
-        .await?;
+    let (broker, filter) = (&node.broker, &filter);
+    let summary = if by_failure {
+        let summary = broker.summarize_failures(&namespace, &queue, filter, from, deadline);
+        summary.await?
+    } else {
+        let summary = broker.summarize_dead_letters(&namespace, &queue, filter, from, deadline);
+        summary.await?
+    };
     let next = summary.next;
     let next = next.map(|(queue, offset)| format!("{tag}:{queue}:{offset}"));
     Ok(v1::SummarizeDeadLettersResponse {
@@ -53,13 +63,21 @@ fn place(page_token: &str, tag: &str) -> Checked<Option<Place>> {
 }
 
 fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
-    v1::DeadLetterGroup {
+    let mut wire = v1::DeadLetterGroup {
         source_queue: group.source_queue,
         reason: convert::death_reason(group.reason) as i32,
         count: group.count,
         first_time: Some(convert::timestamp(group.first_time)),
         last_time: Some(convert::timestamp(group.last_time)),
+        ..v1::DeadLetterGroup::default()
+    };
+    if let Some(failure) = group.failure {
+        let counted = |(reason, count)| v1::FailureReasonCount { reason, count };
+        wire.set_failure_kind(failure.kind.into());
+        wire.failure_pattern = failure.pattern;
+        wire.failure_reasons = failure.reasons.into_iter().map(counted).collect();
     }
+    wire
 }
 
 pub(super) async fn replace(

@@ -1,0 +1,202 @@
+//! Which messages of the log have the text of a search.
+//!
+//! A sieve reads a short stretch of the log at a time, on a thread that may block, and decodes only entries that have a needle. It notes
+//! the result for all messages in the stretch, whatever their queues. An entry never changes, so the notes stay true. The node keeps them
+//! for the next call of the search. So the log is read once, also where thousands of queues share its entries.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use ticketrail_core::{BodyRef, Position};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::stored::{StoredBody, decode_bodies, decode_message};
+use ticketrail_raft::{Replica, Stretch};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout_at};
+
+use super::{NotRead, Unreadable};
+use crate::input::limits::SEARCHES_MAX;
+use crate::input::search_text::SearchText;
+
+/// Bytes of one read. They take a core for about a tenth of a millisecond.
+const STRETCH_BYTES: usize = 128 << 10;
+/// Words of entries and matches that a sieve notes, together: about 2 MiB. With more it begins anew.
+const NOTES_MAX: usize = 65_536;
+/// A search that found no free place asks again after so long.
+const BUSY_RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The sieves of a node. Their number bounds the searches that run at once.
+pub(crate) struct Sieves {
+    places: Semaphore,
+    /// The notes of the last searches, by their texts; the newest last.
+    kept: Mutex<VecDeque<(String, Notes)>>,
+}
+
+/// See the top of the file.
+pub(crate) struct Sieve<'a> {
+    sieves: &'a Sieves,
+    replica: &'a Replica,
+    text: Arc<SearchText>,
+    notes: Notes,
+    _place: SemaphorePermit<'a>,
+}
+
+#[derive(Default)]
+struct Notes {
+    /// A bit for each entry that is sifted, by its index divided by 64.
+    sifted: BTreeMap<u64, u64>,
+    matches: BTreeSet<BodyRef>,
+}
+
+/// Entries that were sifted together, and their matches.
+#[derive(Default)]
+struct Sifted {
+    indexes: Vec<u64>,
+    matches: Vec<BodyRef>,
+}
+
+impl Default for Sieves {
+    fn default() -> Self {
+        Self {
+            places: Semaphore::new(SEARCHES_MAX),
+            kept: Mutex::default(),
+        }
+    }
+}
+
+impl Sieves {
+    /// A sieve for one call.
+    ///
+    /// # Errors
+    /// `OVERLOADED`: other searches have all sieves until `until`.
+    pub(crate) async fn take<'a>(
+        &'a self,
+        replica: &'a Replica,
+        text: Arc<SearchText>,
+        until: Instant,
+    ) -> Result<Sieve<'a>, Problem> {
+        let Ok(Ok(place)) = timeout_at(until, self.places.acquire()).await else {
+            let what = format!("{SEARCHES_MAX} searches at a time");
+            return Err(Problem::overloaded(what, BUSY_RETRY_AFTER));
+        };
+        let mut kept = self.kept();
+        let known = kept.iter().position(|(of, _)| of == text.as_str());
+        let notes = known.and_then(|at| kept.remove(at));
+        Ok(Sieve {
+            sieves: self,
+            replica,
+            text,
+            notes: notes.map(|(_, notes)| notes).unwrap_or_default(),
+            _place: place,
+        })
+    }
+
+    /// The number of searches that run now.
+    pub(crate) fn in_use(&self) -> usize {
+        SEARCHES_MAX - self.places.available_permits()
+    }
+
+    fn kept(&self) -> MutexGuard<'_, VecDeque<(String, Notes)>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Sieve<'_> {
+    /// Whether the matches of an entry are known.
+    pub(crate) fn knows(&self, index: u64) -> bool {
+        let word = self.notes.sifted.get(&(index / 64));
+        word.is_some_and(|word| (word >> (index % 64)) & 1 == 1)
+    }
+
+    /// Which of `count` neighbours in a known entry is the first that matches, counted from 0.
+    pub(crate) fn first_match(&self, first: BodyRef, count: u32) -> Option<u32> {
+        let next = self.notes.matches.range(first..).next()?;
+        let is_neighbour = next.position == first.position && next.item - first.item < count;
+        is_neighbour.then(|| next.item - first.item)
+    }
+
+    /// Sifts an entry, and those that the same read brings along.
+    pub(crate) async fn sift(&mut self, index: u64, until: Instant) -> Result<(), NotRead> {
+        let sifted = match self.replica.cached_body(index) {
+            Some(payload) => Sifted::of([(index, payload)], &self.text),
+            None => {
+                let read = timeout_at(until, self.read(index)).await;
+                read.map_err(|_| NotRead::Late)?
+            }
+        };
+        let sifted = sifted.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))?;
+        let notes = &mut self.notes;
+        if notes.sifted.len() + notes.matches.len() > NOTES_MAX {
+            *notes = Notes::default();
+        }
+        for index in sifted.indexes {
+            *notes.sifted.entry(index / 64).or_default() |= 1 << (index % 64);
+        }
+        notes.matches.extend(sifted.matches);
+        Ok(())
+    }
+
+    /// Keeps the notes for the next call of the same search.
+    pub(crate) fn keep(self) {
+        let mut kept = self.sieves.kept();
+        kept.push_back((self.text.as_str().to_owned(), self.notes));
+        if kept.len() > SEARCHES_MAX {
+            kept.pop_front();
+        }
+    }
+
+    async fn read(&self, index: u64) -> Result<Sifted, String> {
+        let stretch = self.replica.locate_bodies(index, STRETCH_BYTES);
+        let stretch = stretch.filter(|stretch| stretch.indexes().next() == Some(index));
+        let text = Arc::clone(&self.text);
+        let sift = move |stretch: Stretch| {
+            // The damage may be a neighbour's.
+            let records = stretch.read().or_else(|_| stretch.first_only().read());
+            let records = records.map_err(|error| error.to_string())?.into_iter();
+            Sifted::of(records.map(|record| (record.index, record.payload)), &text)
+        };
+        let stretch = stretch.ok_or("no file holds it")?;
+        let read = self.replica.read_bodies(stretch, sift).await;
+        read.unwrap_or_else(|error| Err(error.to_string()))
+    }
+}
+
+impl Sifted {
+    /// Fails if the first entry does not decode. A later one that does not is left out, and fails when it is wanted.
+    fn of(
+        entries: impl IntoIterator<Item = (u64, Bytes)>,
+        text: &SearchText,
+    ) -> Result<Self, String> {
+        let (mut sifted, mut window) = (Self::default(), Vec::new());
+        for (index, payload) in entries {
+            if text.may_be_in(&payload, &mut window) {
+                let bodies = match decode_bodies(payload) {
+                    Ok(bodies) => bodies,
+                    Err(error) if sifted.indexes.is_empty() => return Err(error.to_string()),
+                    Err(_) => continue,
+                };
+                for (place, item, stored) in bodies.iter() {
+                    if is_match(text, stored, &mut window) {
+                        let position = Position { index, place };
+                        sifted.matches.push(BodyRef { position, item });
+                    }
+                }
+            }
+            sifted.indexes.push(index);
+        }
+        Ok(sifted)
+    }
+}
+
+fn is_match(text: &SearchText, stored: StoredBody<'_>, window: &mut Vec<u8>) -> bool {
+    let mut has_needle = |bytes: &[u8]| text.may_be_in(bytes, window);
+    if !has_needle(stored.message) && !has_needle(stored.routing_key.as_bytes()) {
+        return false;
+    }
+    let (_, routing_key) = stored.published_to();
+    // One that does not decode is passed on, and counted as unreadable when it is shown.
+    let message = decode_message(stored.message.clone()).ok();
+    message.is_none_or(|message| text.find(&routing_key, &message).is_some())
+}

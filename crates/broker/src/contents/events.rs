@@ -1,0 +1,195 @@
+//! What happened to one message, as far as this node's ring of events knows.
+//!
+//! A settlement is in the ring by queue and offset, without ids. So the ring is read twice: once for the places that the message had,
+//! and once for all events at these places. Others have their turn after each block.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ticketrail_core::{DeathReason, FailureKind, MessageId, Offset, QueueId, State, WallTime};
+use ticketrail_proto::error::Problem;
+use tokio::task::{consume_budget, yield_now};
+use tokio::time::Instant;
+
+use crate::broker::Broker;
+use crate::hub::event_ring::{Block, Event, What};
+use crate::input::limits::LISTED_EVENTS_MAX;
+use crate::input::namespace::namespace_or_default;
+
+/// The past of a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageEvents {
+    /// The last ones, the oldest first.
+    pub events: Vec<MessageEvent>,
+    /// The number of older ones.
+    pub omitted: u64,
+    /// This node knows all events from this time on.
+    pub known_since: WallTime,
+}
+
+/// Something that happened to a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageEvent {
+    /// When.
+    pub time: WallTime,
+    /// The queue that contained the message.
+    pub queue: String,
+    /// Its offset there.
+    pub offset: Offset,
+    /// What happened.
+    pub kind: MessageEventKind,
+}
+
+/// [`ticketrail_core::Happened`], with texts. The name of a target queue is empty if that was deleted since.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MessageEventKind {
+    /// A consumer got it.
+    Delivered {
+        /// The number of its deliveries, this one included.
+        delivery_count: u32,
+        /// The consumer's name; may be empty.
+        consumer_name: String,
+        /// The consumer's address.
+        client: Option<SocketAddr>,
+    },
+    /// The consumer acknowledged it.
+    Acknowledged,
+    /// The delivery failed, with the consumer's reason.
+    Failed(FailureKind, String),
+    /// It went back, and the delivery does not count.
+    Released,
+    /// The queue gave it up and kept it.
+    Parked(DeathReason),
+    /// It moved to this queue as a dead letter.
+    DeadLettered(DeathReason, String),
+    /// The queue gave it up and deleted it.
+    Dropped(DeathReason),
+    /// An operator moved it to this queue.
+    Moved(String),
+    /// An operator deleted it.
+    Deleted,
+}
+
+/// Where the copies of a message are, or were.
+#[derive(Default)]
+struct Places {
+    all: BTreeSet<(QueueId, Offset)>,
+    /// The names of their queues.
+    names: BTreeMap<QueueId, String>,
+    /// The lowest and the highest of their offsets. Most events are ruled out by these.
+    offsets: Option<(Offset, Offset)>,
+}
+
+impl Broker {
+    /// The events of all copies of a message, in the queues of a namespace that still exist.
+    ///
+    /// # Errors
+    /// No such namespace; no leader in time.
+    pub async fn message_events(
+        &self,
+        namespace: &str,
+        message: MessageId,
+        deadline: Instant,
+    ) -> Result<MessageEvents, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let is_there = |state: &State| state.has_namespace(namespace);
+        if !self.read(deadline, is_there).await? {
+            return Err(Problem::namespace_not_found(namespace));
+        }
+        let remembered = self.log().hub.events().remembered();
+        let places = self.places(&remembered.blocks, namespace, message).await;
+        let (mut events, mut omitted) = (Vec::new(), 0);
+        let blocks = remembered.blocks.iter().rev();
+        for block in blocks.take_while(|_| !places.all.is_empty()) {
+            for event in block.events().iter().rev() {
+                for (queue, offset) in places.of(event) {
+                    if events.len() == LISTED_EVENTS_MAX {
+                        omitted += 1;
+                        continue;
+                    }
+                    events.push(MessageEvent {
+                        time: block.time_of(event),
+                        queue: places.names.get(&queue).cloned().unwrap_or_default(),
+                        offset,
+                        kind: self.event_kind(block, event.what),
+                    });
+                }
+            }
+            yield_now().await;
+        }
+        events.reverse();
+        let now = || WallTime(self.wall_now_ms());
+        Ok(MessageEvents {
+            events,
+            omitted,
+            known_since: remembered.known_since.unwrap_or_else(now),
+        })
+    }
+
+    async fn places(&self, blocks: &[Arc<Block>], namespace: &str, message: MessageId) -> Places {
+        let mut places = Places::default();
+        for block in blocks {
+            for event in block.events() {
+                let Some(offset) = event.offset_of(message) else {
+                    continue;
+                };
+                let name = |state: &State| {
+                    let view = state.queue_by_id(event.queue)?;
+                    (view.namespace == namespace).then(|| view.name.to_owned())
+                };
+                if let Some(name) = self.replica().with_state(name) {
+                    places.add(event.queue, name, offset);
+                }
+                // A message may have a copy in each of thousands of queues.
+                consume_budget().await;
+            }
+            yield_now().await;
+        }
+        places
+    }
+
+    fn event_kind(&self, block: &Block, what: What) -> MessageEventKind {
+        let name = |queue| {
+            let name = |state: &State| Some(state.queue_by_id(queue)?.name.to_owned());
+            self.replica().with_state(name).unwrap_or_default()
+        };
+        let note = |id| block.note(id).unwrap_or_default();
+        match what {
+            What::Delivered(delivery_count, id) => MessageEventKind::Delivered {
+                delivery_count,
+                consumer_name: note(id).0.to_owned(),
+                client: note(id).1,
+            },
+            What::Acknowledged => MessageEventKind::Acknowledged,
+            What::Failed(kind, id) => MessageEventKind::Failed(kind, note(id).0.to_owned()),
+            What::Released => MessageEventKind::Released,
+            What::Parked(reason) => MessageEventKind::Parked(reason),
+            What::DeadLettered(reason, to) => MessageEventKind::DeadLettered(reason, name(to)),
+            What::Dropped(reason) => MessageEventKind::Dropped(reason),
+            What::Moved(to) => MessageEventKind::Moved(name(to)),
+            What::Deleted => MessageEventKind::Deleted,
+        }
+    }
+}
+
+impl Places {
+    fn add(&mut self, queue: QueueId, name: String, offset: Offset) {
+        self.all.insert((queue, offset));
+        self.names.insert(queue, name);
+        let (lowest, highest) = self.offsets.unwrap_or((offset, offset));
+        self.offsets = Some((lowest.min(offset), highest.max(offset)));
+    }
+
+    /// Those that an event is about.
+    fn of(&self, event: &Event) -> impl Iterator<Item = (QueueId, Offset)> {
+        let (first, end) = (
+            event.first_offset,
+            event.first_offset.plus(event.count.into()),
+        );
+        let offsets = self.offsets;
+        let is_near = offsets.is_some_and(|(lowest, highest)| first <= highest && lowest < end);
+        let found = is_near.then(|| self.all.range((event.queue, first)..(event.queue, end)));
+        found.into_iter().flatten().copied()
+    }
+}

@@ -1,0 +1,135 @@
+//! A message that is replaced by a corrected one: the new one is published and the old one deleted, in one command.
+
+use ticketrail_core::command::{MessageAt, MessageRef, Taken, Timing};
+use ticketrail_core::{MessageId, Outcome, Rejection, State};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::store::StoredCorrection;
+use ticketrail_proto::stored::encode_corrected;
+use tokio::time::Instant;
+
+use super::peek::PeekedMessage;
+use crate::broker::Broker;
+use crate::broker::state::Written;
+use crate::input::message::{NewMessage, read_message};
+use crate::log::submit::unexpected;
+use crate::publishing::publish::{Publishing, command};
+
+impl Broker {
+    /// Publishes a message to the end of a queue, in the place of one that is not leased; the new id. The exchange and the key of
+    /// `message` do not matter: consumers see those of the old one. With `keep_times` they also see its time to live and its delay.
+    ///
+    /// # Errors
+    /// No such namespace or queue; the old message is not there, or somebody holds it; what a publish may be refused for; no leader in time.
+    pub async fn replace_message(
+        &self,
+        namespace: &str,
+        queue: &str,
+        old: MessageRef,
+        message: NewMessage,
+        keep_times: bool,
+        deadline: Instant,
+    ) -> Result<Written<MessageId>, Problem> {
+        self.check_replacement(&message, keep_times)?;
+        let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let id = id.await?;
+        let not_found = || self.log().problem(&Rejection::MessageNotFound);
+        let look = |state: &State| state.peek(id, None, old.offset, 1).pop();
+        let found = self.replica().with_state(look);
+        let found = found.filter(|at| (at.offset, at.message_id) == (old.offset, old.message));
+        let found = self.peeked_message(id, found.ok_or_else(not_found)?, deadline);
+        let found = found.await?.ok_or_else(not_found)?;
+        let message = NewMessage {
+            exchange: String::new(),
+            routing_key: queue.to_owned(),
+            ..message
+        };
+        let message = in_place_of(found, queue, message, keep_times)?;
+        let takes = Taken::Message(MessageAt {
+            queue: id,
+            offset: old.offset,
+            message: old.message,
+        });
+        let written = self.publish_in_place(namespace, takes, message, deadline);
+        let Written { position, value } = written.await?;
+        let (value, _queues) = value;
+        Ok(Written { position, value })
+    }
+
+    /// Refuses a replacement before anything is read for it.
+    pub(crate) fn check_replacement(
+        &self,
+        message: &NewMessage,
+        keep_times: bool,
+    ) -> Result<(), Problem> {
+        self.admission().check_publish()?;
+        match keep_times {
+            true => Ok(()),
+            false => self.check_deliver_at(message),
+        }
+    }
+
+    /// Publishes what [`in_place_of`] has made; its id, and how many queues took it.
+    pub(crate) async fn publish_in_place(
+        &self,
+        namespace: &str,
+        takes: Taken,
+        message: NewMessage,
+        deadline: Instant,
+    ) -> Result<Written<(MessageId, u32)>, Problem> {
+        let publishing = Publishing {
+            known_by: None,
+            atomic: true,
+            takes: Some(takes),
+            state_version: self.log().state_version(),
+        };
+        let (command, bodies) = command(namespace, publishing, vec![message]);
+        let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
+        let Outcome::Published { accepted, refused } = &outcome else {
+            return Err(unexpected(&outcome));
+        };
+        match (accepted.first(), refused.first()) {
+            (Some(stored), _) => Ok(Written {
+                position: Some(position),
+                value: (stored.first_message_id, stored.queues),
+            }),
+            (None, Some(refused)) => Err(self.refusal(namespace, &refused.rejection)),
+            (None, None) => Err(unexpected(&outcome)),
+        }
+    }
+}
+
+/// The message as it is published in the place of an old one of this queue. On the default exchange it shows the old one's exchange and key.
+pub(crate) fn in_place_of(
+    old: PeekedMessage,
+    queue: &str,
+    mut new: NewMessage,
+    keep_times: bool,
+) -> Result<NewMessage, Problem> {
+    let mut message = read_message(new.message)?;
+    if keep_times {
+        let old = read_message(old.message)?.properties;
+        if old.is_some() || message.properties.is_some() {
+            let old = old.unwrap_or_default();
+            let times = message.properties.get_or_insert_default();
+            (times.ttl, times.delay, times.deliver_at) = (old.ttl, old.delay, old.deliver_at);
+        }
+        new.timing = Timing::default();
+    }
+    let (exchange, routing_key) = match new.exchange.is_empty() {
+        true => (old.exchange, old.routing_key),
+        false => (new.exchange.clone(), new.routing_key.clone()),
+    };
+    let correction = StoredCorrection {
+        queue: queue.to_owned(),
+        offset: old.peeked.offset.0,
+        message_id: old.peeked.message_id.0,
+        exchange,
+        routing_key,
+    };
+    Ok(NewMessage {
+        // One that reached no queue would be lost, with the old one.
+        mandatory: true,
+        message: encode_corrected(&message, correction),
+        ..new
+    })
+}

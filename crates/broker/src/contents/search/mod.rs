@@ -1,0 +1,356 @@
+//! Finds the messages that have a text, in one queue or in all. There is no index: a search reads the log.
+//!
+//! `agenda` says which queue is next. The state tells that queue's messages by runs, and a sieve (`bodies/sieve.rs`) says which of them
+//! match. `throttle` keeps all this out of the way of other work.
+
+mod agenda;
+mod throttle;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::{MessageRun, Offset, QueueId, QueueView, State};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+pub use self::agenda::SearchAgenda;
+use self::agenda::{Rest, Unlisted};
+use self::throttle::Throttle;
+use super::peek::PeekedMessage;
+use crate::bodies::{NotRead, Sieve};
+use crate::broker::Broker;
+use crate::input::message::read_message;
+use crate::input::namespace::namespace_or_default;
+use crate::input::search_text::{SearchText, TextMatch};
+use crate::runtime::half_way;
+
+/// How long one call searches.
+const CALL_TIME: Duration = Duration::from_secs(1);
+/// Runs that are looked at while the state is held: apply waits meanwhile.
+const LOOK_RUNS: usize = 256;
+
+/// The queues of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SearchScope<'a> {
+    /// All of the cluster.
+    Everywhere,
+    /// All of a namespace.
+    Namespace(&'a str),
+    /// One queue, by its namespace and its name.
+    Queue(&'a str, &'a str),
+}
+
+/// A message that has the text.
+#[derive(Clone, Debug)]
+pub struct MessageMatch {
+    /// The namespace of its queue.
+    pub namespace: String,
+    /// Its queue.
+    pub queue: String,
+    /// The message.
+    pub message: PeekedMessage,
+    /// Where it has the text.
+    pub found: TextMatch,
+    /// Whether it is a dead letter.
+    pub is_dead_letter: bool,
+}
+
+/// How far one call of a search has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Searched {
+    /// Messages that it looked at.
+    pub messages: u64,
+    /// Messages that it skipped, because this node cannot read them.
+    pub unreadable: u64,
+    /// What is left for the next call; none: that was all.
+    pub rest: Option<SearchAgenda>,
+}
+
+/// Whether a page has taken a match.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Offered {
+    /// It has, and it takes more.
+    Taken,
+    /// It has, and is full now.
+    TakenAsLast,
+    /// The match does not fit. The next call finds it again.
+    Refused,
+}
+
+/// One call of a search.
+struct Search<'a, F> {
+    broker: &'a Broker,
+    text: Arc<SearchText>,
+    sieve: Sieve<'a>,
+    throttle: Throttle<'a>,
+    take: F,
+    searched: Searched,
+    ends_at: Instant,
+    deadline: Instant,
+}
+
+/// Why a call ends before its time is over.
+enum End {
+    PageIsFull,
+    /// A call that has come some way tells that instead. The next call meets the problem again if it lasts.
+    Failed(Problem),
+}
+
+impl Broker {
+    /// Searches for about a second, from the beginning or from the `rest` of the call before, and gives each match to `take`.
+    ///
+    /// # Errors
+    /// No such namespace or queue; no leader in time; too many searches at once; the disk does not answer; what `take` says.
+    pub async fn search(
+        &self,
+        scope: SearchScope<'_>,
+        text: SearchText,
+        rest: Option<SearchAgenda>,
+        deadline: Instant,
+        take: impl FnMut(MessageMatch) -> Result<Offered, Problem>,
+    ) -> Result<Searched, Problem> {
+        let one_queue = self.find_scope(scope, deadline).await?;
+        let (text, sieves) = (Arc::new(text), self.browsed().sieves());
+        let sieve = sieves.take(self.replica(), Arc::clone(&text), half_way(deadline));
+        let mut search = Search {
+            broker: self,
+            sieve: sieve.await?,
+            text,
+            throttle: Throttle::new(&self.log().hub, sieves),
+            take,
+            searched: Searched::default(),
+            ends_at: half_way(deadline).min(Instant::now() + CALL_TIME),
+            deadline,
+        };
+        let namespace = scope.namespace();
+        let mut agenda = match rest.or(one_queue) {
+            Some(agenda) => agenda,
+            None => search.count(namespace).await,
+        };
+        self.replica()
+            .with_state(|state| agenda.measure(state, |view| scope.contains(view)));
+        let ended = search.run(&mut agenda, namespace).await;
+        let mut searched = search.searched;
+        searched.rest = (!agenda.is_done()).then_some(agenda);
+        if searched.rest.is_some() {
+            search.sieve.keep();
+        }
+        match ended {
+            Err(End::Failed(problem)) if searched.messages + searched.unreadable == 0 => {
+                Err(problem)
+            }
+            _ => Ok(searched),
+        }
+    }
+
+    /// Waits for all that was confirmed before this call. The agenda, if the scope is one queue.
+    async fn find_scope(
+        &self,
+        scope: SearchScope<'_>,
+        deadline: Instant,
+    ) -> Result<Option<SearchAgenda>, Problem> {
+        if let SearchScope::Queue(namespace, queue) = scope {
+            let agenda = |_: &State, view: QueueView<'_>| Some(SearchAgenda::of_queue(&view));
+            return self.read_queue(namespace, queue, deadline, agenda).await;
+        }
+        let missing = |state: &State| scope.namespace().filter(|name| !state.has_namespace(name));
+        match self.read(deadline, missing).await? {
+            Some(namespace) => Err(Problem::namespace_not_found(namespace)),
+            None => Ok(None),
+        }
+    }
+}
+
+impl<'a> SearchScope<'a> {
+    fn namespace(self) -> Option<&'a str> {
+        match self {
+            Self::Everywhere => None,
+            Self::Namespace(namespace) | Self::Queue(namespace, _) => {
+                Some(namespace_or_default(namespace))
+            }
+        }
+    }
+
+    fn contains(self, view: &QueueView<'_>) -> bool {
+        let is_other_queue = matches!(self, Self::Queue(_, queue) if queue != view.name);
+        !is_other_queue && self.namespace().is_none_or(|name| name == view.namespace)
+    }
+}
+
+impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
+    /// Counts what there is to search. Only the first call does that.
+    async fn count(&mut self, namespace: Option<&str>) -> SearchAgenda {
+        let (replica, mut all) = (self.broker.replica(), Unlisted::default());
+        while replica.with_state(|state| all.count(state, namespace)) {
+            self.throttle.step().await;
+        }
+        SearchAgenda::of_all(all)
+    }
+
+    async fn run(&mut self, agenda: &mut SearchAgenda, namespace: Option<&str>) -> Result<(), End> {
+        let replica = self.broker.replica();
+        while !agenda.is_done() {
+            if let Some(rest) = &mut agenda.current {
+                let looked = self.look(rest).await;
+                agenda.current.take_if(|rest| rest.from >= rest.end);
+                looked?;
+            } else {
+                replica.with_state(|state| agenda.advance(state, namespace));
+            }
+            if self.is_over() {
+                break;
+            }
+            self.throttle.step().await;
+        }
+        Ok(())
+    }
+
+    /// Searches the next runs of a queue.
+    async fn look(&mut self, rest: &mut Rest) -> Result<(), End> {
+        let runs = |state: &State| state.runs(rest.queue, rest.from, rest.end, LOOK_RUNS);
+        let runs = self.broker.replica().with_state(runs);
+        let are_all = runs.len() < LOOK_RUNS;
+        for run in runs {
+            rest.from = run.first_offset;
+            let is_known = self.sieve.knows(run.body.position.index);
+            if is_known || self.sift(run, rest).await? {
+                while let Some(offset) = self.next_match(run, rest.from) {
+                    self.pass(rest, offset);
+                    self.offer(rest).await?;
+                    if self.is_over() {
+                        return Ok(());
+                    }
+                    self.throttle.step().await;
+                }
+                self.pass(rest, run.first_offset.plus(run.count.into()));
+            }
+            // A known run takes less time than a look at the clock.
+            if !is_known {
+                if self.is_over() {
+                    return Ok(());
+                }
+                self.throttle.step().await;
+            }
+        }
+        if are_all {
+            rest.from = rest.end;
+        }
+        Ok(())
+    }
+
+    /// Has the sieve read the entry of a run. False if that is impossible: then the run is skipped.
+    async fn sift(&mut self, run: MessageRun, rest: &mut Rest) -> Result<bool, End> {
+        let index = run.body.position.index;
+        let unreadable = match self.sieve.sift(index, half_way(self.deadline)).await {
+            Ok(()) => return Ok(true),
+            Err(NotRead::Late) => return Err(End::Failed(NotRead::Late.told())),
+            Err(NotRead::Unreadable(unreadable)) => unreadable,
+        };
+        let end = run.first_offset.plus(run.count.into());
+        // The bytes of messages that were settled meanwhile may be gone.
+        let live = |state: &State| state.runs(rest.queue, run.first_offset, end, LOOK_RUNS);
+        let live = self.broker.replica().with_state(live);
+        let live: u64 = live.iter().map(|run| u64::from(run.count)).sum();
+        if live > 0 && self.searched.unreadable == 0 {
+            // One line in the log for each call.
+            drop(unreadable.told());
+        }
+        self.searched.unreadable += live;
+        rest.skip_to(end);
+        Ok(false)
+    }
+
+    /// The first message of a sifted run, from an offset on, that has the text or is named by it.
+    fn next_match(&self, run: MessageRun, from: Offset) -> Option<Offset> {
+        let done = u32::try_from(from.0 - run.first_offset.0).ok()?;
+        let mut body = run.body;
+        body.item += done;
+        let by_text = self.sieve.first_match(body, run.count - done);
+        let by_text = by_text.map(|nth| u64::from(done + nth));
+        let id = self.text.id();
+        let by_id = id.and_then(|id| id.0.checked_sub(run.first_message_id.0));
+        let by_id = by_id.filter(|nth| (done.into()..run.count.into()).contains(nth));
+        let nth = by_text.into_iter().chain(by_id).min()?;
+        Some(run.first_offset.plus(nth))
+    }
+
+    /// Counts the messages of one run up to an offset as searched.
+    fn pass(&mut self, rest: &mut Rest, to: Offset) {
+        self.searched.messages += rest.skip_to(to);
+    }
+
+    /// Gives the next message to the page, and passes it.
+    async fn offer(&mut self, rest: &mut Rest) -> Result<(), End> {
+        let next = rest.from.plus(1);
+        let found = self
+            .broker
+            .matched(rest.queue, rest.from, &self.text, self.deadline);
+        let taken = found.await.and_then(|found| match found {
+            Some(found) => (self.take)(found),
+            None => Ok(Offered::Taken),
+        });
+        match taken {
+            Ok(Offered::Taken) => self.pass(rest, next),
+            Ok(Offered::TakenAsLast) => {
+                self.pass(rest, next);
+                return Err(End::PageIsFull);
+            }
+            Ok(Offered::Refused) => return Err(End::PageIsFull),
+            Err(problem) if problem.reason() == Reason::Corrupt => {
+                self.searched.unreadable += rest.skip_to(next);
+            }
+            Err(problem) => return Err(End::Failed(problem)),
+        }
+        Ok(())
+    }
+
+    fn is_over(&self) -> bool {
+        Instant::now() >= self.ends_at
+    }
+}
+
+impl Broker {
+    /// A message that matches, with all that is shown of it; none if it is gone.
+    async fn matched(
+        &self,
+        queue: QueueId,
+        offset: Offset,
+        text: &SearchText,
+        deadline: Instant,
+    ) -> Result<Option<MessageMatch>, Problem> {
+        let look = |state: &State| {
+            let view = state.queue_by_id(queue)?;
+            let peeked = state.peek(queue, None, offset, 1).pop();
+            let peeked = peeked.filter(|peeked| peeked.offset == offset)?;
+            let (letters, _) = state.dead_letters(queue, offset, 1, 1);
+            let is_dead_letter = letters.iter().any(|letter| letter.offset == offset);
+            let names = (view.namespace.to_owned(), view.name.to_owned());
+            Some((names, peeked, is_dead_letter))
+        };
+        let Some((names, peeked, is_dead_letter)) = self.replica().with_state(look) else {
+            return Ok(None);
+        };
+        let Some(message) = self.peeked_message(queue, peeked, deadline).await? else {
+            return Ok(None);
+        };
+        let id = message.peeked.message_id;
+        let found = match text.id() == Some(id) {
+            true => Some(TextMatch {
+                part: v1::MatchedPart::Id,
+                excerpt: id.to_string(),
+            }),
+            false => text.find(
+                &message.routing_key,
+                &read_message(message.message.clone())?,
+            ),
+        };
+        Ok(found.map(|found| MessageMatch {
+            namespace: names.0,
+            queue: names.1,
+            message,
+            found,
+            is_dead_letter,
+        }))
+    }
+}

@@ -1,0 +1,231 @@
+//! The last million things that happened to messages, for operators who ask what became of one. Each node has its own ring, in memory only.
+//!
+//! The ring is fed from the trace of each applied entry. An event is copied into the open block, with no allocation of its own. A full
+//! block is sealed and never changes again, so a reader goes through it without a lock.
+
+mod block;
+mod names;
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
+use ticketrail_core::failure::shortened;
+use ticketrail_core::{Command, Entry, Happened, Outcome, Recipient, State, Traced, WallTime};
+use ticketrail_raft::AppliedEntry;
+
+use self::block::{BLOCK_EVENTS, OpenBlock};
+pub(crate) use self::block::{Block, Event, What};
+use self::names::{NAMES_BYTES_MAX, Names};
+use super::lock;
+use crate::input::limits::{EVENTS_BYTES_MAX, EVENTS_KEPT};
+
+/// The open block, if each of its events has a text of its own.
+const OPEN_BYTES_MAX: usize = 3 << 20;
+const SEALED_BYTES_MAX: usize = EVENTS_BYTES_MAX - OPEN_BYTES_MAX - NAMES_BYTES_MAX;
+const SEALED_BLOCKS_MAX: usize = EVENTS_KEPT.div_ceil(BLOCK_EVENTS);
+
+const _: () = assert!(SEALED_BLOCKS_MAX * BLOCK_EVENTS * size_of::<Event>() < SEALED_BYTES_MAX);
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct EventRing(Mutex<Ring>);
+
+/// What a ring had at one moment.
+pub(crate) struct Remembered {
+    /// The oldest first.
+    pub(crate) blocks: Vec<Arc<Block>>,
+    /// No event from this time on is missing; none before the first entry.
+    pub(crate) known_since: Option<WallTime>,
+}
+
+#[derive(Default)]
+struct Ring {
+    /// The oldest first.
+    sealed: VecDeque<Arc<Block>>,
+    sealed_bytes: usize,
+    open: OpenBlock,
+    names: Names,
+    known_since: Option<WallTime>,
+}
+
+impl EventRing {
+    /// An entry was applied, and this is the state after it.
+    pub(super) fn applied(&self, state: &State, applied: &AppliedEntry<'_>) {
+        let (mut ring, now) = (lock(&self.0), state.wall_now());
+        // A cluster has no time before its first command.
+        if ring.known_since.is_none() && now > WallTime(0) {
+            ring.known_since = Some(now);
+        }
+        let mut attached = 0;
+        for (command, outcome) in applied.entry.commands.iter().zip(applied.outcomes) {
+            if let Command::AttachConsumer(attach) = command
+                && !matches!(outcome, Outcome::Rejected(_))
+            {
+                ring.names.set(attach.session, &attach.consumer_name);
+                attached += 1;
+            }
+        }
+        for traced in applied.trace {
+            ring.add(now, traced, applied.entry);
+        }
+        // Last, because a session may get messages and end in the same entry.
+        for _ in 0..attached {
+            ring.names.tidy(|session| state.session(session).is_some());
+        }
+    }
+
+    /// A snapshot took the place of the state. The events before it stay, but those of the entries in between are missing.
+    pub(super) fn replaced(&self, state: &State) {
+        lock(&self.0).known_since = Some(state.wall_now());
+    }
+
+    /// Everything, to be read at leisure. Only the open block is copied.
+    pub(crate) fn remembered(&self) -> Remembered {
+        let ring = lock(&self.0);
+        let open = Arc::new(ring.open.block.clone());
+        Remembered {
+            blocks: ring.sealed.iter().cloned().chain([open]).collect(),
+            known_since: ring.known_since,
+        }
+    }
+}
+
+impl Ring {
+    fn add(&mut self, now: WallTime, traced: &Traced, entry: &Entry) {
+        if !self.open.takes(now) {
+            self.seal();
+        }
+        let what = match traced.what {
+            Happened::Delivered { delivery_count, to } => {
+                let (name, client) = match to {
+                    Recipient::Session { session, client } => (self.names.of(session), client),
+                    Recipient::Receive { place } => match entry.commands.get(place as usize) {
+                        Some(Command::Receive(call)) => (&*call.consumer_name, call.client),
+                        _ => ("", None),
+                    },
+                };
+                What::Delivered(delivery_count, self.open.note(shortened(name), client))
+            }
+            Happened::Acknowledged => What::Acknowledged,
+            Happened::Failed { kind, reason } => {
+                let reason = reason.map_or("", |at| entry.reason(at));
+                What::Failed(kind, self.open.note(reason, None))
+            }
+            Happened::Released => What::Released,
+            Happened::Parked(reason) => What::Parked(reason),
+            Happened::DeadLettered(reason, to) => What::DeadLettered(reason, to.queue),
+            Happened::Dropped(reason) => What::Dropped(reason),
+            Happened::Moved(to) => What::Moved(to.queue),
+            Happened::Deleted => What::Deleted,
+        };
+        self.open.push(now, traced, what);
+    }
+
+    #[cold]
+    fn seal(&mut self) {
+        let block = self.open.seal();
+        self.sealed_bytes += block.bytes();
+        self.sealed.push_back(Arc::new(block));
+        while (self.sealed.len() > SEALED_BLOCKS_MAX || self.sealed_bytes > SEALED_BYTES_MAX)
+            && let Some(oldest) = self.sealed.pop_front()
+        {
+            self.sealed_bytes -= oldest.bytes();
+            let last = oldest.events().last();
+            let after = last.map(|event| oldest.time_of(event).plus_ms(1));
+            self.known_since = self.known_since.max(after);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::command::Settle;
+    use ticketrail_core::{FailureKind, Offset, QueueId, ReasonAt, Stamps};
+
+    use super::*;
+
+    /// A ring after so many failures, one in each millisecond from 0 on.
+    fn after_failures(count: u64, reason: impl Fn(u64) -> String) -> Ring {
+        let mut ring = Ring::default();
+        for k in 0..count {
+            let settle = Settle {
+                session: None,
+                ranges: Vec::new(),
+                reasons: vec![reason(k)],
+            };
+            let entry = Entry {
+                stamps: Stamps::default(),
+                commands: vec![Command::Settle(settle)],
+            };
+            let traced = Traced {
+                queue: QueueId(1),
+                first_offset: Offset(k),
+                count: 1,
+                first_message_id: None,
+                what: Happened::Failed {
+                    kind: FailureKind::Nacked,
+                    reason: Some(ReasonAt { place: 0, index: 0 }),
+                },
+            };
+            ring.add(WallTime(k), &traced, &entry);
+            assert!(ring.open.block.bytes() <= OPEN_BYTES_MAX);
+        }
+        let sealed: usize = ring.sealed.iter().map(|block| block.bytes()).sum();
+        assert!(sealed == ring.sealed_bytes && sealed <= SEALED_BYTES_MAX);
+        ring
+    }
+
+    /// The time and the reason of the oldest event.
+    fn oldest(ring: &Ring) -> (WallTime, String) {
+        let (block, event) = (&ring.sealed[0], &ring.sealed[0].events()[0]);
+        let What::Failed(_, note) = event.what else {
+            panic!("{event:?}");
+        };
+        (block.time_of(event), block.note(note).unwrap().0.to_owned())
+    }
+
+    #[test]
+    fn a_ring_takes_no_memory_before_its_first_event() {
+        assert_eq!(Ring::default().open.block.bytes(), size_of::<Block>());
+    }
+
+    #[test]
+    fn a_million_events_stay_where_texts_repeat() {
+        let reason = |k| format!("{:>100}", k % 7);
+        let ring = after_failures(1_020_000, reason);
+        let (time, text) = oldest(&ring);
+        assert!((1..=20_000).contains(&time.0), "{time}");
+        assert_eq!((ring.known_since, text), (Some(time), reason(time.0)));
+    }
+
+    #[test]
+    fn long_different_texts_push_events_out_early() {
+        let reason = |k| format!("{k:>256}");
+        let ring = after_failures(200_000, reason);
+        let (time, text) = oldest(&ring);
+        assert!(time > WallTime(0));
+        assert_eq!((ring.known_since, text), (Some(time), reason(time.0)));
+    }
+
+    #[test]
+    fn an_event_after_months_of_silence_has_its_time() {
+        let mut ring = after_failures(1, |_| String::new());
+        let (later, entry) = (
+            WallTime(1 << 40),
+            Entry {
+                stamps: Stamps::default(),
+                commands: Vec::new(),
+            },
+        );
+        let traced = Traced {
+            queue: QueueId(1),
+            first_offset: Offset(0),
+            count: 1,
+            first_message_id: None,
+            what: Happened::Acknowledged,
+        };
+        ring.add(later, &traced, &entry);
+        let block = &ring.open.block;
+        assert_eq!(block.time_of(&block.events()[0]), later);
+    }
+}

@@ -1,0 +1,90 @@
+//! The messages of a queue by runs, for those who go through millions of them. A run costs as much as one message of [`State::peek`].
+
+use alloc::vec::Vec;
+
+use crate::data::id::{BodyRef, MessageId, Offset, QueueId, saturating_u32};
+use crate::state::State;
+
+/// Neighbouring messages of one queue and one publish, in any state: message `k` has `first_offset + k`, `first_message_id + k` and
+/// `body.item + k`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MessageRun {
+    /// Offset of the first.
+    pub first_offset: Offset,
+    /// How many, at least 1.
+    pub count: u32,
+    /// Id of the first.
+    pub first_message_id: MessageId,
+    /// Bytes of the first.
+    pub body: BodyRef,
+}
+
+impl State {
+    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Nothing if the queue is gone.
+    #[must_use]
+    pub fn runs(&self, queue: QueueId, from: Offset, end: Offset, limit: usize) -> Vec<MessageRun> {
+        let mut found = Vec::new();
+        let Some(queue) = self.queues.get(&queue) else {
+            return found;
+        };
+        let runs = &self.context.messages[queue.source].runs;
+        let mut at = from;
+        while found.len() < limit
+            && let Some((first, count)) = queue.group.state_range(at)
+            && first < end
+        {
+            let stop = end.min(first.plus(count.max(1)));
+            runs.each_run_in(first, stop, |begins, run| {
+                let first_offset = first.max(begins);
+                let run_end = stop.min(begins.plus(u64::from(run.count)));
+                let skipped = first_offset.0.saturating_sub(begins.0);
+                found.push(MessageRun {
+                    first_offset,
+                    count: saturating_u32(run_end.0.saturating_sub(first_offset.0)),
+                    first_message_id: MessageId(run.first_message_id.0.saturating_add(skipped)),
+                    body: BodyRef {
+                        position: run.body.position,
+                        item: run.body.item.saturating_add(saturating_u32(skipped)),
+                    },
+                });
+                found.len() < limit
+            });
+            at = stop;
+        }
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::SettleKind;
+    use crate::stories::script::*;
+    use std::vec;
+
+    #[test]
+    fn runs_have_the_messages_that_a_peek_shows() {
+        let mut script = Script::with_queues(&["q"]);
+        script.run(publish("q", 5));
+        script.run(publish("q", 4));
+        script.receive("q", 3, "a");
+        script.settle(vec![range(1, 1, 2, SettleKind::Ack)]);
+        let (state, queue) = (&script.state, QueueId(1));
+        for (from, end) in [(0, 9), (1, 4), (4, 7), (9, 99)] {
+            let (mut at, mut told) = (Offset(from), Vec::new());
+            while let [run] = state.runs(queue, at, Offset(end), 1)[..] {
+                told.extend((0..run.count).map(|k| {
+                    let offset = run.first_offset.plus(k.into());
+                    let id = run.first_message_id.0 + u64::from(k);
+                    (offset, id, run.body.position, run.body.item + k)
+                }));
+                at = run.first_offset.plus(run.count.into());
+            }
+            let peeked = state.peek(queue, None, Offset(from), 99).into_iter();
+            let peeked = peeked.map(|p| (p.offset, p.message_id.0, p.body.position, p.body.item));
+            let peeked: Vec<_> = peeked.filter(|(offset, ..)| offset.0 < end).collect();
+            assert_eq!(told, peeked, "{from}..{end}");
+        }
+        assert_eq!(state.runs(QueueId(9), Offset(0), Offset(9), 9), []);
+    }
+}
