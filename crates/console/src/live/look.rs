@@ -6,13 +6,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde::Serialize;
 use serde_json::json;
 use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
+use ticketrail_client::proto::Exchange;
 
+use super::needs::{Losses, Need, Needs, QueueMemory, of_nodes};
+use super::workers::{self, Worker};
 use crate::json::hex;
 use crate::json::node::role;
 use crate::playground::is_played;
 
 /// Ages that differ by less are those of the same message: they come from two clocks.
 const SAME_AGE_MS: u64 = 1_500;
+/// More time between two looks means that the cluster's clock has jumped, or that this machine has slept.
+const PASSED_MS_MAX: u64 = 15_000;
 
 /// See the top of the file.
 #[derive(Debug, Default)]
@@ -25,6 +30,7 @@ pub(crate) struct Look {
     pub(super) queues: Vec<Queue>,
     /// What happened to the nodes since the look before.
     pub(super) events: Vec<NodeEvent>,
+    needs: Needs,
     /// The text for whoever knows the look before.
     changes: String,
 }
@@ -71,7 +77,13 @@ pub(super) struct Queue {
     pub(super) in_flight: u64,
     delayed: u64,
     parked: u64,
+    /// Those with a stream, and the programs that call `Receive`.
     consumers: u32,
+    /// The names of the first of them. None if the cluster cannot tell.
+    workers: Option<Vec<String>>,
+    last_worker: Option<Worker>,
+    /// Its troubles, the worst first.
+    needs: Vec<Need>,
     bytes: u64,
     paused: bool,
     full: bool,
@@ -120,6 +132,7 @@ impl Look {
             "whole": true,
             "cluster": self.cluster,
             "queues": self.queues,
+            "needs": self.needs,
         });
         whole.to_string()
     }
@@ -130,29 +143,68 @@ impl Look {
 pub(super) struct Table {
     version: u64,
     cluster: Cluster,
-    /// By incarnation, with how many messages had been delivered again, and when that was.
-    queues: HashMap<u64, (Queue, u64, u64)>,
+    /// When it was made.
+    at: u64,
+    /// By incarnation.
+    queues: HashMap<u64, Known>,
+    /// The exchanges with losses, if they were listed since the last look.
+    listed: Option<Vec<Exchange>>,
+    losses: Losses,
+}
+
+/// A queue at the last look.
+#[derive(Debug)]
+struct Known {
+    queue: Queue,
+    redelivered: u64,
+    memory: QueueMemory,
 }
 
 impl Table {
+    /// Takes the exchanges that have lost messages. The next look tells of them.
+    pub(super) fn note_losing(&mut self, exchanges: Vec<Exchange>) {
+        self.listed = Some(exchanges);
+    }
+
     pub(super) fn note(&mut self, seen: Overview) -> Look {
         let at = now_ms(&seen);
         self.version += 1;
         let cluster = cluster(&seen);
         let events = self.cluster.differences(&cluster, at);
+        let passed_ms = at.saturating_sub(std::mem::replace(&mut self.at, at));
+        let of_others = [of_nodes(&seen), self.of_exchanges(&seen, at)];
+        let is_fresh = seen.queues_error.is_none();
         let mut queues = Vec::with_capacity(seen.queues.len());
         let mut changed = Vec::new();
         let mut before = std::mem::take(&mut self.queues);
         for row in seen.queues {
             let (id, redelivered) = (row.incarnation, row.stats.redelivered);
-            let known = before.remove(&id);
-            let queue = queue(row, at, known.as_ref());
-            if known.is_none_or(|(known, ..)| known != queue) {
+            let mut known = before.remove(&id);
+            let memory = known
+                .as_mut()
+                .map(|known| std::mem::take(&mut known.memory));
+            let mut memory = memory.unwrap_or_default();
+            let needs = match &known {
+                _ if is_played(&row.namespace, &row.labels) => Vec::new(),
+                // The row is that of an earlier look: it would seem that nothing gets done.
+                Some(known) if !is_fresh => known.queue.needs.clone(),
+                Some(_) => memory.note(&row, at, passed_ms.min(PASSED_MS_MAX)),
+                None => memory.note(&row, at, 0),
+            };
+            let queue = queue(row, needs, at, passed_ms, known.as_ref());
+            if known.is_none_or(|known| known.queue != queue) {
                 changed.push(queue.clone());
             }
             queues.push(queue.clone());
-            self.queues.insert(id, (queue, redelivered, at));
+            let known = Known {
+                queue,
+                redelivered,
+                memory,
+            };
+            self.queues.insert(id, known);
         }
+        let of_queues = queues.iter().flat_map(|queue| &queue.needs);
+        let needs = Needs::of(of_others.iter().flatten().chain(of_queues));
         let gone: Vec<u64> = before.into_keys().collect();
         let changes = json!({
             "version": self.version,
@@ -161,6 +213,7 @@ impl Table {
             "queues": changed,
             "gone": gone,
             "events": events,
+            "needs": needs,
         });
         self.cluster = cluster.clone();
         Look {
@@ -169,8 +222,17 @@ impl Table {
             cluster,
             queues,
             events,
+            needs,
             changes: changes.to_string(),
         }
+    }
+
+    fn of_exchanges(&mut self, seen: &Overview, at: u64) -> Vec<Need> {
+        // Until a node has answered, `at` is not the cluster's time.
+        if let Some(exchanges) = self.listed.take_if(|_| seen.clock.is_some()) {
+            self.losses.note(exchanges, at);
+        }
+        self.losses.needs(at)
     }
 }
 
@@ -244,19 +306,19 @@ fn node(row: &NodeRow) -> Node {
     }
 }
 
-fn queue(row: QueueRow, at: u64, known: Option<&(Queue, u64, u64)>) -> Queue {
+fn queue(row: QueueRow, needs: Vec<Need>, at: u64, passed_ms: u64, known: Option<&Known>) -> Queue {
     let stats = &row.stats;
     let oldest_at = row.oldest_ready_age.map(|age| {
         let oldest_at = at.saturating_sub(millis(age));
-        let known = known.and_then(|(known, ..)| known.oldest_at);
+        let known = known.and_then(|known| known.queue.oldest_at);
         // The same message, by clocks that differ a little.
         known
             .filter(|known| known.abs_diff(oldest_at) < SAME_AGE_MS)
             .unwrap_or(oldest_at)
     });
-    let failed = known.map_or(0.0, |(_, redelivered, then)| {
-        let seconds = at.saturating_sub(*then).max(1) as f64 / 1_000.0;
-        stats.redelivered.saturating_sub(*redelivered) as f64 / seconds
+    let failed = known.map_or(0.0, |known| {
+        let seconds = passed_ms.max(1) as f64 / 1_000.0;
+        stats.redelivered.saturating_sub(known.redelivered) as f64 / seconds
     });
     let target = row.settings.dead_letter.as_ref();
     let (to_queue, to_exchange) = match target {
@@ -271,6 +333,9 @@ fn queue(row: QueueRow, at: u64, known: Option<&(Queue, u64, u64)>) -> Queue {
         delayed: row.delayed,
         parked: row.parked,
         consumers: row.consumers,
+        workers: workers::names(&row),
+        last_worker: Worker::last_of(&row),
+        needs,
         bytes: stats.bytes,
         paused: row.paused,
         full: row.full,

@@ -1,9 +1,12 @@
-//! What the cluster does now, for all pages: one task looks, whoever watches gets what changed, and the last hour is kept.
+//! What the cluster does now, for all pages: one task looks, whoever watches gets what changed, and the last day is kept.
 
+mod exchanges;
 mod history;
 mod look;
+mod needs;
 #[cfg(test)]
 mod tests;
+mod workers;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,14 +15,17 @@ use std::time::Duration;
 use axum::response::sse::Event;
 use futures::Stream;
 use futures::stream;
+use prost_types::Timestamp;
 use serde_json::{Value, json};
 use ticketrail_client::overview::Watcher;
+use ticketrail_client::proto::Exchange;
 use ticketrail_client::{Client, Result};
-use tokio::sync::watch;
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use history::History;
 use look::{Look, Table};
+pub(crate) use needs::{Aside, Kind};
 
 /// Between two looks, and how much longer for each queue: looks shall cost the cluster next to nothing, however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -31,6 +37,7 @@ const QUEUES_MAX: usize = 20_000;
 pub(crate) struct Live {
     looks: watch::Receiver<Arc<Look>>,
     history: Arc<Mutex<History>>,
+    list_again: Arc<Notify>,
 }
 
 impl Live {
@@ -39,11 +46,31 @@ impl Live {
         let watcher = Watcher::new(client, QUEUES_MAX)?.in_all_namespaces();
         let (looks, seen) = watch::channel(Arc::default());
         let history = Arc::new(Mutex::new(History::default()));
-        tokio::spawn(keep_looking(watcher, looks, Arc::clone(&history)));
+        let list_again = Arc::new(Notify::new());
+        let (rounds, losing) = mpsc::channel(1);
+        let looking = keep_looking(watcher, losing, looks, Arc::clone(&history));
+        let (client, again) = (client.clone(), Arc::clone(&list_again));
+        tokio::spawn(async move {
+            tokio::select! {
+                () = looking => {}
+                () = exchanges::keep_listing(&client, rounds, &again) => {}
+            }
+        });
         Ok(Self {
             looks: seen,
             history,
+            list_again,
         })
+    }
+
+    /// The cluster's time at the last look, in milliseconds since 1970.
+    pub(crate) fn at(&self) -> u64 {
+        self.looks.borrow().at
+    }
+
+    /// Lets the next look show a change of an exchange.
+    pub(crate) fn list_exchanges_again(&self) {
+        self.list_again.notify_one();
     }
 
     /// All that is known now, and then what changes.
@@ -60,10 +87,10 @@ impl Live {
         })
     }
 
-    /// The last hour of a queue, or of all of them together, and what happened to the nodes in it.
-    pub(crate) fn history(&self, incarnation: Option<u64>) -> Value {
+    /// The last `span_ms` of a queue, or of all of them together, and what happened to the nodes.
+    pub(crate) fn history(&self, incarnation: Option<u64>, span_ms: u64) -> Value {
         let history = lock(&self.history);
-        json!({ "samples": history.samples(incarnation), "events": history.events() })
+        json!({ "samples": history.over(incarnation, span_ms), "events": history.events() })
     }
 }
 
@@ -72,19 +99,30 @@ fn lock(history: &Mutex<History>) -> MutexGuard<'_, History> {
     history.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Milliseconds since 1970; 0 for an earlier time.
+fn epoch_ms(time: &Timestamp) -> u64 {
+    let ms = time.seconds.saturating_mul(1_000);
+    u64::try_from(ms.saturating_add(i64::from(time.nanos / 1_000_000))).unwrap_or_default()
+}
+
 /// Ends when nobody wants to know any more.
 async fn keep_looking(
     mut watcher: Watcher,
+    mut losing: mpsc::Receiver<Vec<Exchange>>,
     looks: watch::Sender<Arc<Look>>,
     history: Arc<Mutex<History>>,
 ) {
     let mut table = Table::default();
     loop {
         let began = Instant::now();
-        let look = tokio::select! {
-            seen = watcher.look() => table.note(seen),
+        let seen = tokio::select! {
+            seen = watcher.look() => seen,
             () = looks.closed() => return,
         };
+        if let Ok(exchanges) = losing.try_recv() {
+            table.note_losing(exchanges);
+        }
+        let look = table.note(seen);
         lock(&history).note(&look);
         let queues = u32::try_from(look.queues()).unwrap_or(u32::MAX);
         if looks.send(Arc::new(look)).is_err() {

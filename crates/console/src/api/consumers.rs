@@ -1,0 +1,99 @@
+//! Who works on a queue and what they hold, and the end of their leases.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use futures::try_join;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use ticketrail_client::proto::{LeaseHolder, ListConsumersRequest};
+use ticketrail_client::{Client, LeasesOf, Reason, Result};
+
+use super::{Answer, QueueName, Refused};
+use crate::Shared;
+use crate::json::{consumer, lease, time};
+
+/// So many consumers are on a page, and so many holders of leases.
+const SHOWN_MAX: u32 = 100;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/consumers", get(show))
+        .route("/api/leases/end", post(end))
+}
+
+async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+    let fetch = async {
+        let client = shared.of(&of.namespace);
+        let (workers, mut leases) =
+            try_join!(workers(&client, &of.queue), client.lease_holders(&of.queue))?;
+        // Whoever has held messages the longest is the most likely to hang.
+        let held_for = |holder: &LeaseHolder| holder.held_for.map(|time| time.seconds);
+        (leases.holders).sort_by_key(|holder| std::cmp::Reverse(held_for(holder)));
+        let holders = leases.holders.iter().take(SHOWN_MAX as usize);
+        Ok(Json(json!({
+            "workers": workers,
+            "holders": holders.map(|holder| lease::json(&of.queue, holder)).collect::<Vec<_>>(),
+            "holder_count": leases.holder_count,
+        })))
+    };
+    shared.cached(format!("consumers {of:?}"), fetch).await
+}
+
+/// Null if the node is of a release that cannot tell.
+async fn workers(client: &Client, queue: &str) -> Result<Value> {
+    let request = ListConsumersRequest {
+        queue: queue.to_owned(),
+        consumers_per_queue: Some(SHOWN_MAX),
+        ..ListConsumersRequest::default()
+    };
+    let mut listed = match client.list_consumers(request).await {
+        Err(error) if error.is(Reason::NotYet) => return Ok(Value::Null),
+        listed => listed?,
+    };
+    let mut workers = consumer::of_queue_json(&listed.queues.pop().unwrap_or_default());
+    workers["unanswered_node_ids"] = json!(listed.unanswered_node_ids);
+    workers["known_since"] = json!(time(listed.known_since.as_ref()));
+    Ok(workers)
+}
+
+#[derive(Deserialize)]
+struct End {
+    #[serde(flatten)]
+    of: QueueName,
+    /// As `/api/consumers` calls it.
+    holder: Option<String>,
+    #[serde(default)]
+    everybody: bool,
+}
+
+async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+    let (client, queue) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
+    let whose = match (&wanted.holder, wanted.everybody) {
+        (None, true) => Some(LeasesOf::Everybody(true)),
+        (Some(id), false) => {
+            let holders = client.lease_holders(queue).await?.holders;
+            let is_meant = |holder: &LeaseHolder| lease::id(holder).as_ref() == Some(id);
+            holders.into_iter().find(is_meant).map(leases_of)
+        }
+        _ => {
+            let message = "give either `holder` or `everybody`, to say whose leases end";
+            return Err(Refused::field("holder", message));
+        }
+    };
+    let ended = match whose {
+        Some(whose) => client.end_leases(queue, whose).await?,
+        // It has settled its messages meanwhile.
+        None => 0,
+    };
+    Ok(Json(json!({ "ended": ended })))
+}
+
+fn leases_of(holder: LeaseHolder) -> LeasesOf {
+    match holder.session_id.is_empty() {
+        true => LeasesOf::ReceiveAttemptId(holder.receive_attempt_id),
+        false => LeasesOf::SessionId(holder.session_id),
+    }
+}

@@ -1,0 +1,86 @@
+//! Puts a line of "What needs you" aside, and takes that back.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::routing::post;
+use axum::{Json, Router};
+use serde::Deserialize;
+use ticketrail_client::{Labelled, Labels};
+
+use super::{Answer, Refused, done};
+use crate::Shared;
+use crate::live::{Aside, Kind};
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/needs/aside", post(put_aside))
+        .route("/api/needs/back", post(take_back))
+}
+
+/// Names a line, as a look does.
+#[derive(Deserialize)]
+struct Line {
+    namespace: String,
+    queue: Option<String>,
+    exchange: Option<String>,
+    kind: Kind,
+}
+
+#[derive(Deserialize)]
+struct PutAside {
+    #[serde(flatten)]
+    line: Line,
+    aside: Aside,
+}
+
+async fn put_aside(State(shared): State<Arc<Shared>>, Json(wanted): Json<PutAside>) -> Answer {
+    let PutAside { line, aside } = wanted;
+    let (owner, key) = line.label()?;
+    let text = aside.text(line.kind, shared.live.at());
+    let text = text.map_err(|(field, message)| Refused::field(field, &message))?;
+    let set = Labels::from([(key, text)]);
+    relabel(&shared, &line, owner, set, Vec::new()).await
+}
+
+async fn take_back(State(shared): State<Arc<Shared>>, Json(line): Json<Line>) -> Answer {
+    let (owner, key) = line.label()?;
+    relabel(&shared, &line, owner, Labels::new(), vec![key]).await
+}
+
+async fn relabel(
+    shared: &Shared,
+    line: &Line,
+    owner: Labelled,
+    set: Labels,
+    remove: Vec<String>,
+) -> Answer {
+    let client = shared.of(&line.namespace);
+    client.update_labels(owner, set, remove).await?;
+    if line.exchange.is_some() {
+        shared.live.list_exchanges_again();
+    }
+    done()
+}
+
+impl Line {
+    /// Whose label it is, and its key.
+    fn label(&self) -> Result<(Labelled, String), Refused> {
+        let Some(key) = Aside::key(self.kind) else {
+            let message = "`kind` must be a trouble of a queue or of an exchange";
+            return Err(Refused::field("kind", message));
+        };
+        match (self.kind == Kind::Unroutable, &self.queue, &self.exchange) {
+            (false, Some(queue), None) => Ok((Labelled::Queue(queue.clone()), key)),
+            (true, None, Some(exchange)) => Ok((Labelled::Exchange(exchange.clone()), key)),
+            (false, ..) => Err(Refused::field(
+                "queue",
+                "this kind is a trouble of a queue: give `queue`, and no `exchange`",
+            )),
+            (true, ..) => Err(Refused::field(
+                "exchange",
+                "this kind is a trouble of an exchange: give `exchange`, and no `queue`",
+            )),
+        }
+    }
+}

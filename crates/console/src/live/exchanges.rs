@@ -1,0 +1,69 @@
+//! Lists the exchanges that have lost messages, beside the looks at the queues and less often.
+
+use std::time::Duration;
+
+use ticketrail_client::proto::Exchange;
+use ticketrail_client::{Client, Reason, Result};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::Instant;
+
+use super::needs::Aside;
+use crate::playground::is_played;
+
+/// The pause after a round, and how many times as long as the round it is at least. So the rounds take a small share of the
+/// cluster's time, however many namespaces and exchanges it has.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+const PAUSE_PER_ROUND: u32 = 20;
+/// A round that waited for an election must not silence the next ones.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// So many exchanges with losses are kept.
+const LOSING_MAX: usize = 2_000;
+
+/// Sends each whole round until nobody takes them. `again` ends a pause.
+pub(super) async fn keep_listing(
+    client: &Client,
+    rounds: mpsc::Sender<Vec<Exchange>>,
+    again: &Notify,
+) {
+    loop {
+        let began = Instant::now();
+        let pause = match losing(client).await {
+            Ok(exchanges) => {
+                let took = began.elapsed();
+                if rounds.send(exchanges).await.is_err() {
+                    return;
+                }
+                (took * PAUSE_PER_ROUND).clamp(PAUSE_MIN, PAUSE_MAX)
+            }
+            // The looks at the queues tell what is wrong with the cluster.
+            Err(_) => PAUSE_MIN,
+        };
+        tokio::select! {
+            () = tokio::time::sleep(pause) => {}
+            () = again.notified() => {}
+        }
+    }
+}
+
+async fn losing(client: &Client) -> Result<Vec<Exchange>> {
+    let mut losing = Vec::new();
+    for namespace in client.list_namespaces().await? {
+        let inside = client.with_namespace(&namespace.name);
+        let exchanges = match inside.list_exchanges().await {
+            Ok(exchanges) => exchanges,
+            // Deleted since it was listed.
+            Err(error) if error.is(Reason::NamespaceNotFound) => continue,
+            Err(error) => return Err(error),
+        };
+        for mut exchange in exchanges {
+            if losing.len() == LOSING_MAX {
+                return Ok(losing);
+            }
+            if exchange.unroutable > 0 && !is_played(&exchange.namespace, &exchange.labels) {
+                exchange.labels.retain(|key, _| Aside::is_key(key));
+                losing.push(exchange);
+            }
+        }
+    }
+    Ok(losing)
+}

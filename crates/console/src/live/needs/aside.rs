@@ -1,0 +1,190 @@
+//! Somebody's word that a trouble may wait.
+//!
+//! It is the label `tr.aside.KIND` of the queue or exchange, with JSON as its text. So all consoles know it, it is deleted with its
+//! owner, and a topology file may declare it. A label that cannot be read puts nothing aside.
+
+use prost_types::Timestamp;
+use serde::{Deserialize, Serialize};
+use ticketrail_client::Labels;
+
+use super::Kind;
+use crate::live::epoch_ms;
+
+const KEY_PREFIX: &str = "tr.aside.";
+const NOTE_CHARS_MAX: usize = 200;
+const ZONE_BYTES_MAX: usize = 64;
+
+/// With none of `until`, `daily` and `lost`, it lasts until somebody takes it back.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Aside {
+    /// Why the trouble may wait.
+    note: String,
+    /// It ends at this time, written as in RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until: Option<String>,
+    /// It holds in these hours of each day. The pages judge them, because browsers have the rules of time zones and this program has not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    daily: Option<Hours>,
+    /// It holds while the exchange has lost exactly so many messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lost: Option<u64>,
+}
+
+/// From one time of day to another, each as `HH:MM`. They may span midnight.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Hours {
+    from: String,
+    until: String,
+    /// Such as `Europe/Zurich`.
+    zone: String,
+}
+
+/// A field that is wrong, and what it must be.
+pub(crate) type Wrong = (&'static str, String);
+
+impl Aside {
+    /// The key of its label. None for a trouble that cannot be put aside.
+    pub(crate) fn key(kind: Kind) -> Option<String> {
+        let word = serde_json::to_value(kind).ok()?;
+        let word = word.as_str().filter(|_| kind != Kind::Cluster)?;
+        Some(format!("{KEY_PREFIX}{word}"))
+    }
+
+    /// Whether a label is one of these.
+    pub(in crate::live) fn is_key(key: &str) -> bool {
+        key.starts_with(KEY_PREFIX)
+    }
+
+    /// The text of its label, if it makes sense for this trouble at this time.
+    pub(crate) fn text(&self, kind: Kind, at: u64) -> Result<String, Wrong> {
+        self.check(kind, at)?;
+        Ok(serde_json::to_string(self).expect("texts and numbers are JSON"))
+    }
+
+    /// What the labels say of a trouble with so many messages, unless that has ended.
+    pub(super) fn of(labels: &Labels, kind: Kind, messages: u64, at: u64) -> Option<Self> {
+        let aside: Self = serde_json::from_str(labels.get(&Self::key(kind)?)?).ok()?;
+        aside.check(kind, at).ok()?;
+        aside
+            .lost
+            .is_none_or(|lost| lost == messages)
+            .then_some(aside)
+    }
+
+    fn check(&self, kind: Kind, at: u64) -> Result<(), Wrong> {
+        if self.note.chars().count() > NOTE_CHARS_MAX {
+            let message = format!("`note` may have up to {NOTE_CHARS_MAX} characters: shorten it");
+            return Err(("note", message));
+        }
+        match (&self.until, &self.daily, self.lost) {
+            (None, None, None) => Ok(()),
+            (Some(until), None, None) => check_end(until, at),
+            (None, Some(hours), None) => hours.check(),
+            (None, None, Some(_)) if kind == Kind::Unroutable => Ok(()),
+            (None, None, Some(_)) => wrong("lost", "is only for exchanges: leave it out"),
+            _ => wrong("until", "or `daily` or `lost` may be given, but only one"),
+        }
+    }
+}
+
+impl Hours {
+    fn check(&self) -> Result<(), Wrong> {
+        if !is_time_of_day(&self.from) || !is_time_of_day(&self.until) {
+            return wrong("daily", "needs two times of day, such as 22:00 and 06:00");
+        }
+        if self.from == self.until {
+            return wrong("daily", "must begin and end at different times of day");
+        }
+        let is_of_a_zone = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(&byte);
+        let fits = (1..=ZONE_BYTES_MAX).contains(&self.zone.len());
+        if !fits || !self.zone.bytes().all(is_of_a_zone) {
+            return wrong("daily", "needs a `zone`, such as Europe/Zurich");
+        }
+        Ok(())
+    }
+}
+
+fn check_end(until: &str, at: u64) -> Result<(), Wrong> {
+    match until.parse::<Timestamp>() {
+        Ok(until) if epoch_ms(&until) > at => Ok(()),
+        Ok(_) => wrong(
+            "until",
+            "has passed by the cluster's clock: choose a later time",
+        ),
+        Err(_) => wrong("until", "must be a time, such as 2026-01-31T06:00:00Z"),
+    }
+}
+
+fn is_time_of_day(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        [b'0' | b'1', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9']
+            | [b'2', b'0'..=b'3', b':', b'0'..=b'5', b'0'..=b'9']
+    )
+}
+
+fn wrong(field: &'static str, what: &str) -> Result<(), Wrong> {
+    Err((field, format!("`{field}` {what}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    const SIX: u64 = 6 * 3_600_000;
+
+    fn text(kind: Kind, aside: Value) -> Result<String, Wrong> {
+        let aside: Aside = serde_json::from_value(aside).unwrap();
+        aside.text(kind, SIX)
+    }
+
+    fn daily(from: &str, until: &str, zone: &str) -> Value {
+        json!({ "daily": { "from": from, "until": until, "zone": zone } })
+    }
+
+    #[test]
+    fn what_is_written_is_read_again() {
+        let nightly = daily("22:00", "06:00", "America/Port-au-Prince");
+        let written = text(Kind::NoWorker, nightly.clone()).unwrap();
+        let labels = Labels::from([("tr.aside.no_worker".to_owned(), written)]);
+        let read = Aside::of(&labels, Kind::NoWorker, 7, SIX);
+        assert_eq!(json!(read)["daily"], nightly["daily"]);
+    }
+
+    #[test]
+    fn a_wrong_field_is_named() {
+        for (aside, field) in [
+            (json!({ "note": "ä".repeat(201) }), "note"),
+            (json!({ "until": "six" }), "until"),
+            (json!({ "until": "1970-01-01T06:00:00Z" }), "until"),
+            (json!({ "until": "1970-01-01T06:30:00+01:00" }), "until"),
+            (
+                json!({ "until": "1999-01-01T00:00:00Z", "lost": 1 }),
+                "until",
+            ),
+            (json!({ "lost": 1 }), "lost"),
+            (daily("24:00", "06:00", "UTC"), "daily"),
+            (daily("22:00", "6:00", "UTC"), "daily"),
+            (daily("06:00", "06:00", "UTC"), "daily"),
+            (daily("22:00", "06:00", ""), "daily"),
+            (daily("22:00", "06:00", "<b>"), "daily"),
+        ] {
+            let wrong = text(Kind::Grows, aside.clone()).unwrap_err();
+            assert_eq!(wrong.0, field, "{aside}");
+        }
+        assert!(text(Kind::Grows, json!({ "note": "ä".repeat(200) })).is_ok());
+        assert_eq!(Aside::key(Kind::Cluster), None);
+    }
+
+    #[test]
+    fn a_label_that_cannot_be_read_hides_nothing() {
+        for text in ["", "yes", r#"{"untill":"6:00"}"#, r#"{"until":"6:00"}"#] {
+            let labels = Labels::from([("tr.aside.grows".to_owned(), text.to_owned())]);
+            assert_eq!(Aside::of(&labels, Kind::Grows, 7, SIX), None, "{text}");
+        }
+    }
+}

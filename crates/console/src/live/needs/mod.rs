@@ -1,0 +1,147 @@
+//! What needs somebody: the troubles of nodes, queues and exchanges, each in one sentence, the worst first.
+//!
+//! `queue`, `exchange` and `nodes` find the troubles. They are given the time and do no IO. `aside` reads and writes the label by which
+//! somebody says that a trouble may wait.
+
+mod aside;
+mod drops;
+mod exchange;
+mod growth;
+mod nodes;
+mod queue;
+mod sentence;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) use aside::Aside;
+pub(super) use exchange::Losses;
+pub(super) use nodes::of_nodes;
+pub(super) use queue::QueueMemory;
+use sentence::Sentence;
+
+/// So many lines are in a look, and as many more that were put aside. Each queue carries all of its own.
+const LINES_MAX: usize = 100;
+
+/// The lines of a look.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Needs {
+    /// The worst first, also those that were put aside.
+    lines: Vec<Need>,
+    /// How many were left out, of those that nobody put aside and of the others.
+    more: usize,
+    more_aside: usize,
+}
+
+/// One trouble.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(super) struct Need {
+    kind: Kind,
+    weight: Weight,
+    #[serde(flatten)]
+    subject: Subject,
+    sentence: Sentence,
+    /// How many messages it concerns.
+    messages: u64,
+    /// The message to look at.
+    message: Option<MessageAt>,
+    aside: Option<Aside>,
+}
+
+/// What is wrong. Of two troubles with one weight, the one that stands first here is worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kind {
+    /// Of the cluster or one of its nodes.
+    Cluster,
+    /// A queue refuses new messages.
+    Full,
+    /// Messages wait, and nobody asks for them.
+    NoWorker,
+    /// Messages wait, and the workers finish none.
+    Stuck,
+    /// More messages come than the workers finish.
+    Grows,
+    /// An exchange drops messages that reach no queue.
+    Unroutable,
+    /// Messages fail again and again.
+    Failing,
+    /// A queue drops a good part of its messages.
+    Drops,
+    /// A queue has messages that were given up.
+    DeadLetters,
+    /// Somebody paused a queue.
+    Paused,
+}
+
+/// How soon somebody should look.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Weight {
+    /// It gets worse until somebody acts.
+    Grave,
+    /// It has happened, or somebody may have meant it.
+    Notable,
+    /// It is probably meant.
+    Minor,
+}
+
+/// What a trouble concerns.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(untagged)]
+enum Subject {
+    Cluster {},
+    Queue { namespace: String, queue: String },
+    Exchange { namespace: String, exchange: String },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+struct MessageAt {
+    id: u64,
+    offset: u64,
+}
+
+impl Needs {
+    /// The worst of these.
+    pub(super) fn of<'a>(all: impl IntoIterator<Item = &'a Need>) -> Self {
+        let mut all: Vec<&Need> = all.into_iter().collect();
+        all.sort_by(|one, other| one.rank().cmp(&other.rank()));
+        let (mut open, mut aside) = (0_usize, 0_usize);
+        all.retain(|need| {
+            let alike = match need.aside {
+                None => &mut open,
+                Some(_) => &mut aside,
+            };
+            *alike += 1;
+            *alike <= LINES_MAX
+        });
+        Self {
+            lines: all.into_iter().cloned().collect(),
+            more: open.saturating_sub(LINES_MAX),
+            more_aside: aside.saturating_sub(LINES_MAX),
+        }
+    }
+}
+
+impl Need {
+    fn new(kind: Kind, weight: Weight, subject: Subject, sentence: Sentence) -> Self {
+        Self {
+            kind,
+            weight,
+            subject,
+            sentence,
+            messages: 0,
+            message: None,
+            aside: None,
+        }
+    }
+
+    /// The lowest is the worst. Sizes count only by powers of two, so that two lines seldom change places.
+    fn rank(&self) -> (Weight, Kind, Reverse<Option<u32>>, &Subject) {
+        let size = Reverse(self.messages.checked_ilog2());
+        (self.weight, self.kind, size, &self.subject)
+    }
+}

@@ -1,0 +1,271 @@
+//! The troubles of one queue, and what must be remembered from look to look to find them.
+
+use ticketrail_client::OverflowPolicy;
+use ticketrail_client::overview::QueueRow;
+use ticketrail_client::proto::{FailingMessage, FailureKind};
+
+use super::drops::{Dropped, Drops};
+use super::growth::{Growth, Reading, Speed};
+use super::sentence::{Sentence, count, many, waits};
+use super::{Aside, Kind, MessageAt, Need, Subject, Weight};
+use crate::live::workers::Worker;
+
+/// A worker may be away for so long while messages wait: it may be restarting.
+const AWAY_MS: u64 = 5_000;
+/// The same where the cluster cannot tell who calls `Receive`, and only deliveries show that somebody does.
+const AWAY_UNTOLD_MS: u64 = 30_000;
+/// Workers that finish nothing for so long are stuck. Slow ones get a multiple of what their last message took, up to a limit.
+const STUCK_MS: u64 = 20_000;
+const STUCK_PACES: u64 = 3;
+const STUCK_MS_MAX: u64 = 600_000;
+/// Messages that fail for a shorter time were only unlucky.
+const FAILING_MS: u64 = 5_000;
+/// A queue with workers is full at one look and has room at the next. It counts as full for so long, unless it has shrunk.
+const FULL_MS: u64 = 10_000;
+/// Workers that do this share of a queue's delivery rate are held back by it. More workers would not help.
+const NEAR_LIMIT: f64 = 0.85;
+
+/// See the top of the file. Its durations count only the time in which the cluster answered.
+#[derive(Debug, Default)]
+pub(in crate::live) struct QueueMemory {
+    watched_ms: u64,
+    /// The queue's counts at the last look: granted and acknowledged.
+    counts: Option<(u64, u64)>,
+    /// The value of `watched_ms` when somebody last worked on it.
+    worked_ms: Option<u64>,
+    /// Since when its workers have had work and finished none, and for how long.
+    fruitless: Option<(u64, u64)>,
+    /// For how long that was before the last acknowledgement.
+    pace_ms: u64,
+    failing_ms: Option<u64>,
+    /// The value of `watched_ms` when it was last full, and its bytes then.
+    full: Option<(u64, u64)>,
+    growth: Growth,
+    drops: Drops,
+}
+
+impl QueueMemory {
+    /// The troubles of the queue as it is at `at`, which is `passed_ms` after the look before. The worst is first.
+    pub(in crate::live) fn note(&mut self, row: &QueueRow, at: u64, passed_ms: u64) -> Vec<Need> {
+        let queue = Seen::new(row);
+        self.remember(&queue, at, passed_ms);
+        let speed = self.growth.note(Reading {
+            at: self.watched_ms,
+            waiting: queue.waiting,
+            done: row.stats.acknowledged,
+        });
+        let is_failing = self.failing_ms.is_some_and(|ms| ms >= FAILING_MS);
+        let failing = row.stats.first_failing.as_ref().filter(|_| is_failing);
+        let found = [
+            self.full.map(|_| queue.full()),
+            self.why_messages_wait(&queue, speed),
+            failing.map(|first| queue.failing(first)),
+            (self.drops.note(&row.stats, at)).map(|dropped| queue.drops(dropped)),
+            (queue.letters > 0).then(|| queue.dead_letters()),
+        ];
+        let mut needs: Vec<Need> = found.into_iter().flatten().collect();
+        for need in &mut needs {
+            need.aside = Aside::of(&row.labels, need.kind, need.messages, at);
+        }
+        needs.sort_by(|one, other| one.rank().cmp(&other.rank()));
+        needs
+    }
+
+    fn remember(&mut self, queue: &Seen, at: u64, passed_ms: u64) {
+        let (row, stats) = (queue.row, &queue.row.stats);
+        self.watched_ms += passed_ms;
+        let counts = (stats.granted, stats.acknowledged);
+        let before = self.counts.replace(counts).unwrap_or(counts);
+        if row.consumers > 0 || before != counts {
+            self.worked_ms = Some(self.watched_ms);
+        }
+        let has_finished = before.1 != counts.1;
+        if has_finished {
+            self.pace_ms = self.fruitless.take().map_or(0, |(_, ms)| ms);
+        }
+        // A caller of `Receive` that holds nothing is not stuck: it is between two calls, or gone.
+        let is_tried = stats.consumers > 0 || (row.consumers > 0 && row.in_flight > 0);
+        self.fruitless = (is_tried && queue.waiting > 0 && !row.paused)
+            .then(|| (self.fruitless).map_or((at, 0), |(since, ms)| (since, ms + passed_ms)));
+        self.failing_ms =
+            (stats.failing > 0).then(|| self.failing_ms.map_or(0, |ms| ms + passed_ms));
+        self.full = match row.full {
+            true => Some((self.watched_ms, stats.bytes)),
+            false => self.full.filter(|(ms, bytes)| {
+                self.watched_ms - ms < FULL_MS && stats.bytes >= bytes - bytes / 10
+            }),
+        };
+    }
+
+    /// One cause at most: a queue that is paused also grows, and that is no news.
+    fn why_messages_wait(&self, queue: &Seen, speed: Option<Speed>) -> Option<Need> {
+        if queue.row.paused {
+            return Some(queue.paused());
+        }
+        if queue.waiting == 0 {
+            return None;
+        }
+        if self.is_left_alone(queue.row) {
+            return Some(queue.no_worker());
+        }
+        let patience_ms = (STUCK_PACES * self.pace_ms).clamp(STUCK_MS, STUCK_MS_MAX);
+        match self.fruitless {
+            Some((since, ms)) if ms >= patience_ms => Some(queue.stuck(since)),
+            _ => speed.map(|speed| queue.grows(speed)),
+        }
+    }
+
+    fn is_left_alone(&self, row: &QueueRow) -> bool {
+        let away_ms = match row.workers {
+            Some(_) => AWAY_MS,
+            None => AWAY_UNTOLD_MS,
+        };
+        let has_waited =
+            (row.oldest_ready_age).is_some_and(|age| age.as_millis() >= AWAY_MS.into());
+        let is_away = match self.worked_ms {
+            Some(ms) => self.watched_ms - ms >= away_ms,
+            None => row.workers.is_some() || row.stats.granted == 0 || self.watched_ms >= AWAY_MS,
+        };
+        has_waited && is_away
+    }
+}
+
+/// A queue at one look, and the sentences about it.
+struct Seen<'a> {
+    row: &'a QueueRow,
+    /// Its dead letters, and the other messages that are ready.
+    letters: u64,
+    waiting: u64,
+}
+
+impl<'a> Seen<'a> {
+    fn new(row: &'a QueueRow) -> Self {
+        let stats = &row.stats;
+        // To a queue that is worked on, the dead letters of other queues are work like any other.
+        let arrived = match row.consumers > 0 || (stats.published > 0 && stats.acknowledged > 0) {
+            true => 0,
+            false => (row.ready + row.in_flight + row.delayed).min(stats.dead_lettered_in),
+        };
+        Self {
+            row,
+            letters: row.parked + arrived,
+            waiting: row.ready.saturating_sub(arrived),
+        }
+    }
+
+    fn full(&self) -> Need {
+        let row = self.row;
+        let messages = row.ready + row.in_flight + row.delayed + row.parked;
+        let held = many(messages, "message");
+        let sentence = self.it(format!(" is full with {held}: producers have to wait"));
+        self.need(Kind::Full, Weight::Grave, messages, sentence)
+    }
+
+    fn paused(&self) -> Need {
+        let sentence = self.it(format!(" is paused: {}", waits(self.waiting)));
+        self.need(Kind::Paused, Weight::Notable, self.waiting, sentence)
+    }
+
+    fn no_worker(&self) -> Need {
+        let (last, waits) = (Worker::last_of(self.row), waits(self.waiting));
+        if last.is_none() && self.row.stats.granted == 0 {
+            let sentence = self.it(format!(" has had no worker yet: {waits}"));
+            return self.need(Kind::NoWorker, Weight::Minor, self.waiting, sentence);
+        }
+        let mut sentence = self.it(format!(" has lost its workers: {waits}"));
+        if let Some(last) = last {
+            sentence = sentence.says(", and the last worker was ").name(&last.name);
+            if let Some(until) = last.until {
+                sentence = sentence.says(", until ").clock(until);
+            }
+        }
+        self.need(Kind::NoWorker, Weight::Grave, self.waiting, sentence)
+    }
+
+    fn stuck(&self, since: u64) -> Need {
+        let (waits, workers) = (waits(self.waiting), self.its_workers("has", "have"));
+        let words = format!(" is stuck: {waits}, and {workers} finished none for ");
+        let sentence = self.it(words).age(since);
+        self.need(Kind::Stuck, Weight::Grave, self.waiting, sentence)
+    }
+
+    fn grows(&self, speed: Speed) -> Need {
+        let (growth, done, unit) = speed.in_whole_numbers();
+        let workers = self.its_workers("does", "do");
+        let [growth, done, came] = [growth, done, growth + done].map(count);
+        let why = match self.row.settings.messages_per_second {
+            Some(limit) if speed.done >= NEAR_LIMIT * limit => {
+                ", as its delivery rate allows no more"
+            }
+            _ => "",
+        };
+        let words = format!(" grows by {growth} {unit}: {workers} {done} of {came}{why}");
+        self.need(Kind::Grows, Weight::Grave, self.waiting, self.it(words))
+    }
+
+    fn failing(&self, first: &FailingMessage) -> Need {
+        let (failing, id) = (self.row.stats.failing, first.message_id);
+        let failures = first.failures.clone().unwrap_or_default();
+        let which = match failing {
+            1 => "a message that fails".to_owned(),
+            _ => format!("{} messages that fail", count(failing)),
+        };
+        let times = many(failures.count.into(), "time");
+        let words = format!(" has {which} again and again: message {id} failed {times}");
+        let sentence = self.it(words);
+        let sentence = match failures.kind() {
+            _ if !failures.reason.is_empty() => {
+                sentence.says(", last with ").quote(&failures.reason)
+            }
+            FailureKind::LeaseExpired => sentence.says(", last because its lease ran out"),
+            FailureKind::ConsumerLost => sentence.says(", last because its worker was lost"),
+            FailureKind::Nacked | FailureKind::Rejected | FailureKind::Unspecified => sentence,
+        };
+        let offset = first.offset;
+        Need {
+            message: Some(MessageAt { id, offset }),
+            ..self.need(Kind::Failing, Weight::Grave, failing, sentence)
+        }
+    }
+
+    fn drops(&self, dropped: Dropped) -> Need {
+        let why = match self.row.settings.overflow() {
+            _ if dropped.expired > dropped.others => ": they expire before a worker takes them",
+            OverflowPolicy::DropHead => ": they are over its limit, or workers reject them",
+            _ => ": its workers reject them",
+        };
+        let words = format!(" has dropped {} since ", many(dropped.all(), "message"));
+        let sentence = self.it(words).clock(dropped.since).says(why);
+        self.need(Kind::Drops, Weight::Notable, dropped.all(), sentence)
+    }
+
+    fn dead_letters(&self) -> Need {
+        let letters = many(self.letters, "dead letter");
+        let sentence = self.it(format!(" has {letters}: messages that were given up"));
+        self.need(Kind::DeadLetters, Weight::Notable, self.letters, sentence)
+    }
+
+    /// The workers, with the form of a verb that fits their number.
+    fn its_workers(&self, one: &str, several: &str) -> String {
+        match self.row.consumers {
+            0 => format!("its workers {several}"),
+            1 => format!("its worker {one}"),
+            workers => format!("its {} workers {several}", count(workers.into())),
+        }
+    }
+
+    fn it(&self, words: String) -> Sentence {
+        Sentence::about(&self.row.name).says(words)
+    }
+
+    fn need(&self, kind: Kind, weight: Weight, messages: u64, sentence: Sentence) -> Need {
+        let subject = Subject::Queue {
+            namespace: self.row.namespace.clone(),
+            queue: self.row.name.clone(),
+        };
+        Need {
+            messages,
+            ..Need::new(kind, weight, subject, sentence)
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! A sentence in parts, because only a page knows its reader's time zone, and how to keep users' text apart from ours.
+
+use serde::Serialize;
+
+/// See the top of the file.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub(super) struct Sentence(Vec<Part>);
+
+/// Times are milliseconds since 1970, by the cluster's clock.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(untagged)]
+enum Part {
+    Words(String),
+    Name { name: String },
+    Quote { quote: String },
+    Clock { at: u64 },
+    Age { since: u64 },
+}
+
+impl Sentence {
+    /// Begins with the name of what it is about.
+    pub(super) fn about(name: &str) -> Self {
+        Self::default().name(name)
+    }
+
+    pub(super) fn says(self, words: impl Into<String>) -> Self {
+        self.with(Part::Words(words.into()))
+    }
+
+    /// A name that a user chose.
+    pub(super) fn name(self, name: &str) -> Self {
+        self.with(Part::Name { name: name.into() })
+    }
+
+    /// A text that a user's program wrote.
+    pub(super) fn quote(self, text: &str) -> Self {
+        self.with(Part::Quote { quote: text.into() })
+    }
+
+    /// A time of day.
+    pub(super) fn clock(self, at: u64) -> Self {
+        self.with(Part::Clock { at })
+    }
+
+    /// The time that has passed since then. The page counts it, so the sentence stays the same from look to look.
+    pub(super) fn age(self, since: u64) -> Self {
+        self.with(Part::Age { since })
+    }
+
+    fn with(mut self, part: Part) -> Self {
+        self.0.push(part);
+        self
+    }
+
+    /// With times in whole seconds: `@7` is a time of day, and `7..` the time since then.
+    #[cfg(test)]
+    pub(super) fn text(&self) -> String {
+        let parts = self.0.iter().map(|part| match part {
+            Part::Words(words) => words.clone(),
+            Part::Name { name } => format!("`{name}`"),
+            Part::Quote { quote } => format!("\"{quote}\""),
+            Part::Clock { at } => format!("@{}", at / 1_000),
+            Part::Age { since } => format!("{}..", since / 1_000),
+        });
+        parts.collect()
+    }
+}
+
+/// `2,700`.
+pub(super) fn count(number: u64) -> String {
+    match number {
+        0..1_000 => number.to_string(),
+        _ => format!("{},{:03}", count(number / 1_000), number % 1_000),
+    }
+}
+
+/// `1 message`, `2,700 messages`.
+pub(super) fn many(number: u64, word: &str) -> String {
+    let plural = if number == 1 { "" } else { "s" };
+    format!("{} {word}{plural}", count(number))
+}
+
+/// `1 message waits`, `2,700 messages wait`.
+pub(super) fn waits(messages: u64) -> String {
+    let verb = if messages == 1 { "waits" } else { "wait" };
+    format!("{} {verb}", many(messages, "message"))
+}

@@ -1,0 +1,38 @@
+//! Who works on a queue, as short as a table or a picture needs it.
+
+use serde::Serialize;
+use ticketrail_client::overview::QueueRow;
+use ticketrail_client::proto::QueueConsumer;
+
+use super::epoch_ms;
+use crate::json::consumer::program;
+
+/// A worker that has left.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(super) struct Worker {
+    pub(super) name: String,
+    pub(super) until: Option<u64>,
+}
+
+impl Worker {
+    /// The last one, while the queue has none.
+    pub(super) fn last_of(row: &QueueRow) -> Option<Self> {
+        let last = row.workers.as_ref()?.last.as_ref()?;
+        (row.consumers == 0).then(|| Self {
+            name: name(last),
+            until: last.until.as_ref().map(epoch_ms),
+        })
+    }
+}
+
+/// What its first workers are called. None if the cluster cannot tell.
+pub(super) fn names(row: &QueueRow) -> Option<Vec<String>> {
+    Some(row.workers.as_ref()?.consumers.iter().map(name).collect())
+}
+
+/// The name that it gave itself, else its program, else its address.
+fn name(consumer: &QueueConsumer) -> String {
+    let names = [consumer.name.as_str(), program(consumer), &consumer.client];
+    let name = names.into_iter().find(|name| !name.is_empty());
+    name.unwrap_or("without a name").to_owned()
+}
