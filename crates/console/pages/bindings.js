@@ -158,10 +158,11 @@ function effectOf(type, binding) {
     topic: [" whose key fits ", taken],
     headers: [" with ", taken],
   };
+  const name = binding.queue ?? binding.to_exchange;
   const isPattern = binding.routing_key.includes("*") || binding.routing_key.split(".").includes("#");
   return [
     h("p", {}, "From now on, each message to ", named(binding.exchange), which[type], ` goes to the ${binding.queue === null ? "exchange" : "queue"} `,
-      named(binding.queue || binding.to_exchange || "…"), "."),
+      name ? named(name) : "that you name", "."),
     type === "topic" && h("p", { class: "note" }, "Dots separate words. * stands for one word, and # for any number of them."),
     type === "direct" && isPattern && h("p", { class: "bad" }, "This is a direct exchange: * and # are ordinary characters there. Patterns need a topic exchange."),
   ];

@@ -51,7 +51,8 @@ export function exchangePage(namespace, name, params) {
   const content = h("div", { hidden: true },
     h("h2", {}, "What it lost"), lost, kept, remedy,
     h("h2", {}, "Bindings"), bindings.element,
-    h("h2", {}, "Where would a message go?"), route.element, publishForm(of),
+    h("h2", {}, "Where would a message go?"), route.element,
+    h("h2", {}, "Messages"), publishForm(of),
     h("h2", {}, "Labels"), labels.element,
     h("h2", {}, "Change it"), folded("Change its alternate exchange", () => alternateForm(of, exchange.alternate_exchange, look)),
     h("p", {}, action("Delete the exchange…", () => remove(of, look))));

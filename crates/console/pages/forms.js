@@ -1,6 +1,6 @@
 // What the forms have in common: typed headers, numbers, suggestions, and the answer that follows what somebody types.
 
-import { field, fill, h, named, path } from "./dom.js";
+import { field, fill, h, named, path, refill } from "./dom.js";
 import { count } from "./format.js";
 import { live } from "./live.js";
 import { get } from "./server.js";
@@ -152,7 +152,7 @@ export function foreseen(controls, ask) {
     const mine = outdate();
     const children = await Promise.resolve().then(ask).catch(trouble);
     if (mine !== turn) return;
-    fill(element, children);
+    refill(element, children);
     element.removeAttribute("aria-busy");
   };
   controls.addEventListener("input", () => {

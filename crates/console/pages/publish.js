@@ -50,8 +50,14 @@ function whole(of) {
   }
 
   const button = action("Publish", send, { class: "primary" });
+  const element = form(null, content.body, routing, content.properties, way.element, button, went);
+  // The bindings may have changed while the reader was elsewhere.
+  element.addEventListener("pointerenter", way.again);
+  element.addEventListener("focusin", (event) => {
+    if (event.relatedTarget instanceof Node && !element.contains(event.relatedTarget)) way.again();
+  });
   way.again();
-  return form(null, content.body, routing, content.properties, way.element, button, went);
+  return element;
 }
 
 /** The body and the properties of a message. */

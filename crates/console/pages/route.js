@@ -22,7 +22,7 @@ import { post } from "./server.js";
 export function routeForm(of, params) {
   const key = h("input", { value: params.get("key") ?? "", placeholder: "orders.paid", spellcheck: "false" });
   const headers = headersEditor(headersOf(params.get("headers")));
-  const controls = h("div", { class: "form" }, field("Key", key), headers.element);
+  const controls = h("div", {}, h("div", { class: "bar" }, field("Key", key), h("button", { type: "submit" }, "Show it")), headers.element);
   let isAsked = params.has("key") || params.has("headers");
   const way = foreseenWay(of.namespace, controls, key, () => {
     isAsked = true;
@@ -36,7 +36,7 @@ export function routeForm(of, params) {
     if (isAsked) way.again();
   };
   again();
-  return { element: form(way.again, controls, h("button", { type: "submit" }, "Show it"), way.element), again };
+  return { element: form(way.again, controls, way.element), again };
 }
 
 /** The headers in an address, which anybody may have written. @param {string | null} text @returns {import("./forms.js").Header[]} */

@@ -25,7 +25,7 @@ const WORDS = {
 const SETTINGS = [
   { name: "dead_letter", label: "Dead letters go to", kind: "target" },
   { name: "max_deliveries", label: "Deliveries until it is given up", kind: "whole", hint: "0 is never" },
-  { name: "on_reject", label: "A rejected message", kind: ["drop", "park"], hint: "if dead letters go nowhere" },
+  { name: "on_reject", label: "A rejected message", kind: ["drop", "park"] },
   { name: "lease_seconds", label: "Lease", kind: "seconds", empty: "30", hint: "how long a consumer may stay silent about a message" },
   { name: "message_ttl_seconds", label: "Messages expire after", kind: "seconds", empty: "never" },
   { name: "max_messages", label: "Most messages", kind: "whole", empty: "any number" },
@@ -145,6 +145,8 @@ function settingsFields(namespace) {
   const effect = foreseen(element, () => {
     const settings = read();
     deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
+    // With a target, rejected messages go there whatever this says.
+    controls.get("on_reject")?.fields[0].toggleAttribute("hidden", settings.dead_letter !== null);
     return [h("p", {}, givenUp(namespace, settings)), missingTarget(namespace, settings.dead_letter)];
   });
   return {
@@ -221,7 +223,7 @@ function targetControl(namespace, label) {
 function backoffControl(label) {
   const parts = [
     ["base_seconds", "First wait, in seconds", "any"], ["factor", "Each further one, times", "any"],
-    ["max_seconds", "Longest wait, in seconds", "any"], ["jitter_percent", "Shortened by up to, in percent", 1],
+    ["max_seconds", "Longest wait, in seconds", "any"], ["jitter_percent", "Jitter, in percent", 1],
   ].map(([name, words, step]) => ({ name, words, input: h("input", { type: "number", min: 0, step, placeholder: BACKOFF[name] }) }));
   const atOnce = h("input", { type: "checkbox", checked: BACKOFF.first_at_once });
   const fields = h("div", { class: "form compact" }, parts.map((part) => field(part.words, part.input)), field("The first retry is at once", atOnce));
