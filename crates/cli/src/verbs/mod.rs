@@ -121,7 +121,7 @@ fn removes(verb: &Verb) -> bool {
         verb,
         Verb::Queue(Queue::Delete { .. } | Queue::Purge { .. })
             | Verb::Cancel(_)
-            | Verb::Message(Message::Search(_) | Message::Delete { .. })
+            | Verb::Message(Message::Delete { .. })
             | Verb::Dead(Dead::Delete { .. })
             | Verb::Exchange(Exchange::Delete { .. })
             | Verb::Binding(Binding::Delete(_))
