@@ -55,6 +55,7 @@ impl Bench {
             priority: 0,
             client: None,
             exclusive: false,
+            consumer_name: String::new(),
         })])
     }
 }
@@ -92,12 +93,14 @@ fn acks(applied: &EntryEffects) -> Command {
             count: grant.count,
             first_fence: grant.first_fence,
             kind: SettleKind::Ack,
+            reason: None,
         }),
         _ => None,
     });
     Command::Settle(Settle {
         session: None,
         ranges: ranges.collect(),
+        reasons: Vec::new(),
     })
 }
 

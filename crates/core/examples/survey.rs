@@ -93,6 +93,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                     lease_ms: None,
                     attempt: entry.to_string().into_bytes(),
                     client: None,
+                    consumer_name: String::new(),
                 }));
             }
         }

@@ -65,21 +65,25 @@ pub use data::event::{Event, GivenUp};
 pub use data::exchange::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
 };
+pub use data::failure::{FailureKind, Failures};
 pub use data::grant::Grant;
 pub use data::history::{Death, DeathReason, History};
 pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
-pub use data::outcome::{Outcome, Rejection, SettleStatus};
+pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::row::{Counters, Row, RowKey};
 pub use data::settings::{
     DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
 };
+pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
 pub use data::version::STATE_VERSION;
-pub use data::view::{LiveBodies, MessageState, Peeked, QueueView, SessionView};
+pub use data::view::{FailingView, LiveBodies, MessageState, Peeked, QueueView, SessionView};
 pub use data::{
-    digest, event, exchange, id, job, labels, limits, outcome, row, settings, version, view,
+    digest, event, exchange, failure, id, job, labels, limits, outcome, row, settings, trace,
+    version, view,
 };
 pub use queries::holders::{HolderCount, HolderView};
+pub use queries::runs::MessageRun;
 pub use queries::survey::{LiveRun, SurveyCursor};
 pub use state::State;

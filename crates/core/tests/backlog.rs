@@ -119,6 +119,7 @@ impl Bench {
                 lease_ms: Some(limits::LEASE_MS_MAX),
                 attempt,
                 client: None,
+                consumer_name: String::new(),
             })]);
             let [Outcome::Received { grants }] = &applied.outcomes[..] else {
                 panic!("{:?}", applied.outcomes);
@@ -135,7 +136,11 @@ impl Bench {
     fn settle(&mut self, ranges: Vec<SettleRange>) {
         if !ranges.is_empty() {
             let session = None;
-            self.apply(vec![Command::Settle(Settle { session, ranges })]);
+            self.apply(vec![Command::Settle(Settle {
+                session,
+                ranges,
+                reasons: Vec::new(),
+            })]);
         }
     }
 
@@ -222,6 +227,7 @@ fn settle(grant: &Grant, skip: u32, count: u32, kind: SettleKind) -> SettleRange
         count,
         first_fence: Fence(grant.first_fence.0 + u64::from(skip)),
         kind,
+        reason: None,
     }
 }
 
@@ -240,6 +246,7 @@ fn a_message_costs_little() {
     of_two_priorities(n);
     leased(n);
     returned(n);
+    failed(n);
 }
 
 fn as_it_was_published(n: u64) {
@@ -350,4 +357,37 @@ fn returned(n: u64) {
     }
     drop(rest);
     bench.report("every second acked, the rest nacked", n / 2, 200.0);
+}
+
+/// From version 3 on the state keeps why a message failed.
+fn failed(n: u64) {
+    for (what, alike, bound) in [
+        ("all nacked for one reason", n, 4.0),
+        ("each nacked for a reason of its own", 1, 250.0),
+    ] {
+        let mut bench = Bench::new(1);
+        let version = STATE_VERSION;
+        bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+        bench.publish(n, 50, 100, 1);
+        let mut grants = Vec::new();
+        bench.lease_all(1_000, |_, grant| grants.push(grant));
+        for grant in grants {
+            let range = |k: u32| SettleRange {
+                reason: u16::try_from(k).ok(),
+                ..settle(&grant, k, 1, NACK)
+            };
+            let reason = |k: u32| {
+                format!(
+                    "order {} is unknown",
+                    (grant.first_offset.0 + u64::from(k)) / alike
+                )
+            };
+            bench.apply(vec![Command::Settle(Settle {
+                session: None,
+                ranges: (0..grant.count).map(range).collect(),
+                reasons: (0..grant.count).map(reason).collect(),
+            })]);
+        }
+        bench.report(what, n, bound);
+    }
 }

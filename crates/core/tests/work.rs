@@ -134,6 +134,7 @@ fn attach(session: u128) -> Command {
         priority: 0,
         client: None,
         exclusive: false,
+        consumer_name: String::new(),
     })
 }
 
@@ -145,6 +146,7 @@ fn receive(max: u32, attempt: u64) -> Command {
         lease_ms: None,
         attempt: attempt.to_le_bytes().into(),
         client: None,
+        consumer_name: String::new(),
     })
 }
 
@@ -155,10 +157,12 @@ fn ack(grants: &[Grant]) -> Command {
         count: grant.count,
         first_fence: grant.first_fence,
         kind: SettleKind::Ack,
+        reason: None,
     });
     Command::Settle(Settle {
         session: None,
         ranges: ranges.collect(),
+        reasons: Vec::new(),
     })
 }
 

@@ -14,6 +14,7 @@ mod backup;
 pub mod checklist;
 pub mod error;
 mod exchange_type;
+pub mod failure;
 mod peer_header;
 pub mod receipt;
 pub mod stored;

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use ticketrail_core::{Command, Entry as CoreEntry, Event, NodeId, Outcome, STATE_VERSION, State};
+use ticketrail_core::{
+    Command, Entry as CoreEntry, Event, NodeId, Outcome, STATE_VERSION, State, Traced,
+};
 use ticketrail_proto::stored::{self, Origin};
 use ticketrail_storage::StorageError;
 use ticketrail_storage::checkpoint::Changes;
@@ -66,6 +68,8 @@ pub struct AppliedEntry<'a> {
     pub outcomes: &'a [Outcome],
     /// What happened besides.
     pub events: &'a [Event],
+    /// What happened to messages, for operators. Replicas do not compare it.
+    pub trace: &'a [Traced],
     /// It was in this node's log before this process started.
     pub replaying: bool,
 }
@@ -241,6 +245,7 @@ impl ReplicaState {
                 origins: &decoded.origins,
                 outcomes: &outcomes,
                 events: &result.events,
+                trace: &result.trace,
                 replaying: self.is_replay(id.index),
             },
         );
@@ -290,6 +295,7 @@ impl ReplicaState {
                 origins: &[],
                 outcomes: &[],
                 events: &[],
+                trace: &[],
                 replaying: self.is_replay(id.index),
             },
         );

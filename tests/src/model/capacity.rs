@@ -86,6 +86,24 @@ impl Queue {
             || !self.is_too_much(there.and(Load::one(parked.bytes, true)))
     }
 
+    /// Whether it takes a message that an operator moves, without giving anything up.
+    pub(super) fn keeps_limits_with(&self, message: &Message) -> bool {
+        !self.is_too_much(self.held().and(Load::one(message.bytes, true)))
+    }
+
+    /// Whether what comes for a message that was taken out keeps each limit, or needs no more of it than that one did.
+    pub(super) fn is_no_fuller(&self, old: &Message, coming: Load) -> bool {
+        let counted = self.settings.overflow == Overflow::RejectPublish || !old.is_parked();
+        let old = match counted {
+            true => Load::one(old.bytes, true),
+            false => Load::default(),
+        };
+        let then = self.held().and(coming);
+        let keeps = |max: Option<u64>, there| max.is_none_or(|max| there <= u128::from(max));
+        (keeps(self.settings.max_messages, then.messages) || coming.messages <= old.messages)
+            && (keeps(self.settings.max_bytes, then.bytes) || coming.bytes <= old.bytes)
+    }
+
     /// Whether one more message of any size does not fit.
     pub(super) fn is_full(&self) -> bool {
         !self.has_capacity(Load::default(), Load::one(0, true))

@@ -106,6 +106,8 @@ impl Pair {
         }
         equal("number of answers", &model.len(), &core.len())?;
         self.compare_events(&events, &applied.events)?;
+        let trace = normal::trace(&self.model.take_trace());
+        equal("trace", &trace, &normal::trace(&applied.trace))?;
         self.compare_often()?;
         self.compare_deadline(entry.commands.is_empty())?;
         self.entries += 1;

@@ -5,7 +5,7 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Offset, Owner, QueueId, SessionId, limits};
+use ticketrail_core::{FailureKind, Offset, Owner, QueueId, SessionId, limits};
 
 use super::state::{Model, Session};
 use super::{Answer, normal::invalid};
@@ -279,6 +279,7 @@ impl Model {
         let queue = self.sessions[&session].queue;
         self.tell_lost_one(session, offset);
         self.queue_mut(queue).tally.leases_expired += 1;
+        self.count_failure(queue, offset, FailureKind::ConsumerLost, &None);
         self.fail(queue, offset, None, None);
         self.end_lease(queue, Some(session));
     }

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use ticketrail_core::DeathReason;
 use ticketrail_core::command::{Command, Entry, SettleKind};
 use ticketrail_core::event::{Event, SessionEnd};
-use ticketrail_core::outcome::{Outcome, Rejection, SettleStatus};
+use ticketrail_core::outcome::{Outcome, Rejection, Removal, SettleStatus};
 
 /// Everything that a run must have reached.
 const WANTED: &[(&str, &[&str])] = &[
@@ -16,6 +16,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("settle status", &["Ok"]),
     ("settle status", SETTLE_STATUSES),
     ("outcome", OUTCOMES),
+    ("removal", REMOVALS),
     ("rejection", REJECTIONS),
     ("event", EVENTS),
     ("session end", SESSION_ENDS),
@@ -48,7 +49,8 @@ names! {
     Bootstrap, SetVersion, CreateNamespace, DeleteNamespace, CreateQueue, UpdateQueue, DeleteQueue, PurgeQueue,
     ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
-    Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode
+    Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
+    RemoveMessages
 }
 
 names! {
@@ -64,7 +66,7 @@ names! {
 names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
-    Producer, Published, Received, Attached, Settled
+    Producer, Published, Received, Attached, Settled, Removed
 }
 
 names! {
@@ -74,9 +76,13 @@ names! {
     JobNotFound, JobEnded, JobElsewhere, RevisionMismatch, ExchangeNotFound, ExchangeExists, ExchangeInUse,
     BindingNotFound, RoutingCycle, TooManyCopies, Unroutable, ProducerFenced, UnknownProducer, ProducerExists,
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
-    SessionNotFound, NodeIdUsed
+    SessionNotFound, NodeIdUsed, MessageNotFound
 }
 
+names! {
+    REMOVALS, removal_name, Removal:
+    Done, NotFound, InFlight, TargetFull
+}
 names! {
     EVENTS, event_name, Event:
     Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted
@@ -93,7 +99,7 @@ names! {
 }
 
 /// Rare ways through the model.
-const PLACES: [&str; 78] = [
+const PLACES: [&str; 83] = [
     "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for a full queue",
@@ -111,11 +117,14 @@ const PLACES: [&str; 78] = [
     "dead letter through an exchange",
     "dead letters that an exchange has no capacity for",
     "delay ended",
+    "deleted by an operator",
     "done before it got it once more",
     "done with what it got again meanwhile",
     "duplicate publish",
     "duplicate whose id is forgotten",
     "extended what was granted alone",
+    "failed again",
+    "failed with a reason",
     "given back for later",
     "given up and dead-lettered",
     "given up and dropped",
@@ -142,6 +151,7 @@ const PLACES: [&str; 78] = [
     "more was due than one entry may fire",
     "more was over the limits than one entry may give up",
     "more was parked than one entry may move",
+    "moved by an operator",
     "no credit for the bytes of the next message",
     "not begun before a goodbye",
     "not sent round through an exchange",
@@ -161,6 +171,7 @@ const PLACES: [&str; 78] = [
     "received what fits an answer",
     "redelivery",
     "redriven",
+    "replaced by an operator",
     "request to publish forgotten",
     "request to publish outlasts an outage",
     "request to publish that came again",
@@ -221,6 +232,11 @@ impl Coverage {
         match outcome {
             Outcome::Rejected(rejection) => {
                 self.add("rejection", rejection_name(rejection), 1);
+            }
+            Outcome::Removed { outcomes } => {
+                for removal in outcomes {
+                    self.add("removal", removal_name(removal), 1);
+                }
             }
             Outcome::Published { refused, .. } => {
                 for item in refused {

@@ -5,7 +5,9 @@ use std::cmp::Reverse;
 use ticketrail_core::command::Receive;
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{Fence, Grant, LeaseTime, Offset, QueueId, SessionId, limits};
+use ticketrail_core::{
+    Fence, Grant, Happened, LeaseTime, Offset, QueueId, Recipient, SessionId, limits,
+};
 
 use super::state::{Attempt, Message, Model, Queue, Session, Standing};
 use super::{Answer, normal::invalid};
@@ -64,13 +66,16 @@ impl Model {
         let queue = self.queue_mut(id);
         queue.alone_next = !alone && queue.has_ready(true);
         let Session {
-            owner, lease_ms, ..
+            owner,
+            lease_ms,
+            client,
+            ..
         } = self.sessions[&session];
         let lease_ms = lease_ms.unwrap_or(self.queues[&id].settings.lease_ms);
         self.end_longer_renewal(session, lease_ms);
         *self.handed_out.entry(id).or_default() += offsets.len();
         for offset in offsets {
-            let grant = self.lease(id, offset, lease_ms, Some(session));
+            let grant = self.lease(id, offset, lease_ms, Recipient::Session { session, client });
             self.events.push(Event::Delivered {
                 session,
                 owner,
@@ -118,13 +123,11 @@ impl Model {
         offsets
     }
 
-    fn lease(
-        &mut self,
-        id: QueueId,
-        offset: Offset,
-        lease_ms: u64,
-        holder: Option<SessionId>,
-    ) -> Grant {
+    fn lease(&mut self, id: QueueId, offset: Offset, lease_ms: u64, to: Recipient) -> Grant {
+        let holder = match to {
+            Recipient::Session { session, .. } => Some(session),
+            Recipient::Receive { .. } => None,
+        };
         let deadline = self.lease_now.plus_ms(lease_ms);
         let granted_at = Some(self.lease_now).filter(|now| self.is_careful() && now.0 > 0);
         let queue = self.queue_mut(id);
@@ -143,10 +146,12 @@ impl Model {
             self.reached("redelivery");
         }
         self.hold_on(id, offset);
+        let delivery_count = grant.delivery_count;
+        self.trace(id, offset, Happened::Delivered { delivery_count, to });
         grant
     }
 
-    pub(super) fn receive(&mut self, c: &Receive) -> Answer {
+    pub(super) fn receive(&mut self, place: u32, c: &Receive) -> Answer {
         if !(1..=limits::RECEIVE_MESSAGES_MAX).contains(&c.max_messages) {
             return Err(invalid("max_messages"));
         }
@@ -205,7 +210,7 @@ impl Model {
         }
         let mut grants = Vec::new();
         for offset in offsets {
-            grants.push(self.lease(id, offset, lease_ms, None));
+            grants.push(self.lease(id, offset, lease_ms, Recipient::Receive { place }));
         }
         if !grants.is_empty() {
             self.remember_attempt(id, c, &grants);

@@ -8,6 +8,7 @@ mod exchanges;
 mod labels;
 mod leases;
 mod letters;
+mod messages;
 mod names;
 mod producers;
 mod queues;
@@ -104,6 +105,8 @@ pub struct Generator {
     bootstrapped: bool,
     /// Labels have dice of their own, so that a seed draws all else as it did before there were any.
     label_dice: Dice,
+    /// So have reasons, and what operators do to single messages.
+    message_dice: Dice,
 }
 
 impl Generator {
@@ -157,6 +160,7 @@ impl Generator {
             attempts: 0,
             bootstrapped: false,
             label_dice: Dice::new(!seed),
+            message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
         }
     }
 
@@ -195,7 +199,9 @@ impl Generator {
         }
         for _ in 0..self.dice.between(0, self.habits.commands) {
             let command = self.command(model);
+            let command = self.with_reasons(command);
             commands.extend(self.with_labels(model, command));
+            commands.extend(self.operator(model));
         }
         Entry { stamps, commands }
     }

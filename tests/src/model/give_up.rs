@@ -1,7 +1,9 @@
 //! Failed deliveries: back with a delay, or given up into the dead-letter queue.
 
 use ticketrail_core::event::{Event, GivenUp};
-use ticketrail_core::{DeathReason, Fence, Offset, OnReject, Overflow, QueueId, RetryBackoff};
+use ticketrail_core::{
+    DeathReason, Fence, Happened, Offset, OnReject, Overflow, QueueId, RetryBackoff,
+};
 
 use super::settings::{backoff, deliveries_max, is_next_alone};
 use super::settle::remember;
@@ -73,7 +75,9 @@ impl Model {
         fence: Option<Fence>,
     ) {
         let (now, at) = (self.lease_now, self.wall_now);
-        self.queue_mut(id).message_mut(offset).standing = Standing::Parked { reason, at };
+        let message = self.queue_mut(id).message_mut(offset);
+        message.standing = Standing::Parked { reason, at };
+        message.is_failing = false;
         let exit = match self.may_go(&self.queues[&id], reason) {
             true => Exit::Drop,
             false => self.way_out(id, offset),
@@ -86,6 +90,7 @@ impl Model {
         let fate = match exit {
             Exit::Wait => {
                 self.reached("given up and parked");
+                self.trace(id, offset, Happened::Parked(reason));
                 GivenUp::Parked
             }
             Exit::Drop => {
@@ -123,13 +128,20 @@ impl Model {
 
     /// A message that was given up is gone.
     pub(super) fn drop_message(&mut self, id: QueueId, offset: Offset) {
+        let reason = self.why_parked(id, offset);
+        self.trace(id, offset, Happened::Dropped(reason));
         let queue = self.queue_mut(id);
-        match queue.take(offset).standing {
-            Standing::Parked {
-                reason: DeathReason::Expired,
-                ..
-            } => queue.tally.expired += 1,
+        queue.take(offset);
+        match reason {
+            DeathReason::Expired => queue.tally.expired += 1,
             _ => queue.tally.dropped += 1,
+        }
+    }
+
+    fn why_parked(&self, id: QueueId, offset: Offset) -> DeathReason {
+        match self.queues[&id].message(offset).map(|m| m.standing) {
+            Some(Standing::Parked { reason, .. }) => reason,
+            _ => unreachable!("what is given up is parked until it goes"),
         }
     }
 
@@ -138,7 +150,10 @@ impl Model {
         if target == id {
             self.reached("dead letter into its own queue");
         }
-        let letter = self.take_letter(id, offset);
+        let reason = self.why_parked(id, offset);
+        let mut letter = self.take_letter(id, offset);
+        letter.set_aside = None;
+        self.trace_move(id, &letter, target, Some(reason));
         self.arrive(target, letter);
         self.queue_mut(id).tally.dead_lettered_out += 1;
         self.queue_mut(target).tally.dead_lettered_in += 1;
@@ -155,6 +170,7 @@ impl Model {
             offset,
             deliveries: 0,
             fence: None,
+            is_failing: false,
             ..message
         });
         if standing == Standing::Ready {

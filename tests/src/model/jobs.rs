@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use ticketrail_core::command::{AdvanceJob, ChangeJob, JobChange, Letter, MessageAt, StartJob};
+use ticketrail_core::command::{
+    AdvanceJob, ChangeJob, JobChange, Letter, MessageAt, StartJob, Taken,
+};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    DeadLetter, History, JobId, JobPlace, JobRow, JobState, JobTask, Offset, QueueId, limits,
+    DeadLetter, Happened, History, JobId, JobPlace, JobRow, JobState, JobTask, Offset, QueueId,
+    limits,
 };
 
 use super::settings::check_target;
@@ -221,9 +224,14 @@ impl Model {
         self.letter(at).filter(|m| m.is_dead_letter_in(queue))
     }
 
-    /// Whether a dead letter is there that nobody holds, in a queue of this namespace.
-    pub(super) fn is_letter_of(&self, namespace: &str, at: MessageAt) -> bool {
-        self.dead_letter_at(at).is_some() && self.queues[&at.queue].namespace == namespace
+    /// Refuses unless what a publish takes is there, in a queue of this namespace, and nobody holds it.
+    pub(super) fn need_taken(&self, namespace: &str, taken: Taken) -> Result<(), Rejection> {
+        let (found, rejection) = match taken {
+            Taken::Letter(at) => (self.dead_letter_at(at), Rejection::DeadLetterNotFound),
+            Taken::Message(at) => (self.letter(at), Rejection::MessageNotFound),
+        };
+        let is_here = found.is_some() && self.queues[&taken.at().queue].namespace == namespace;
+        is_here.then_some(()).ok_or(rejection)
     }
 
     fn work_on(&mut self, id: JobId, job: &JobRow, letter: &Letter) -> Moved {
@@ -241,6 +249,7 @@ impl Model {
     }
 
     pub(super) fn delete_letter(&mut self, at: MessageAt) {
+        self.trace(at.queue, at.offset, Happened::Deleted);
         let queue = self.queue_mut(at.queue);
         queue.take(at.offset);
         queue.tally.moved += 1;
@@ -289,8 +298,10 @@ impl Model {
         let mut message = self.take_letter(at.queue, at.offset);
         message.history.redriven_by = Some(id);
         message.history.round.clear();
+        message.set_failures_aside();
         self.queue_mut(at.queue).tally.moved += 1;
         for target in targets {
+            self.trace_move(at.queue, &message, target, None);
             self.arrive(target, message.clone());
             self.queue_mut(target).tally.redriven_in += 1;
             self.came_at_last(target);
@@ -315,6 +326,8 @@ impl Model {
         message.history = history;
         message.expires_at = expires_at;
         (message.deliveries, message.fence) = (0, None);
+        message.set_failures_aside();
+        self.trace_stay(at.queue, at.offset);
         self.make_ready(at.queue, at.offset);
     }
 
@@ -335,6 +348,7 @@ impl Model {
             let message = self.queue_mut(at.queue).take(at.offset);
             self.queue_mut(at.queue).tally.moved += 1;
             offset = Offset(self.queues[&job.queue].next_offset);
+            self.trace_move(at.queue, &message, job.queue, None);
             self.arrive(
                 job.queue,
                 Message {
@@ -344,9 +358,12 @@ impl Model {
             );
             self.queue_mut(job.queue).tally.redriven_in += 1;
             self.came_at_last(job.queue);
+        } else {
+            self.trace_stay(job.queue, offset);
         }
         let message = self.queue_mut(job.queue).message_mut(offset);
         message.history.redriven_by = None;
+        message.failures = message.set_aside.take();
         let last = message.history.deaths.last_mut();
         if let Some(death) = last.filter(|death| death.queue == job.queue_name) {
             let (reason, at) = (death.reason, death.last_time);

@@ -8,7 +8,7 @@ use super::state::{Message, Model, Session, Standing};
 pub type Lie = fn(&mut Model) -> bool;
 
 /// All lies, by name.
-pub const LIES: [(&str, Lie); 32] = [
+pub const LIES: [(&str, Lie); 34] = [
     ("an ack is counted twice", |m| {
         let queue = m.queues.values_mut().next();
         queue.map(|q| q.tally.acknowledged += 1).is_some()
@@ -52,6 +52,20 @@ pub const LIES: [(&str, Lie); 32] = [
             |message| {
                 message.history.deaths.pop();
             },
+        )
+    }),
+    ("a failure is not counted", |m| {
+        change(
+            m,
+            |message| message.failures.is_some(),
+            |message| message.failures = None,
+        )
+    }),
+    ("a message that failed twice is not failing", |m| {
+        change(
+            m,
+            |message| message.is_failing,
+            |message| message.is_failing = false,
         )
     }),
     ("a message was published earlier", |m| {

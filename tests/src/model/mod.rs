@@ -24,6 +24,7 @@ mod copies;
 mod deal;
 mod ending;
 mod exchanges;
+mod failures;
 mod give_up;
 mod holders;
 mod jobs;
@@ -33,6 +34,7 @@ mod producers;
 mod publish;
 mod queues;
 mod rate;
+mod removals;
 mod renewals;
 mod requests;
 mod routes;
@@ -43,6 +45,7 @@ mod single_active;
 mod state;
 mod timers;
 mod times;
+mod trace;
 mod turns;
 
 use std::collections::BTreeMap;
@@ -62,6 +65,7 @@ impl Model {
     /// every grant has `count` 1 (see [`normal`]).
     pub fn apply(&mut self, index: u64, entry: &Entry) -> (Vec<Outcome>, Vec<Event>) {
         self.cycles.clear();
+        self.traced.clear();
         self.expired.clear();
         self.handed_out.clear();
         (self.shed, self.accepted, self.began_short) = (0, 0, self.has_short_entries());
@@ -119,6 +123,7 @@ impl Model {
             Command::ChangeJob(c) => self.change_job(c),
             Command::CancelDelayed(c) => self.cancel_delayed(c),
             Command::EndLeases(c) => self.end_leases(c),
+            Command::RemoveMessages(c) => self.remove_messages(c),
             Command::CreateExchange(c) => self.create_exchange(c),
             Command::UpdateExchange(c) => self.update_exchange(c),
             Command::DeleteExchange(c) => self.delete_exchange(c),
@@ -129,11 +134,11 @@ impl Model {
             Command::OpenProducer(c) => self.open_producer(c),
             Command::DeleteProducer(c) => self.delete_producer(c),
             Command::Publish(c) => self.publish(position, c),
-            Command::Receive(c) => self.receive(c),
+            Command::Receive(c) => self.receive(position.place, c),
             Command::AttachConsumer(c) => self.attach(c),
             Command::SetPrefetch(c) => self.set_prefetch(c),
             Command::DetachConsumer(c) => self.detach(c),
-            Command::Settle(c) => self.settle(c),
+            Command::Settle(c) => self.settle(position.place, c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection, SettleException};
-use ticketrail_core::{BodyRef, Fence, Grant, MessageId};
+use ticketrail_core::{BodyRef, Fence, Grant, MessageId, Traced};
 
 /// `InvalidField` without words.
 pub(super) fn invalid(field: &'static str) -> Rejection {
@@ -109,6 +109,22 @@ fn merge(exceptions: &[SettleException]) -> Vec<SettleException> {
         }
     }
     merged
+}
+
+/// The trace as single messages, by queue and offset. What happened to one message stays in its order.
+pub fn trace(trace: &[Traced]) -> Vec<Traced> {
+    let mut single = Vec::new();
+    for traced in trace {
+        assert!(traced.count > 0, "nothing traced: {traced:?}");
+        single.extend((0..u64::from(traced.count)).map(|k| Traced {
+            first_offset: traced.first_offset.plus(k),
+            count: 1,
+            first_message_id: traced.first_message_id.map(|id| MessageId(id.0 + k)),
+            ..*traced
+        }));
+    }
+    single.sort_by_key(|traced| (traced.queue, traced.first_offset));
+    single
 }
 
 /// Events as single messages, in order; `GivenUp` and `Ready`, which have no place in the order, at

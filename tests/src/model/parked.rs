@@ -195,9 +195,11 @@ impl Model {
             return true;
         }
         self.reached("dead letter through an exchange");
-        let message = self.take_letter(id, offset);
+        let mut message = self.take_letter(id, offset);
+        message.set_aside = None;
         self.queue_mut(id).tally.dead_lettered_out += 1;
         for target in targets {
+            self.trace_move(id, &message, target, Some(reason));
             self.arrive(target, message.clone());
             self.queue_mut(target).tally.dead_lettered_in += 1;
             self.came_at_last(target);

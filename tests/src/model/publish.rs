@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::command::{Publish, PublishRun, Timing};
+use ticketrail_core::command::{Publish, PublishRun, Taken, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
-use ticketrail_core::{BodyRef, History, MessageId, Offset, Position, QueueId, WallTime, limits};
+use ticketrail_core::{
+    BodyRef, Happened, History, MessageId, Offset, Position, QueueId, WallTime, limits,
+};
 
 use super::capacity::Load;
 use super::copies::Copies;
@@ -28,6 +30,8 @@ struct Trial {
     copies: Copies,
     /// What is accepted already and comes to each queue.
     coming: BTreeMap<QueueId, Load>,
+    /// The message that an operator replaces, and its queue.
+    replaced: Option<(QueueId, Message)>,
 }
 
 /// A message as its publish has it.
@@ -64,9 +68,11 @@ impl Model {
         if let Some(answer) = request.and_then(|request| self.asked_before(&c.namespace, request)) {
             return answer;
         }
-        if takes.is_some_and(|letter| !self.is_letter_of(&c.namespace, letter)) {
-            return Err(Rejection::DeadLetterNotFound);
+        if let Some(taken) = takes {
+            self.need_taken(&c.namespace, taken)?;
         }
+        let replaces = matches!(takes, Some(Taken::Message(_)));
+        let takes = takes.map(Taken::at);
         // Judged as if it was gone.
         let taken = takes.map(|letter| self.queue_mut(letter.queue).take(letter.offset));
         let mut trial = Trial {
@@ -74,6 +80,10 @@ impl Model {
             last_message: self.last_message,
             copies: Copies::new(position.place),
             coming: BTreeMap::new(),
+            replaced: takes
+                .map(|at| at.queue)
+                .zip(taken.clone())
+                .filter(|_| replaces),
         };
         let stored = self.stored(c);
         let mut verdicts = Vec::new();
@@ -100,8 +110,13 @@ impl Model {
             }
             self.producers.insert(claim.id, producer);
         }
-        if let Some(letter) = takes {
-            self.reached("published in place of a dead letter");
+        if let (Some(letter), Some(message)) = (takes, taken) {
+            self.reached(match replaces {
+                true => "replaced by an operator",
+                false => "published in place of a dead letter",
+            });
+            self.traced
+                .push(message.traced(letter.queue, Happened::Deleted));
             self.queue_mut(letter.queue).tally.moved += 1;
         }
         self.use_queues(c, &verdicts);
@@ -164,7 +179,7 @@ impl Model {
         let queues = self.queues_for(&c.namespace, run, k, &mut trial.copies);
         let queues = queues.and_then(|queues| {
             let is_known = c.atomic || run.count == 1;
-            self.check_capacity(&queues, stored, (c.atomic, is_known), &mut trial.coming)?;
+            self.check_capacity(&queues, stored, (c.atomic, is_known), trial)?;
             Ok(queues)
         });
         let queues = match queues {
@@ -192,11 +207,18 @@ impl Model {
         queues: &[QueueId],
         stored: &Stored,
         (atomic, is_known): (bool, bool),
-        coming: &mut BTreeMap<QueueId, Load>,
+        trial: &mut Trial,
     ) -> Result<(), Rejection> {
+        let coming = &mut trial.coming;
         let message = Load::one(stored.bytes, stored.ready_at.is_none());
         for id in queues.iter().filter(|_| self.has_limits()) {
             let others = coming.get(id).copied().unwrap_or_default();
+            if let Some((queue, old)) = &trial.replaced
+                && queue == id
+                && self.queues[id].is_no_fuller(old, others.and(message))
+            {
+                continue;
+            }
             // Of neighbours that stand alone only the size together is known.
             let least = match atomic {
                 true => others.and(message),
@@ -242,6 +264,9 @@ impl Model {
                         published_at: self.wall_now,
                         deliveries: 0,
                         history: History::default(),
+                        failures: None,
+                        set_aside: None,
+                        is_failing: false,
                         expires_at: None,
                         fence: None,
                         granted_at: None,

@@ -295,7 +295,9 @@ fn exact_ends() -> Played {
             count: 1,
             first_fence: ticketrail_core::Fence(fence),
             kind: SettleKind::Ack,
+            reason: None,
         }],
+        reasons: Vec::new(),
     });
     let attempt_ends = stage.now + limits::ATTEMPT_MEMORY_MS;
     let settled_ends = limits::SETTLED_BUCKET_MS + limits::SETTLED_MEMORY_MS;

@@ -2,13 +2,16 @@
 
 use ticketrail_core::command::{Settle, SettleKind, SettleRange};
 use ticketrail_core::outcome::{Outcome, SettleException, SettleStatus};
-use ticketrail_core::{DeathReason, Fence, LeaseTime, Offset, QueueId, SessionId, limits};
+use ticketrail_core::{
+    DeathReason, FailureKind, Fence, Happened, LeaseTime, Offset, QueueId, SessionId, limits,
+};
 
+use super::failures::{Said, said};
 use super::state::{Model, Queue, Settled, Standing};
 use super::{Answer, normal::invalid};
 
 impl Model {
-    pub(super) fn settle(&mut self, c: &Settle) -> Answer {
+    pub(super) fn settle(&mut self, command: u32, c: &Settle) -> Answer {
         if c.ranges.is_empty() || c.ranges.len() > limits::SETTLE_RANGES_MAX {
             return Err(invalid("ranges"));
         }
@@ -32,6 +35,7 @@ impl Model {
                 except(range.first_offset, range.count, SettleStatus::Invalid);
                 continue;
             }
+            let said = said(command, c, range);
             for k in 0..range.count {
                 let offset = range.first_offset.plus(u64::from(k));
                 if !self.was_used(range.queue, offset) {
@@ -42,8 +46,14 @@ impl Model {
                 let fence = Fence(range.first_fence.0 + u64::from(k));
                 let who = self.who_settles(range.queue, offset, fence);
                 heard_of.extend(who);
-                let settled =
-                    self.settle_one(range.queue, offset, fence, range.kind, session.or(who));
+                let settled = self.settle_one(
+                    range.queue,
+                    offset,
+                    fence,
+                    range.kind,
+                    &said,
+                    session.or(who),
+                );
                 if let Err(status) = settled {
                     except(offset, 1, status);
                 }
@@ -85,19 +95,26 @@ impl Model {
         offset: Offset,
         fence: Fence,
         kind: SettleKind,
+        said: &Said,
         settler: Option<SessionId>,
     ) -> Result<(), SettleStatus> {
         let now = self.lease_now;
         let Some(holder) = current_lease(&self.queues[&id], offset, fence) else {
-            if self.is_careful() && self.settle_late(id, offset, fence, kind, settler) {
+            if self.is_careful() && self.settle_late(id, offset, fence, kind, said, settler) {
                 return Ok(());
             }
             return Err(status_of_stale(&self.queues[&id], offset, fence, now));
         };
         match kind {
             SettleKind::Ack => self.acknowledge(id, offset, fence),
-            SettleKind::Nack { delay_ms } => self.fail(id, offset, delay_ms, Some(fence)),
-            SettleKind::Reject => self.give_up(id, offset, DeathReason::Rejected, Some(fence)),
+            SettleKind::Nack { delay_ms } => {
+                self.count_failure(id, offset, FailureKind::Nacked, said);
+                self.fail(id, offset, delay_ms, Some(fence));
+            }
+            SettleKind::Reject => {
+                self.count_failure(id, offset, FailureKind::Rejected, said);
+                self.give_up(id, offset, DeathReason::Rejected, Some(fence));
+            }
             SettleKind::Release { delay_ms } => {
                 let delay_ms = if self.serves_programs() { delay_ms } else { 0 };
                 self.release(id, offset, delay_ms);
@@ -130,6 +147,7 @@ impl Model {
         offset: Offset,
         fence: Fence,
         kind: SettleKind,
+        said: &Said,
         settler: Option<SessionId>,
     ) -> bool {
         let Some(message) = self.queues[&id].message(offset) else {
@@ -165,6 +183,7 @@ impl Model {
             self.acknowledge(id, offset, fence);
         } else {
             self.reached("late reject that counts");
+            self.note_late_reject(id, offset, said);
             self.queue_mut(id).message_mut(offset).fence = Some(fence);
             self.give_up(id, offset, DeathReason::Rejected, Some(fence));
         }
@@ -187,6 +206,7 @@ impl Model {
     }
 
     fn acknowledge(&mut self, id: QueueId, offset: Offset, fence: Fence) {
+        self.trace(id, offset, Happened::Acknowledged);
         let now = self.lease_now;
         let queue = self.queue_mut(id);
         queue.take(offset);
@@ -196,6 +216,7 @@ impl Model {
 
     /// Back as if it had never been granted, perhaps for later.
     pub(super) fn release(&mut self, id: QueueId, offset: Offset, delay_ms: u64) {
+        self.trace(id, offset, Happened::Released);
         let due = self.lease_now.plus_ms(delay_ms);
         let message = self.queue_mut(id).message_mut(offset);
         message.deliveries -= 1;

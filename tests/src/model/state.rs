@@ -8,9 +8,9 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::AcceptedRange;
 use ticketrail_core::row::Counters;
 use ticketrail_core::{
-    Binding, BodyRef, DeathReason, DiskId, ExchangeId, ExchangeSettings, Fence, Grant, History,
-    JobId, JobRow, LeaseTime, MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings,
-    SessionId, WallTime,
+    Binding, BodyRef, DeathReason, DiskId, ExchangeId, ExchangeSettings, Failures, Fence, Grant,
+    History, JobId, JobRow, LeaseTime, MessageId, NodeId, Offset, Owner, ProducerId, QueueId,
+    QueueSettings, SessionId, Traced, WallTime,
 };
 
 /// The whole broker.
@@ -51,6 +51,7 @@ pub struct Model {
     pub(super) last_exchange: u64,
     pub(super) last_message: u64,
     pub(super) events: Vec<Event>,
+    pub(super) traced: Vec<Traced>,
     /// Messages that expired in this entry, and that queues over their limits gave up in it.
     pub(super) expired: BTreeMap<QueueId, usize>,
     /// Messages that consumers got in this entry, by queue.
@@ -153,6 +154,12 @@ pub struct Message {
     pub deliveries: u32,
     /// What it went through before it came here, or before somebody made it ready again.
     pub history: History,
+    /// Its failed deliveries, since version 3.
+    pub failures: Option<Failures>,
+    /// Those that it had before it was redriven.
+    pub set_aside: Option<Failures>,
+    /// It failed at least twice in this queue, and is not given up.
+    pub is_failing: bool,
     /// When it expires, if it is ready then.
     pub expires_at: Option<WallTime>,
     /// The number that settles its last lease, also when that is over; version 1 forgot it then.

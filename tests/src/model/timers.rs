@@ -1,6 +1,6 @@
 //! What fell due: one timer after the other, the oldest first.
 
-use ticketrail_core::{LeaseTime, Offset, QueueId, SessionId, WallTime, limits};
+use ticketrail_core::{FailureKind, LeaseTime, Offset, QueueId, SessionId, WallTime, limits};
 
 use super::state::{Model, Queue, Standing};
 
@@ -122,6 +122,7 @@ impl Model {
                     self.tell_lost_one(session, offset);
                 }
                 self.queue_mut(queue).tally.leases_expired += 1;
+                self.count_failure(queue, offset, FailureKind::LeaseExpired, &None);
                 self.fail(queue, offset, None, None);
                 self.end_lease(queue, holder);
                 self.line_up(holder);

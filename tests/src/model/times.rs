@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::{CancelDelayed, Timing};
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{DeathReason, MessageId, Offset, QueueId, WallTime, limits};
+use ticketrail_core::{DeathReason, Happened, MessageId, Offset, QueueId, WallTime, limits};
 
 use super::state::{Message, Model, Queue, Standing};
 use super::{Answer, normal::invalid};
@@ -128,14 +128,16 @@ impl Model {
     }
 
     fn cancel(&mut self, queue: QueueId, id: MessageId) -> bool {
+        let mut messages = self.queues[&queue].messages.iter();
+        let found = messages.find(|m| m.id == id && m.scheduled_at().is_some());
+        let Some(offset) = found.map(|m| m.offset) else {
+            return false;
+        };
+        self.trace(queue, offset, Happened::Deleted);
         let queue = self.queue_mut(queue);
-        let before = queue.messages.len();
-        queue
-            .messages
-            .retain(|m| m.id != id || m.scheduled_at().is_none());
-        let gone = before - queue.messages.len();
-        queue.tally.moved += gone as u64;
-        gone > 0
+        queue.take(offset);
+        queue.tally.moved += 1;
+        true
     }
 }
 

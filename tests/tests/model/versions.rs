@@ -25,6 +25,12 @@ const OVERLOOKED: &[&str] = &[
     "PurgeQueue.include_parked",
     "Receive.client",
     "Settle.session",
+    // No version looks at these.
+    "AttachConsumer.consumer_name",
+    "Receive.consumer_name",
+    // Before version 3 only the trace has these.
+    "Settle.reasons",
+    "SettleRange.reason",
     // The defaults of version 1 are written beside these.
     "QueueChanges.max_deliveries_open",
     "QueueSettings.max_deliveries_open",

@@ -5,8 +5,8 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    ENDING_QUEUES, EXCHANGES, LABELS, LASTING_NAMES, LETTERS_BY_OFFSET, PRIORITIES,
-    TIMES_AND_LIMITS,
+    ENDING_QUEUES, EXCHANGES, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET,
+    PRIORITIES, SINGLE_MESSAGES, TIMES_AND_LIMITS,
 };
 use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled};
 use ticketrail_proto::stored::header_value_of;
@@ -30,8 +30,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::DeleteQueue(DeleteQueue { namespace: _, queue: _, if_empty: _ })
         // Version 1 leaves parked messages where they are.
         | Command::PurgeQueue(PurgeQueue { namespace: _, queue: _, include_delayed: _, include_parked: _, rest: _ })
-        // Version 1 does not remember the `client`.
-        | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _ })
+        // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
+        | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _ })
         // `consuming/consume.rs` sets `in_order` from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
@@ -56,10 +56,11 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
-        // `consuming/settle.rs` names the `session` from version 2 on.
-        Command::Settle(Settle { session: _, ranges }) => each(ranges, of_range),
+        // `consuming/settle.rs` names the `session` from version 2 on. Before version 3 the state overlooks the `reasons`.
+        Command::Settle(Settle { session: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue: _, holder }) => ENDING_LEASES.and(each(holder, kinds::holder)),
 
+        Command::RemoveMessages(RemoveMessages { namespace: _, queue: _, messages, to_queue }) => of_removal(messages, to_queue.is_some()),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
         Command::StartJob(StartJob { namespace: _, queue: _, task, filter, rate: _ }) => kinds::job_task(task).and(of_filter(filter)),
@@ -78,7 +79,7 @@ fn of_publish(publish: &Publish) -> Needs {
     } = publish;
     let of_request = |PublishRequest { id: _, digest: _ }| since(LASTING_NAMES, "`request_id`");
     each(*request, of_request)
-        .and(each(takes, of_place))
+        .and(each(takes, of_taken))
         .and(each(producer, of_producer))
         .and(each(runs, of_run))
 }
@@ -127,7 +128,7 @@ pub(crate) fn of_message(exchange: &str, priority: u8, timing: &Timing) -> Needs
 }
 
 fn of_consumer(attach: &AttachConsumer) -> Needs {
-    // Version 1 does not remember the `client`.
+    // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
     let AttachConsumer {
         namespace: _,
         queue: _,
@@ -139,6 +140,7 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
         priority,
         client: _,
         exclusive,
+        consumer_name: _,
     } = attach;
     Needs::NOTHING
         .and(since(ENDING_QUEUES, "`exclusive`").when(*exclusive))
@@ -147,12 +149,14 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
 }
 
 fn of_range(range: &SettleRange) -> Needs {
+    // Before version 3 the state overlooks the `reason`.
     let SettleRange {
         queue: _,
         first_offset: _,
         count: _,
         first_fence: _,
         kind,
+        reason: _,
     } = range;
     kinds::settlement(*kind)
 }
@@ -189,6 +193,27 @@ fn of_labelled(subject: &Labelled) -> Needs {
     }
 }
 
+fn of_taken(taken: &Taken) -> Needs {
+    match taken {
+        Taken::Letter(at) => of_place(at),
+        Taken::Message(at) => since(SINGLE_MESSAGES, "replacing a message").and(of_place(at)),
+    }
+}
+
+fn of_removal(messages: &[MessageRef], has_target: bool) -> Needs {
+    let removal = match has_target {
+        true => since(SINGLE_MESSAGES, "moving a message"),
+        false => since(SINGLE_MESSAGES, "deleting a message"),
+    };
+    removal.and(each(
+        messages,
+        |MessageRef {
+             offset: _,
+             message: _,
+         }| removal,
+    ))
+}
+
 fn of_letter(letter: &Letter) -> Needs {
     let Letter {
         at,
@@ -220,9 +245,19 @@ fn of_filter(stored: &[u8]) -> Needs {
         headers,
         body_text: _,
         offsets,
+        failure_kinds,
+        failure_reason,
+        failure_pattern,
     } = filter;
     let offsets = since(LETTERS_BY_OFFSET, "`filter.offsets`").when(!offsets.is_empty());
-    reasons.and(offsets).and(each(
+    let failure = |what, is_set| since(LETTERS_BY_FAILURE, what).when(is_set);
+    let failures = failure("`filter.failure_kinds`", !failure_kinds.is_empty())
+        .and(failure("`filter.failure_reason`", failure_reason.is_some()))
+        .and(failure(
+            "`filter.failure_pattern`",
+            failure_pattern.is_some(),
+        ));
+    reasons.and(offsets).and(failures).and(each(
         headers.into_iter().filter_map(|header| header.value),
         of_value,
     ))

@@ -1,10 +1,13 @@
+use prost::Message as _;
 use ticketrail_core::command::{
-    CancelDelayed, CreateQueue, MessageAt, Publish, PublishRun, Timing, UpdateQueue,
+    CancelDelayed, CreateQueue, MessageAt, Publish, PublishRun, StartJob, Taken, Timing,
+    UpdateQueue,
 };
 use ticketrail_core::{
-    DeadLetter, MessageId, Offset, OnReject, Overflow, QueueChanges, QueueId, QueueSettings, Rate,
-    RetryBackoff, WallTime,
+    DeadLetter, JobTask, MessageId, Offset, OnReject, Overflow, QueueChanges, QueueId,
+    QueueSettings, Rate, RetryBackoff, WallTime,
 };
+use ticketrail_proto::v1;
 
 use super::commands::of_command;
 use super::needs::since;
@@ -97,7 +100,43 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
         offset: Offset(0),
         message: MessageId(1),
     };
-    assert!(word(publish(run("", 4, none), Some(letter))).is_some());
+    let needed = |taken| publish(run("", 4, none), Some(taken));
+    assert_eq!(needed(Taken::Letter(letter)).required, 2);
+    assert_eq!(
+        needed(Taken::Message(letter)),
+        since(3, "replacing a message")
+    );
+}
+
+#[test]
+fn a_job_that_chooses_by_failures_needs_a_leader_that_reads_them() {
+    type Set = fn(&mut v1::MessageFilter);
+    let table: [(Set, &str); 3] = [
+        (
+            |f| f.push_failure_kinds(v1::FailureKind::Nacked),
+            "`filter.failure_kinds`",
+        ),
+        (
+            |f| f.failure_reason = Some(String::new()),
+            "`filter.failure_reason`",
+        ),
+        (
+            |f| f.failure_pattern = Some(String::new()),
+            "`filter.failure_pattern`",
+        ),
+    ];
+    for (set, name) in table {
+        let mut filter = v1::MessageFilter::default();
+        set(&mut filter);
+        let start = Command::StartJob(StartJob {
+            namespace: "default".to_owned(),
+            queue: "q".to_owned(),
+            task: JobTask::Delete,
+            filter: filter.encode_to_vec(),
+            rate: None,
+        });
+        assert_eq!(of_command(&start), since(3, name));
+    }
 }
 
 #[test]

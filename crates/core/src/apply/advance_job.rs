@@ -11,6 +11,7 @@ use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ParkedRow;
 use crate::data::settings::DeadLetter;
+use crate::data::trace::{Happened, MovedTo};
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
 use crate::exchanges::{Asked, route};
@@ -112,7 +113,7 @@ impl State {
         let to = match &step.task {
             JobTask::Redrive { to } => to,
             JobTask::Delete | JobTask::Undo { .. } => {
-                self.delete_letter(at);
+                self.delete_message(at);
                 return Done::Moved;
             }
         };
@@ -233,6 +234,23 @@ impl State {
             .insert(offset, history);
         queue.renew_expiry(offset, context);
         queue.make_ready(offset, 1, 0, context);
+        self.note_move_in_place(at, Move::Redrive(job));
+    }
+
+    /// A message is redriven, or taken back, and keeps its place.
+    fn note_move_in_place(&mut self, at: MessageAt, by: Move) {
+        let MessageAt {
+            queue: id,
+            offset,
+            message,
+        } = at;
+        if let Some((queue, context)) = self.change(id) {
+            queue.change_failures(offset, offset.plus(1), context, |before| {
+                by.failures_after(before)
+            });
+            let to = MovedTo { queue: id, offset };
+            context.trace_message(id, offset, message, Happened::Moved(to));
+        }
     }
 
     /// Takes back what a job sent, unless somebody got it since.
@@ -258,6 +276,8 @@ impl State {
             self.send_letter(at, &[step.queue], None, Move::Undo);
             // It may have been parked there, too.
             self.look_at_parking(at.queue);
+        } else {
+            self.note_move_in_place(at, Move::Undo);
         }
         let Some((queue, context)) = self.change(step.queue) else {
             return Done::Moved;

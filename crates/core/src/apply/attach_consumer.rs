@@ -201,6 +201,7 @@ mod tests {
             priority: 0,
             client: None,
             exclusive: false,
+            consumer_name: "".into(),
         })
     }
 

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::{Answer, check};
-use crate::command::CancelDelayed;
+use crate::command::{CancelDelayed, MessageAt};
 use crate::data::id::{MessageId, QueueId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
@@ -79,11 +79,11 @@ impl State {
         else {
             return false;
         };
-        if let Some((queue, context)) = self.change(id) {
-            queue.group.take_out(offset, 1, context);
-            queue.forget(offset, 1, context);
-            queue.counters.moved = queue.counters.moved.saturating_add(1);
-        }
+        self.delete_message(MessageAt {
+            queue: id,
+            offset,
+            message,
+        });
         true
     }
 }

@@ -3,7 +3,7 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::command::{Command, Letter, Publish, Settle};
+use crate::command::{Command, Publish, Settle};
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
 use crate::data::limits;
@@ -66,8 +66,9 @@ impl State {
                 LABELS + self.effort(&c.creation.clone().into(), headers, now)
             }
             Command::UpdateLabels(_) => LABELS,
-            Command::ForwardDeadLetters(c) => effort_to_move(&c.letters),
-            Command::AdvanceJob(c) => effort_to_move(&c.letters),
+            Command::ForwardDeadLetters(c) => effort_to_move(c.letters.len()),
+            Command::AdvanceJob(c) => effort_to_move(c.letters.len()),
+            Command::RemoveMessages(c) => effort_to_move(c.messages.len()),
             Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {
                 self.context.sessions.len() as u64
             }
@@ -179,7 +180,7 @@ impl State {
     }
 }
 
-/// Each letter leaves a queue, and mostly comes to one other.
-fn effort_to_move(letters: &[Letter]) -> u64 {
-    2 * letters.len() as u64
+/// Each message leaves a queue, and mostly comes to one other.
+fn effort_to_move(messages: usize) -> u64 {
+    2 * messages as u64
 }

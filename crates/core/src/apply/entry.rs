@@ -10,6 +10,7 @@ use crate::data::event::Event;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId, saturating_u32};
 use crate::data::outcome::Outcome;
+use crate::data::trace::Traced;
 use crate::data::version::{REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES, STATE_VERSION};
 use crate::data::{digest, limits};
 use crate::state::State;
@@ -21,6 +22,8 @@ pub struct EntryEffects {
     pub outcomes: Vec<Outcome>,
     /// In the order in which they happened.
     pub events: Vec<Event>,
+    /// What happened to messages, in that order. The digest does not cover it.
+    pub trace: Vec<Traced>,
 }
 
 /// The node must stop: an invariant is broken, or the log asks for a version that this program
@@ -73,7 +76,12 @@ impl State {
         self.digest = digest::after_entry(self.digest, index, clocks, &outcomes, &events);
         self.applied_index = index;
         self.meta_dirty = true;
-        Ok(EntryEffects { outcomes, events })
+        let trace = core::mem::take(&mut self.context.trace);
+        Ok(EntryEffects {
+            outcomes,
+            events,
+            trace,
+        })
     }
 
     /// Notes that the log's entries up to `index` hold nothing for the state machine.

@@ -28,6 +28,7 @@ mod open_producer;
 mod publish;
 mod purge_queue;
 mod receive;
+mod remove_messages;
 mod retire_node;
 mod sessions_lost;
 mod set_prefetch;
@@ -76,6 +77,7 @@ impl State {
             Command::ChangeJob(command) => self.change_job(command),
             Command::CancelDelayed(command) => self.cancel_delayed(command),
             Command::EndLeases(command) => self.end_leases_of(command),
+            Command::RemoveMessages(command) => self.remove_messages(command),
             Command::CreateExchange(command) => self.create_exchange(command),
             Command::UpdateExchange(command) => self.update_exchange(command),
             Command::DeleteExchange(command) => self.delete_exchange(command),
@@ -86,11 +88,11 @@ impl State {
             Command::OpenProducer(command) => self.open_producer(command),
             Command::DeleteProducer(command) => self.delete_producer(command),
             Command::Publish(command) => self.publish(at, command, headers),
-            Command::Receive(command) => self.receive(command),
+            Command::Receive(command) => self.receive(at.place, command),
             Command::AttachConsumer(command) => self.attach_consumer(command),
             Command::SetPrefetch(command) => self.set_prefetch(command),
             Command::DetachConsumer(command) => self.detach_consumer(command),
-            Command::Settle(command) => self.settle(command),
+            Command::Settle(command) => self.settle(at.place, command),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),

@@ -8,6 +8,7 @@ use crate::data::grant::Grant;
 use crate::data::id::{LeaseTime, Offset};
 use crate::data::limits;
 use crate::data::outcome::Outcome;
+use crate::data::trace::Recipient;
 use crate::data::version::CAREFUL_DELIVERY;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
@@ -15,7 +16,8 @@ use crate::queue::credit::Credit;
 use crate::state::State;
 
 impl State {
-    pub(super) fn receive(&mut self, command: &Receive) -> Answer {
+    /// `place` is that of the command in its entry.
+    pub(super) fn receive(&mut self, place: u32, command: &Receive) -> Answer {
         check_receive(command)?;
         let id = self.find_queue(&command.namespace, &command.queue)?;
         let now = self.context.lease_now;
@@ -57,6 +59,7 @@ impl State {
                 false => Credit::of(turn, max),
             };
             while let Some(grant) = queue.grant_front(&mut credit, deadline, None, context) {
+                context.trace_grant(&grant, Recipient::Receive { place });
                 grants.push(grant);
             }
             let group = &mut queue.group;
@@ -120,6 +123,7 @@ mod tests {
             lease_ms: Some(lease_ms),
             attempt: attempt.as_bytes().to_vec(),
             client: None,
+            consumer_name: "".into(),
         })
     }
 

@@ -5,18 +5,23 @@ use alloc::vec::Vec;
 use super::{Answer, check};
 use crate::command::{Settle, SettleKind, SettleRange};
 use crate::context::ApplyContext;
+use crate::data::failure::FailureKind;
 use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, SettleException, SettleStatus};
+use crate::data::trace::{Happened, ReasonAt};
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::delivery::late_settlement::Settlement;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
+use crate::queue::failures::Delivery;
 use crate::queue::retry::LastLease;
 use crate::state::State;
 
 impl State {
-    pub(super) fn settle(&mut self, command: &Settle) -> Answer {
+    /// `place` is that of the command in its entry.
+    pub(super) fn settle(&mut self, place: u32, command: &Settle) -> Answer {
         check(
             (1..=limits::SETTLE_RANGES_MAX).contains(&command.ranges.len()),
             "ranges",
@@ -26,6 +31,8 @@ impl State {
         let mut by = Settler {
             session: command.session.filter(is_there),
             heard_of: Vec::new(),
+            command,
+            place,
         };
         let mut exceptions = Vec::new();
         for (place, range) in command.ranges.iter().enumerate() {
@@ -54,7 +61,7 @@ impl State {
         &mut self,
         place: u32,
         range: &SettleRange,
-        by: &mut Settler,
+        by: &mut Settler<'_>,
         exceptions: &mut Vec<SettleException>,
     ) {
         let mut except = |first_offset: Offset, count: u64, status: SettleStatus| {
@@ -116,7 +123,7 @@ impl State {
         at: Offset,
         max: u64,
         claimed: u64,
-        by: &mut Settler,
+        by: &mut Settler<'_>,
     ) -> Result<u64, (SettleStatus, Offset)> {
         let id = range.queue;
         let mut max = max;
@@ -134,7 +141,8 @@ impl State {
             };
             by.heard_of.extend(had_it);
             let settler = by.session.or(had_it);
-            if let Some(settled) = self.settle_late(id, at, max, claimed, settler, range.kind) {
+            let settlement = by.settlement(range);
+            if let Some(settled) = self.settle_late(id, at, max, claimed, settler, settlement) {
                 return Ok(settled);
             }
         }
@@ -157,7 +165,7 @@ impl State {
         start: Offset,
         from: Offset,
         count: u32,
-        by: &mut Settler,
+        by: &mut Settler<'_>,
     ) {
         let (id, kind) = (range.queue, range.kind);
         let Some((queue, context)) = self.change(id) else {
@@ -185,13 +193,20 @@ impl State {
         let messages = u64::from(count);
         let has_ended = match kind {
             SettleKind::Ack => {
+                context.trace_leases(id, from, messages, Happened::Acknowledged);
                 queue.forget(from, messages, context);
                 let acknowledged = &mut queue.counters.acknowledged;
                 *acknowledged = acknowledged.saturating_add(messages);
                 true
             }
-            SettleKind::Nack { delay_ms } => self.fail(id, from, &lease, delay_ms),
+            SettleKind::Nack { delay_ms } => {
+                let cause = by.settlement(range).cause(FailureKind::Nacked);
+                self.fail(id, from, &lease, delay_ms, cause)
+            }
             SettleKind::Reject => {
+                let cause = by.settlement(range).cause(FailureKind::Rejected);
+                let delivery = Delivery::Last(lease.delivery_count);
+                queue.note_failure(from, messages, delivery, cause, context);
                 let last = Some(LastLease::of(from, &lease));
                 self.give_up(id, from, messages, last, DeathReason::Rejected);
                 true
@@ -220,12 +235,28 @@ impl State {
     }
 }
 
-/// Who settles, as far as it is known.
-struct Settler {
+/// Who settles, as far as it is known, and by which command.
+struct Settler<'a> {
     /// On whose stream it came.
     session: Option<SessionId>,
     /// Who works, since it settles what it has or had.
     heard_of: Vec<SessionId>,
+    command: &'a Settle,
+    /// The place of that in its entry.
+    place: u32,
+}
+
+impl<'a> Settler<'a> {
+    fn settlement(&self, range: &SettleRange) -> Settlement<'a> {
+        let place = self.place;
+        let reason = range
+            .reason
+            .map(|index| (self.command.reason(index), ReasonAt { place, index }));
+        Settlement {
+            kind: range.kind,
+            reason: reason.filter(|(text, _)| !text.is_empty()),
+        }
+    }
 }
 
 impl Queue {

@@ -99,6 +99,7 @@ enum Part {
     Delayed(Offset, Vec<StoredSpan>),
     Scheduled(Offset, Vec<StoredSpan>),
     Expiries(Offset, Vec<StoredSpan>),
+    Failures(Offset, Vec<StoredSpan>),
     Parked(Offset, ParkedRow),
     Deaths(Offset, History),
     Settled(u64, Offset, Vec<StoredSpan>),
@@ -164,6 +165,9 @@ impl Restoring {
                 return true;
             }
             (RowKey::Labels(of), Row::Labels(row)) => return self.state.labels.load(of, row),
+            (RowKey::Reason(id), Row::Reason(text)) => {
+                return self.state.context.reasons.load(id, text);
+            }
             (RowKey::Runs(id, at), Row::Runs(stored)) => (id, Part::Runs(at, stored)),
             (RowKey::ReadySpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, false)),
             (RowKey::AloneSpans(id, at), Row::Spans(row)) => (id, Part::Ready(at, row, true)),
@@ -177,6 +181,7 @@ impl Restoring {
             (RowKey::DelayedSpans(id, at), Row::Spans(row)) => (id, Part::Delayed(at, row)),
             (RowKey::ScheduledSpans(id, at), Row::Spans(row)) => (id, Part::Scheduled(at, row)),
             (RowKey::ExpirySpans(id, at), Row::Spans(row)) => (id, Part::Expiries(at, row)),
+            (RowKey::FailureSpans(id, at), Row::Spans(row)) => (id, Part::Failures(at, row)),
             (RowKey::Parked(id, at), Row::Parked(row)) => (id, Part::Parked(at, row)),
             (RowKey::Deaths(id, at), Row::Deaths(deaths)) => (id, Part::Deaths(at, deaths)),
             (RowKey::SettledSpans(id, bucket, at), Row::Spans(row)) => {
@@ -258,9 +263,12 @@ impl Restoring {
             }
         }
         for queue in state.queues.values_mut() {
-            if !queue.derive(&mut state.context.messages) {
+            if !queue.derive(&mut state.context.messages, &mut state.context.reasons) {
                 return Err(error("the messages of a queue contradict each other"));
             }
+        }
+        if !state.context.reasons.derive() {
+            return Err(error("a reason belongs to no message"));
         }
         state.count_held_bytes();
         for id in state.queues.keys().copied().collect::<Vec<_>>() {
@@ -438,6 +446,7 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             scheduled.load(at, &row, id, times)
         }
         Part::Expiries(at, row) => context.messages.load_expiries(queue.source, at, &row),
+        Part::Failures(at, row) => group.failed.records.load(at, &row),
         Part::Parked(at, row) => group.parked.load(at, row),
         Part::Deaths(at, deaths) => messages.deaths.load(at, deaths),
         Part::Settled(bucket, at, row) => {

@@ -54,6 +54,7 @@ impl State {
         let ended = self.end_entry();
         // There is nobody to be told.
         self.context.events.clear();
+        self.context.trace.clear();
         ended
     }
 

@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
+use crate::data::failure::shortened;
 use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId};
 
 /// Leases up to `max_messages` ready messages at once, in order, to nobody's session; from version 2 on, no more
@@ -29,6 +30,8 @@ pub struct Receive {
     /// Where it comes from, for operators. It is remembered with the attempt: for as long as anything is held that this got, if not longer.
     /// Not known to version 1.
     pub client: Option<SocketAddr>,
+    /// What the caller calls itself; may be empty. It is in the log for operators: the state machine does not look at it.
+    pub consumer_name: String,
 }
 
 /// Attaches a consumer to a queue, or, for a session that is known, moves it to `owner` with its
@@ -62,6 +65,8 @@ pub struct AttachConsumer {
     /// session ends. If it is there already: `QueueExists`. Here a name may begin with [`crate::data::limits::EXCLUSIVE_PREFIX`], with another one behind it. It does not
     /// matter for a session that is known. Not known to version 1.
     pub exclusive: bool,
+    /// As in [`Receive`].
+    pub consumer_name: String,
 }
 
 /// Changes a consumer's prefetch; below what it holds, it gets nothing until it settled enough; 0
@@ -115,6 +120,18 @@ pub struct Settle {
     pub session: Option<SessionId>,
     /// The ranges, in this order.
     pub ranges: Vec<SettleRange>,
+    /// Why the work failed: texts that the ranges name by their index. No answer depends on them. From version 3 on the state keeps them: see
+    /// [`crate::Failures`].
+    pub reasons: Vec<String>,
+}
+
+impl Settle {
+    /// One of its reasons, as far as it is kept. Empty if there is none with this index.
+    #[must_use]
+    pub fn reason(&self, index: u16) -> &str {
+        let reason = self.reasons.get(usize::from(index));
+        reason.map_or("", |reason| shortened(reason))
+    }
 }
 
 /// Neighbouring leases with the same fate: `k`-th is `first_offset + k` with `first_fence + k`.
@@ -140,6 +157,8 @@ pub struct SettleRange {
     pub first_fence: Fence,
     /// What happens to them.
     pub kind: SettleKind,
+    /// Why the work failed: an index into [`Settle::reasons`]. It matters only for a nack and a reject. An index without a text is no reason.
+    pub reason: Option<u16>,
 }
 
 /// How a lease ends or goes on.

@@ -67,7 +67,8 @@ pub struct StartJob {
 ///   other place to go is ready again in its old one, as if it had never been granted, with a history. They count as new for everything else. In a
 ///   queue that gives up the oldest messages to keep its limit it waits for capacity, or it would be the first to go.
 /// * Deleted ones are gone.
-/// * An undo takes those back that the other job moved and that were never granted since: to the end of its queue, or parked as they were.
+/// * An undo takes those back that the other job moved and that were never granted since: to the end of its queue, or parked as they were. They have their
+///   [`crate::Failures`] again, which a redrive takes away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceJob {
     /// Which.

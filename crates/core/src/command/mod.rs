@@ -83,16 +83,19 @@
 mod cluster;
 mod consuming;
 mod dead_letters;
+mod messages;
 mod publishing;
 mod topology;
 
 use alloc::vec::Vec;
 
 use crate::data::id::{LeaseTime, WallTime};
+use crate::data::trace::ReasonAt;
 
 pub use self::cluster::*;
 pub use self::consuming::*;
 pub use self::dead_letters::*;
+pub use self::messages::*;
 pub use self::publishing::*;
 pub use self::topology::*;
 pub use crate::data::outcome::PurgeRest;
@@ -104,6 +107,17 @@ pub struct Entry {
     pub stamps: Stamps,
     /// Done in this order; each one whole or not at all, independent of its neighbours.
     pub commands: Vec<Command>,
+}
+
+impl Entry {
+    /// The text of a reason that the trace of this entry names: up to [`crate::data::limits::REASON_BYTES_MAX`] bytes.
+    #[must_use]
+    pub fn reason(&self, at: ReasonAt) -> &str {
+        match self.commands.get(at.place as usize) {
+            Some(Command::Settle(settle)) => settle.reason(at.index),
+            _ => "",
+        }
+    }
 }
 
 /// The proposer's clocks. Apply moves each clock to the larger of its value and the stamp; lease
@@ -147,6 +161,8 @@ pub enum Command {
     CancelDelayed(CancelDelayed),
     /// Takes messages back from who holds them.
     EndLeases(EndLeases),
+    /// Deletes or moves single messages.
+    RemoveMessages(RemoveMessages),
     /// Makes an exchange.
     CreateExchange(CreateExchange),
     /// Changes an exchange.

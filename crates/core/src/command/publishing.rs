@@ -79,15 +79,35 @@ pub struct Publish {
     pub atomic: bool,
     /// The messages, neighbours with the same routing together.
     pub runs: Vec<PublishRun>,
-    /// A dead letter that is gone when the messages are stored: they take its place. If it is not there any more, or somebody holds it:
-    /// `DeadLetterNotFound`, before anything else. Only together with `atomic` and without a producer. Not known to version 1.
-    pub takes: Option<MessageAt>,
+    /// A message that is gone when the messages are stored: they take its place. It is looked for before anything else. Only together with `atomic`
+    /// and without a producer. Not known to version 1.
+    pub takes: Option<Taken>,
     /// Makes the publish known again for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
     /// [`crate::data::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a
     /// producer and without `takes`, else `InvalidField`. The same again is answered as the first time, as `duplicate`, before its messages are looked at;
     /// with another digest: `RequestReused`. What is refused is not remembered. While as many are remembered as may be: `TooMany`. Not known to
     /// version 1.
     pub request: Option<PublishRequest>,
+}
+
+/// The message whose place a publish takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Taken {
+    /// A dead letter. If it is not there any more, or somebody holds it: `DeadLetterNotFound`.
+    Letter(MessageAt),
+    /// Any message that is ready, delayed or parked, else `MessageNotFound`. Its own queue takes what replaces it also beyond a limit, if it holds
+    /// no more of what that limit counts than before. From version 3 on.
+    Message(MessageAt),
+}
+
+impl Taken {
+    /// Where it is.
+    #[must_use]
+    pub fn at(self) -> MessageAt {
+        match self {
+            Self::Letter(at) | Self::Message(at) => at,
+        }
+    }
 }
 
 /// The name of a publish, by which it is known again.

@@ -2,6 +2,7 @@
 //!
 //! Code that changes one queue gets the queue and the [`ApplyContext`], and cannot reach another queue.
 
+pub(crate) mod reasons;
 pub(crate) mod session;
 pub(crate) mod timer;
 
@@ -11,12 +12,15 @@ use alloc::vec::Vec;
 
 use crate::collections::deadlines::QueueTimes;
 use crate::collections::tracked::Tracked;
+use crate::context::reasons::Reasons;
 use crate::context::session::Session;
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::event::{Event, GivenUp};
+use crate::data::grant::Grant;
 use crate::data::history::DeathReason;
-use crate::data::id::{LeaseTime, QueueId, SessionId, WallTime};
+use crate::data::id::{LeaseTime, MessageId, Offset, QueueId, SessionId, WallTime, saturating_u32};
 use crate::data::row::RowKey;
+use crate::data::trace::{Happened, Recipient, Traced};
 use crate::messages::store::MessageStore;
 
 /// See the top of the file.
@@ -50,8 +54,12 @@ pub(crate) struct ApplyContext {
     pub(crate) shed_besides_left: usize,
     /// The messages of all queues.
     pub(crate) messages: MessageStore,
+    /// Why messages of all queues failed.
+    pub(crate) reasons: Reasons,
     /// Of the entry being applied.
     pub(crate) events: Vec<Event>,
+    /// Of that entry, too.
+    pub(crate) trace: Vec<Traced>,
     /// Queues that may have to hand out messages after the present command or timer.
     pub(crate) to_hand_out: Touched,
     /// Queues changed by the present entry.
@@ -101,6 +109,58 @@ impl ApplyContext {
             reason,
             fate,
         });
+    }
+
+    /// Traces that somebody got messages.
+    pub(crate) fn trace_grant(&mut self, grant: &Grant, to: Recipient) {
+        let delivery_count = grant.delivery_count;
+        self.trace.push(Traced {
+            queue: grant.queue,
+            first_offset: grant.first_offset,
+            count: grant.count,
+            first_message_id: Some(grant.first_message_id),
+            what: Happened::Delivered { delivery_count, to },
+        });
+    }
+
+    /// Traces how neighbouring leases ended.
+    pub(crate) fn trace_leases(
+        &mut self,
+        queue: QueueId,
+        first: Offset,
+        count: u64,
+        what: Happened,
+    ) {
+        self.add_to_trace(Traced {
+            queue,
+            first_offset: first,
+            count: saturating_u32(count),
+            first_message_id: None,
+            what,
+        });
+    }
+
+    /// Traces what became of one message.
+    pub(crate) fn trace_message(
+        &mut self,
+        queue: QueueId,
+        at: Offset,
+        id: MessageId,
+        what: Happened,
+    ) {
+        self.add_to_trace(Traced {
+            queue,
+            first_offset: at,
+            count: 1,
+            first_message_id: Some(id),
+            what,
+        });
+    }
+
+    fn add_to_trace(&mut self, next: Traced) {
+        if !self.trace.last_mut().is_some_and(|last| last.join(&next)) {
+            self.trace.push(next);
+        }
     }
 
     /// Notes a broken invariant. Code goes on as if nothing happened; the entry is never answered.

@@ -7,7 +7,7 @@ use crate::data::event::{Event, GivenUp, SessionEnd};
 use crate::data::grant::Grant;
 use crate::data::history::{Death, DeathReason};
 use crate::data::id::{LeaseTime, Owner, Position, WallTime};
-use crate::data::outcome::{Outcome, Rejection, SettleStatus};
+use crate::data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 
 /// A digest with one more word in it.
 #[must_use]
@@ -178,6 +178,17 @@ impl Fold {
                 self.word(15);
                 self.word(*messages);
                 self.word(u64::from(*more));
+            }
+            Outcome::Removed { outcomes } => {
+                self.word(17);
+                self.each(outcomes, |fold, removal| {
+                    fold.word(match removal {
+                        Removal::Done => 0,
+                        Removal::NotFound => 1,
+                        Removal::InFlight => 2,
+                        Removal::TargetFull => 3,
+                    });
+                });
             }
             Outcome::Producer {
                 id,
@@ -374,6 +385,7 @@ impl Fold {
                 self.text(name);
             }
             Rejection::RequestReused => self.word(34),
+            Rejection::MessageNotFound => self.word(36),
             Rejection::QueueIsExclusive { queue } => {
                 self.word(35);
                 self.text(queue);

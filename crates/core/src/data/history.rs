@@ -14,7 +14,7 @@ pub struct History {
     /// The queues that it left since a consumer gave it up the last time: because its time was over, or the queue was over its limit. It is not
     /// sent to one of these again, or it might go round for ever.
     pub round: Vec<QueueId>,
-    /// The job that sent it to where it is. In the queue that gave it up last it is no dead letter from then on.
+    /// The job that sent it to where it is, or [`JobId::NONE`] for an operator. In the queue that gave it up last it is no dead letter from then on.
     pub redriven_by: Option<JobId>,
 }
 

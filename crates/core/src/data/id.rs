@@ -65,6 +65,10 @@ number!(
     JobId, u64
 );
 number!(
+    /// A reason of failures that the state stores, from 1. It is given to another text once no message has this one.
+    ReasonId, u32
+);
+number!(
     /// Replicated lease time: milliseconds that the cluster has lived through with a leader. Never
     /// goes back, stands still while there is no leader. Decides leases, delays, windows, grace.
     LeaseTime, u64
@@ -73,6 +77,11 @@ number!(
     /// Replicated wall time: milliseconds since 1970 UTC, from the median of the nodes' clocks.
     WallTime, u64
 );
+
+impl JobId {
+    /// No job has it. It stands for an operator who moved a dead letter without one.
+    pub const NONE: Self = Self(0);
+}
 
 impl LeaseTime {
     /// This time plus a span in milliseconds; saturates.

@@ -94,7 +94,7 @@ pub const RATE_MAX: u64 = 1_000_000_000;
 pub const RATE_BURST_MS: u64 = 100;
 /// Jobs that a cluster remembers; beyond it the oldest ones that have ended are forgotten.
 pub const JOBS_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
-/// Messages that one step of a job, or of dead letters on their way to an exchange, moves at most.
+/// Messages that one step of a job, or of dead letters on their way to an exchange, moves at most. So does one `RemoveMessages`.
 pub const MOVED_PER_COMMAND_MAX: usize = 1_000;
 /// Longest filter of a job, in bytes.
 pub const JOB_FILTER_BYTES_MAX: usize = 64 * 1_024;
@@ -181,6 +181,16 @@ pub const PURGE_MESSAGES_MAX: u64 = 10_000;
 pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 /// Deaths that a dead letter's history keeps; one record per queue and reason.
 pub const DEATHS_MAX: usize = 32;
+/// So many bytes of the reason of a failure are kept.
+pub const REASON_BYTES_MAX: usize = 256;
+/// All different reasons of a cluster, in bytes; in this crate's own tests few enough to be reached.
+pub const ALL_REASONS_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 64 << 20 };
+/// What each reason takes of that beside its text.
+pub const REASON_OVERHEAD_BYTES: usize = 128;
+/// The highest id of a reason: a row has 20 bits for it.
+pub const REASON_ID_MAX: u32 = (1 << 20) - 1;
+/// A message is failing once so many of its deliveries in one queue have failed.
+pub const FAILING_DELIVERIES_MIN: u32 = 2;
 /// Live bodies are counted per so many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
@@ -208,4 +218,5 @@ const _: () = {
     assert!(DELETED_PER_COMMAND_MAX >= EXPIRIES_PER_ENTRY_MAX);
     assert!(ROUND_ROBIN_QUANTUM <= PREFETCH_MAX);
     assert!(LEASE_MS_DEFAULT <= LEASE_MS_MAX);
+    assert!(ALL_REASONS_BYTES_MAX / REASON_OVERHEAD_BYTES <= REASON_ID_MAX as usize);
 };

@@ -5,6 +5,7 @@
 pub mod digest;
 pub mod event;
 pub mod exchange;
+pub mod failure;
 pub(crate) mod grant;
 pub(crate) mod history;
 pub mod id;
@@ -14,5 +15,6 @@ pub mod limits;
 pub mod outcome;
 pub mod row;
 pub mod settings;
+pub mod trace;
 pub mod version;
 pub mod view;

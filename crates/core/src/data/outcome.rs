@@ -77,6 +77,11 @@ pub enum Outcome {
         /// There are more of them.
         more: bool,
     },
+    /// Messages were deleted or moved, or not.
+    Removed {
+        /// One for each message that was named, in their order.
+        outcomes: Vec<Removal>,
+    },
     /// A producer is open.
     Producer {
         /// Its id.
@@ -112,6 +117,19 @@ pub enum Outcome {
         /// What was not OK, in request order.
         exceptions: Vec<SettleException>,
     },
+}
+
+/// What became of one message of a `RemoveMessages`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Removal {
+    /// It is deleted or moved.
+    Done,
+    /// It is not in the queue.
+    NotFound,
+    /// Somebody holds it, so it stays.
+    InFlight,
+    /// The target has no capacity for it, so it stays.
+    TargetFull,
 }
 
 /// Items of a publish that were accepted alike: item `first_item + k` has id
@@ -237,6 +255,8 @@ pub enum Rejection {
     },
     /// The dead letter is not there any more, or somebody holds it.
     DeadLetterNotFound,
+    /// The message is not there any more, or somebody holds it.
+    MessageNotFound,
     /// No such job.
     JobNotFound {
         /// Its number.

@@ -15,7 +15,7 @@ use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::history::{DeathReason, History};
 use crate::data::id::{
     BodyRef, DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, NodeId, Offset, Owner,
-    ProducerId, QueueId, SessionId, WallTime, saturating_u32,
+    ProducerId, QueueId, ReasonId, SessionId, WallTime, saturating_u32,
 };
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
@@ -83,6 +83,12 @@ pub enum RowKey {
     Requests(u64),
     /// The labels of something that has any: [`Row::Labels`].
     Labels(LabelsOf),
+    /// The failed deliveries of messages in any state, if they had any: [`Row::Spans`]. From its lowest bit on, the value has 2 bits for
+    /// the [`crate::FailureKind`], in the order of its variants; 2 bits that are 1 for a failing message, 2 for a redriven one whose failures
+    /// are kept for the undo, and else 0; 20 bits for the [`ReasonId`], or 0; and the count.
+    FailureSpans(QueueId, Offset),
+    /// A text that some message has as the reason of its last failure: [`Row::Reason`].
+    Reason(ReasonId),
 }
 
 /// What has labels, as the key of its own row names it.
@@ -137,6 +143,8 @@ pub enum Row {
     Requests(Vec<RequestRow>),
     /// Labels, at least one.
     Labels(Labels),
+    /// The reason of a failure; not empty.
+    Reason(String),
 }
 
 /// A request to publish that was stored.

@@ -62,3 +62,12 @@ pub const LETTERS_BY_OFFSET: u32 = RELEASE_0_3_0;
 
 /// Namespaces, queues, exchanges and bindings have labels.
 pub const LABELS: u32 = RELEASE_0_3_0;
+
+/// The state records how often and why a message failed.
+pub const FAILURES: u32 = RELEASE_0_3_0;
+
+/// The filter of a job may name failures. As with [`LETTERS_BY_OFFSET`], a leader of an older release would overlook these.
+pub const LETTERS_BY_FAILURE: u32 = RELEASE_0_3_0;
+
+/// An operator deletes, moves or replaces any message that is not leased.
+pub const SINGLE_MESSAGES: u32 = RELEASE_0_3_0;

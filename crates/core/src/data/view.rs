@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use crate::data::exchange::ExchangeType;
+use crate::data::failure::{FailureKind, Failures};
 use crate::data::history::Death;
 use crate::data::id::{
     BodyRef, ExchangeId, JobId, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
@@ -66,6 +67,37 @@ pub struct QueueView<'a> {
     pub exclusive: bool,
     /// When it is deleted unless somebody uses it.
     pub unused_at: Option<LeaseTime>,
+    /// Messages that failed at least twice here, and that it has not given up.
+    pub failing: u64,
+    /// The one of them with the lowest offset.
+    pub first_failing: Option<FailingView<'a>>,
+}
+
+/// A message that fails again and again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailingView<'a> {
+    /// Its place in the queue.
+    pub offset: Offset,
+    /// Its id.
+    pub message_id: MessageId,
+    /// See [`Failures::count`].
+    pub count: u32,
+    /// See [`Failures::kind`].
+    pub kind: FailureKind,
+    /// See [`Failures::reason`].
+    pub reason: &'a str,
+}
+
+impl FailingView<'_> {
+    /// Its failed deliveries, to be kept.
+    #[must_use]
+    pub fn failures(&self) -> Failures {
+        Failures {
+            count: self.count,
+            kind: self.kind,
+            reason: self.reason.into(),
+        }
+    }
 }
 
 /// A message, looked at.
@@ -89,8 +121,10 @@ pub struct Peeked {
     pub due: Option<LeaseTime>,
     /// When it expires, if it is ready then.
     pub expires_at: Option<WallTime>,
-    /// The job that sent this dead letter here; it is none any more, unless it is parked.
+    /// The job that sent this dead letter here; it is none any more, unless it is parked. [`JobId::NONE`] where an operator moved it.
     pub redriven_by: Option<JobId>,
+    /// Its failed deliveries, if any are recorded.
+    pub failures: Option<Failures>,
 }
 
 /// A consumer's session, as it is.

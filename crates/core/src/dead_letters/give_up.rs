@@ -5,13 +5,16 @@
 //! Where the target is an exchange the message is parked, too: only who can read it knows its key and headers. Whoever leads does that at
 //! once, and says so by `ForwardDeadLetters`.
 
+use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
 use crate::data::history::{DeathReason, History};
 use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
+use crate::data::trace::{Happened, MovedTo};
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
+use crate::group::failed::{Record, Standing};
 use crate::messages::store::MessageStore;
 use crate::queue::retry::LastLease;
 use crate::queue::{Arrival, Queue};
@@ -40,10 +43,22 @@ impl From<Fate> for GivenUp {
 pub(crate) enum Move {
     /// The queue, to its dead-letter target.
     DeadLetter,
-    /// Somebody who sends it back or elsewhere, by this job.
+    /// Somebody who sends it back or elsewhere: by this job, or with [`JobId::NONE`] by none.
     Redrive(JobId),
     /// Somebody who takes that back.
     Undo,
+}
+
+impl Move {
+    /// What a message has of its failures after this.
+    pub(crate) fn failures_after(self, before: Record) -> Option<Record> {
+        match self {
+            Self::DeadLetter => Some(before.shown()?.with(Standing::Shown)),
+            Self::Redrive(JobId::NONE) => None,
+            Self::Redrive(_) => Some(before.shown()?.with(Standing::SetAside)),
+            Self::Undo => Some(before.with(Standing::Shown)),
+        }
+    }
 }
 
 impl State {
@@ -101,7 +116,7 @@ impl State {
                 Fate::Park => {
                     is_parked = true;
                     if let Some((queue, context)) = self.change(id) {
-                        queue.park(&context.messages, offset, ParkedRow { reason, at });
+                        queue.park_given_up(offset, ParkedRow { reason, at }, context);
                         if let Some(last) = last {
                             queue.remember_lease(offset, 1, last, context);
                         }
@@ -120,6 +135,7 @@ impl State {
     /// Drops a message that is in no state now, and counts it.
     pub(crate) fn remove_given_up(&mut self, id: QueueId, offset: Offset, reason: DeathReason) {
         if let Some((queue, context)) = self.change(id) {
+            queue.trace(offset, Happened::Dropped(reason), context);
             queue.forget(offset, 1, context);
             let gone = match reason {
                 DeathReason::Expired => &mut queue.counters.expired,
@@ -130,7 +146,7 @@ impl State {
     }
 
     /// Moves a message that is in no state now to the end of other queues, or of its own, at once: it is never in
-    /// both and never in none. It keeps its priority and its history.
+    /// both and never in none. It keeps its priority, its history, and of its failures what `by` leaves.
     pub(crate) fn move_message(
         &mut self,
         id: QueueId,
@@ -153,6 +169,11 @@ impl State {
             history.add((id, &queue.name), reason, at, in_order);
         }
         history.note_move(by);
+        let failures = queue.group.failed.records.get(offset);
+        let failures = failures.and_then(|before| by.failures_after(before));
+        // Held on the way: this may be the only message that has the reason.
+        let its_reason = failures.and_then(|failures| failures.reason);
+        context.reasons.hold(its_reason, 1);
         queue.forget(offset, 1, context);
         let out = match by {
             Move::DeadLetter => &mut queue.counters.dead_lettered_out,
@@ -172,23 +193,19 @@ impl State {
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };
-            let messages = &mut context.messages[queue.source];
-            messages
-                .deaths
-                .insert(messages.next_offset, history.clone());
-            let arrival = Arrival {
-                priority,
-                ready_at: None,
-                expires_at: queue.expires_at(None, context.wall_now),
+            let to = queue.take_in(run, priority, &history, failures, context);
+            let what = match (by, death) {
+                (Move::DeadLetter, Some((reason, _))) => Happened::DeadLettered(reason, to),
+                _ => Happened::Moved(to),
             };
-            queue.append(run, &arrival, context);
-            queue.note_arrival(context);
+            context.trace_message(id, offset, message.id, what);
             let came = match by {
                 Move::DeadLetter => &mut queue.counters.dead_lettered_in,
                 Move::Redrive(_) | Move::Undo => &mut queue.counters.redriven_in,
             };
             *came = came.saturating_add(1);
         }
+        self.context.reasons.release(its_reason, 1);
     }
 
     /// The first parked message of a queue, and what becomes of it now. None where those that are there stay.
@@ -311,6 +328,49 @@ impl State {
 }
 
 impl Queue {
+    /// Parks a message that is in no state now. It is not failing any more.
+    fn park_given_up(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
+        self.trace(offset, Happened::Parked(row.reason), context);
+        self.park(&context.messages, offset, row);
+        self.change_failures(offset, offset.plus(1), context, |before| {
+            match before.standing {
+                Standing::Failing => Some(before.with(Standing::Shown)),
+                Standing::Shown | Standing::SetAside => Some(before),
+            }
+        });
+    }
+
+    /// Puts a message that left a queue at the end of this one, ready.
+    fn take_in(
+        &mut self,
+        run: Run,
+        priority: u8,
+        history: &History,
+        failures: Option<Record>,
+        context: &mut ApplyContext,
+    ) -> MovedTo {
+        let messages = &mut context.messages[self.source];
+        let offset = messages.next_offset;
+        if !history.deaths.is_empty() {
+            messages.deaths.insert(offset, history.clone());
+        }
+        if failures.is_some() {
+            let (failed, reasons) = (&mut self.group.failed, &mut context.reasons);
+            failed.change(offset, offset.plus(1), reasons, |_| failures);
+        }
+        let arrival = Arrival {
+            priority,
+            ready_at: None,
+            expires_at: self.expires_at(None, context.wall_now),
+        };
+        self.append(run, &arrival, context);
+        self.note_arrival(context);
+        MovedTo {
+            queue: self.id,
+            offset,
+        }
+    }
+
     /// Whether a message was in a queue before, or in so many that some are forgotten, and no consumer gave it up since: it might go round for ever.
     pub(crate) fn goes_round(&self, store: &MessageStore, offset: Offset, target: QueueId) -> bool {
         let history = store[self.source].deaths.get(&offset);

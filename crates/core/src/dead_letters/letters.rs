@@ -1,8 +1,10 @@
-//! Dead letters as somebody works on them: which messages are some, and how they leave their queue.
+//! Dead letters and single messages as somebody works on them: which messages are dead letters, and how one leaves its queue.
 
-use crate::command::MessageAt;
+use crate::command::{MessageAt, Taken};
 use crate::data::id::Offset;
+use crate::data::outcome::Rejection;
 use crate::data::row::ParkedRow;
+use crate::data::trace::Happened;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::state::State;
@@ -24,6 +26,13 @@ impl Queue {
         moved.into_iter().chain(parked).min()
     }
 
+    /// Whether this message is at this place, in any state.
+    pub(crate) fn contains(&self, store: &MessageStore, at: &MessageAt) -> bool {
+        // A run still tells of messages that have left.
+        let message = store[self.source].get(at.offset);
+        self.group.contains(at.offset) && message.is_some_and(|message| message.id == at.message)
+    }
+
     /// How the dead letter at this place waits. None if it is not there, is none, or somebody holds it.
     pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
         let is_it = store[self.source]
@@ -43,16 +52,29 @@ impl Queue {
 }
 
 impl State {
-    /// Whether a dead letter is there, in this namespace, and nobody holds it.
-    pub(crate) fn is_letter(&self, namespace: &str, at: MessageAt) -> bool {
+    /// Refuses unless what a publish takes is there, in this namespace, and nobody holds it.
+    pub(crate) fn check_taken(&self, namespace: &str, taken: Taken) -> Result<(), Rejection> {
+        let (at, store) = (taken.at(), &self.context.messages);
         let queue = self.queues.get(&at.queue);
         let queue = queue.filter(|queue| &*queue.namespace == namespace);
-        queue.is_some_and(|queue| queue.letter(&self.context.messages, &at).is_some())
+        let is_free = |queue: &Queue| queue.group.lease_of(at.offset).is_none();
+        let (is_there, rejection) = match taken {
+            Taken::Letter(_) => (
+                queue.is_some_and(|queue| queue.letter(store, &at).is_some()),
+                Rejection::DeadLetterNotFound,
+            ),
+            Taken::Message(_) => (
+                queue.is_some_and(|queue| queue.contains(store, &at) && is_free(queue)),
+                Rejection::MessageNotFound,
+            ),
+        };
+        is_there.then_some(()).ok_or(rejection)
     }
 
-    /// Removes a dead letter that is there. Whoever is done with the queue looks at what is parked in it.
-    pub(crate) fn delete_letter(&mut self, at: MessageAt) {
+    /// Removes a message that is there and not leased. Whoever is done with the queue looks at what is parked in it.
+    pub(crate) fn delete_message(&mut self, at: MessageAt) {
         if let Some((queue, context)) = self.change(at.queue) {
+            context.trace_message(at.queue, at.offset, at.message, Happened::Deleted);
             queue.group.take_out(at.offset, 1, context);
             queue.forget(at.offset, 1, context);
             queue.counters.moved = queue.counters.moved.saturating_add(1);

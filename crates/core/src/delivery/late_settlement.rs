@@ -2,13 +2,32 @@
 //! counts, and is not done again. It may have the message again itself, when its job takes longer than a lease.
 
 use crate::command::SettleKind;
+use crate::data::failure::FailureKind;
 use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, QueueId, SessionId, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::trace::{Happened, ReasonAt};
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
+use crate::queue::failures::{Cause, Delivery};
 use crate::queue::retry::LastLease;
 use crate::state::State;
+
+/// What a consumer says of leases.
+#[derive(Clone, Copy)]
+pub(crate) struct Settlement<'a> {
+    pub(crate) kind: SettleKind,
+    /// As in [`Cause`].
+    pub(crate) reason: Option<(&'a str, ReasonAt)>,
+}
+
+impl<'a> Settlement<'a> {
+    /// As the cause of a failure of this kind.
+    pub(crate) fn cause(self, kind: FailureKind) -> Cause<'a> {
+        let reason = self.reason;
+        Cause { kind, reason }
+    }
+}
 
 /// How neighbouring messages were leased last.
 struct LastLeases {
@@ -30,14 +49,14 @@ impl State {
         max: u64,
         claimed: u64,
         settler: Option<SessionId>,
-        kind: SettleKind,
+        settlement: Settlement<'_>,
     ) -> Option<u64> {
         let group = &self.queues.get(&id)?.group;
         let last = group.last_leases(at)?;
         let is_last = last.fence_minus_offset == claimed;
         let counts = is_last || last.is_of(settler, at, claimed);
         let count = last.count.min(max);
-        match kind {
+        match settlement.kind {
             SettleKind::Extend { .. } => None,
             // It is back already.
             SettleKind::Nack { .. } | SettleKind::Release { .. } => is_last.then_some(count),
@@ -47,7 +66,7 @@ impl State {
                 if last.are_held {
                     self.end_newer_leases(id, at, count, claimed);
                 }
-                self.remove_late(id, at, count, claimed, kind)
+                self.remove_late(id, at, count, claimed, settlement)
             }
         }
     }
@@ -59,7 +78,7 @@ impl State {
         at: Offset,
         max: u64,
         claimed: u64,
-        kind: SettleKind,
+        settlement: Settlement<'_>,
     ) -> Option<u64> {
         let (queue, context) = self.change(id)?;
         let is_parked = queue.group.parked.get(at).is_some();
@@ -68,11 +87,14 @@ impl State {
             context.halt("a message that was leased before is in no state");
             return None;
         }
-        if kind == SettleKind::Ack {
+        if settlement.kind == SettleKind::Ack {
+            context.trace_leases(id, at, count, Happened::Acknowledged);
             queue.forget(at, count, context);
             let acknowledged = &mut queue.counters.acknowledged;
             *acknowledged = acknowledged.saturating_add(count);
         } else {
+            let cause = settlement.cause(FailureKind::Rejected);
+            queue.note_failure(at, count, Delivery::Ended, cause, context);
             self.reject_late(id, at, count, claimed);
         }
         let (queue, context) = self.change(id)?;

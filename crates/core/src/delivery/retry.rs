@@ -3,6 +3,7 @@
 use crate::data::history::DeathReason;
 use crate::data::id::{Offset, QueueId};
 use crate::data::row::LeaseRow;
+use crate::queue::failures::{Cause, Delivery};
 use crate::queue::retry::LastLease;
 use crate::state::State;
 
@@ -16,6 +17,7 @@ impl State {
         first: Offset,
         lease: &LeaseRow,
         delay_ms: Option<u64>,
+        cause: Cause<'_>,
     ) -> bool {
         let Some((queue, context)) = self.change(id) else {
             self.context.halt("a message failed without its queue");
@@ -25,9 +27,23 @@ impl State {
         let count = u64::from(lease.count);
         let max = queue.settings.deliveries_max();
         if max != 0 && last.deliveries >= max {
+            queue.note_failure(
+                first,
+                count,
+                Delivery::Last(last.deliveries),
+                cause,
+                context,
+            );
             self.give_up(id, first, count, Some(last), DeathReason::MaxDeliveries);
             return true;
         }
+        queue.note_failure(
+            first,
+            count,
+            Delivery::Retried(last.deliveries),
+            cause,
+            context,
+        );
         let backoff = queue.settings.backoff();
         if delay_ms.is_some() || !backoff.waits_after(last.deliveries) {
             queue.put_back(first, count, last, delay_ms.unwrap_or(0), context);

@@ -2,9 +2,11 @@
 
 use crate::context::timer::Timer;
 use crate::data::event::{Event, SessionEnd};
+use crate::data::failure::FailureKind;
 use crate::data::id::{Offset, Owner, QueueId, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::version::SHORT_ENTRIES;
+use crate::queue::failures::Cause;
 use crate::state::State;
 
 impl State {
@@ -213,7 +215,8 @@ impl State {
         }
         self.tell_lost(session, owner, id, first, count);
         if !release {
-            self.fail(id, first, &lease, None);
+            let cause = Cause::silent(FailureKind::ConsumerLost);
+            self.fail(id, first, &lease, None, cause);
         }
     }
 }

@@ -3,9 +3,10 @@
 //!
 //! The methods here move messages; commands (`apply`) and `timers` decide why. `ready` knows which message is next.
 //! `line`, `turns` and `single_active` know whose turn it is. `lease` begins and ends leases. `settled` and `attempts`
-//! remember answers for clients that ask again.
+//! remember answers for clients that ask again. `failed` knows how often and why messages failed.
 
 pub(crate) mod attempts;
+pub(crate) mod failed;
 pub(crate) mod lease;
 pub(crate) mod line;
 pub(crate) mod parked;
@@ -27,6 +28,7 @@ use crate::context::ApplyContext;
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId};
 use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow};
+use crate::group::failed::Failed;
 use crate::group::line::Place;
 use crate::group::parked::Parked;
 use crate::group::ready::Ready;
@@ -53,6 +55,8 @@ pub(crate) struct ConsumerGroup {
     /// Messages that were published with a delay, which is not over.
     pub(crate) scheduled: Deadlines,
     pub(crate) parked: OnDemand<Parked>,
+    /// The failed deliveries of messages in any state.
+    pub(crate) failed: OnDemand<Failed>,
     /// Settled messages that are remembered, by bucket of lease time: see `settled`.
     pub(crate) settled: OnDemand<BTreeMap<u64, Spans<u64>>>,
     pub(crate) attempts: Tracked<u64, AttemptRow>,
@@ -209,6 +213,11 @@ impl ConsumerGroup {
         }
     }
 
+    /// Whether there is a message at this offset, in any state.
+    pub(crate) fn contains(&self, at: Offset) -> bool {
+        self.state_range(at).is_some_and(|(first, _)| first == at)
+    }
+
     /// Whether nobody has or had a message that is here.
     pub(crate) fn is_untouched(&self, at: Offset) -> bool {
         let was_leased = self.returned.get(at).is_some() || self.left.get(at).is_some();
@@ -234,7 +243,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Takes its timers and cleanups back, for the queue's deletion.
+    /// Takes its timers, cleanups and reasons back, for the queue's deletion.
     pub(crate) fn cancel(&self, context: &mut ApplyContext) {
         let queue = self.queue;
         for (first, lease) in self.leases.iter() {
@@ -254,6 +263,7 @@ impl ConsumerGroup {
             context.timers.remove(&(until, Timer::Allowance(queue)));
         }
         self.scheduled.cancel(queue, &mut context.scheduled);
+        self.failed.cancel(&mut context.reasons);
         for bucket in self.settled.keys() {
             let due = crate::group::settled::forgotten_at(*bucket);
             let cleanup = Cleanup::Settled(queue, *bucket);

@@ -26,6 +26,9 @@ impl ConsumerGroup {
         for (at, row) in self.delayed.chunks.rows() {
             spans(RowKey::DelayedSpans(queue, at), row);
         }
+        for (at, row) in self.failed.records.chunks.rows() {
+            spans(RowKey::FailureSpans(queue, at), row);
+        }
         for (at, row) in self.scheduled.rows() {
             spans(RowKey::ScheduledSpans(queue, at), row);
         }
@@ -53,6 +56,10 @@ impl ConsumerGroup {
         all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
         all(self.left.chunks.stored_keys(), RowKey::LeftSpans);
         all(self.delayed.chunks.stored_keys(), RowKey::DelayedSpans);
+        all(
+            self.failed.records.chunks.stored_keys(),
+            RowKey::FailureSpans,
+        );
         for (bucket, settled) in self.settled.iter() {
             let stored = settled.chunks.stored_keys().into_iter();
             keys.extend(stored.map(|offset| RowKey::SettledSpans(queue, *bucket, offset)));
@@ -93,6 +100,11 @@ impl ConsumerGroup {
         if let Some(delayed) = self.delayed.existing_mut() {
             delayed.chunks.drain_dirty(rows_left, |at, row| {
                 spans(RowKey::DelayedSpans(queue, at), row)
+            });
+        }
+        if let Some(failed) = self.failed.existing_mut() {
+            failed.records.chunks.drain_dirty(rows_left, |at, row| {
+                spans(RowKey::FailureSpans(queue, at), row)
             });
         }
         let scheduled = &mut self.scheduled;

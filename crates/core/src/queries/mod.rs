@@ -2,13 +2,16 @@
 
 pub(crate) mod explain_route;
 pub(crate) mod holders;
+pub(crate) mod runs;
 pub(crate) mod survey;
+mod workers;
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::command::MessageAt;
 use crate::data::exchange::{Binding, ExchangeSettings};
+use crate::data::failure::Failures;
 use crate::data::grant::Grant;
 use crate::data::id::{
     ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, SessionId, WallTime,
@@ -205,6 +208,12 @@ impl State {
             .get(&queue)
             .map(|queue| queue.peek(only, from, limit, &self.context))
             .unwrap_or_default()
+    }
+
+    /// The failed deliveries of a message. None if it had none, or is not there.
+    #[must_use]
+    pub fn failures(&self, queue: QueueId, offset: Offset) -> Option<Failures> {
+        self.queues.get(&queue)?.failures(offset, &self.context)
     }
 
     /// Dead letters of a queue from an offset on: those that came from other queues, and those that are parked in it. Up to

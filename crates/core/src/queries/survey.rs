@@ -133,7 +133,6 @@ impl State {
     #[must_use]
     pub fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
         let queue = self.queues.get(&queue);
-        let found = queue.and_then(|queue| queue.group.state_range(offset));
-        found.is_some_and(|(at, _)| at == offset)
+        queue.is_some_and(|queue| queue.group.contains(offset))
     }
 }

@@ -73,15 +73,15 @@ impl Queue {
         }
     }
 
-    /// The same without a dead letter that is there.
-    pub(crate) fn held_without(&self, store: &MessageStore, letter: Offset) -> Held {
-        let (mut held, load) = (self.held(store), self.load_of(store, letter));
+    /// The same without a message that is there and not leased.
+    pub(crate) fn held_without(&self, store: &MessageStore, at: Offset) -> Held {
+        let (mut held, load) = (self.held(store), self.load_of(store, at));
         held.all = held.all.minus(load);
-        if self.group.parked.get(letter).is_some() {
+        if self.group.parked.get(at).is_some() {
             held.parked = held.parked.minus(load);
         }
-        let ready = self.group.ready.at_or_after(letter);
-        if ready.is_some_and(|(found, _)| found == letter) {
+        let ready = self.group.ready.at_or_after(at);
+        if ready.is_some_and(|(found, _)| found == at) {
             held.ready = held.ready.saturating_sub(1);
         }
         held
@@ -89,14 +89,37 @@ impl Queue {
 
     /// Whether it takes what is published, if it holds so much.
     pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
-        let settings = &self.settings;
-        let counted = match settings.overflow {
-            Overflow::RejectPublish => held.all,
-            Overflow::DropHead | Overflow::DeadLetterHead => held.unparked(),
-        };
         // Ready messages are evicted, but the last one stays.
         let may_push = !is_delayed || coming.messages < held.ready;
-        settings.allows(counted.plus(coming)) || may_push && self.evicts(held)
+        self.settings.allows(self.counted(held).plus(coming)) || may_push && self.evicts(held)
+    }
+
+    /// Whether it is no further over any limit than now, if what comes takes the place of a message. `held` is without that one.
+    pub(crate) fn is_no_fuller(&self, store: &MessageStore, held: Held, coming: Load) -> bool {
+        let now = self.counted(self.held(store));
+        let mut then = self.counted(held).plus(coming);
+        // What does not grow is not held against its limit.
+        if then.messages <= now.messages {
+            then.messages = 0;
+        }
+        if then.bytes <= now.bytes {
+            then.bytes = 0;
+        }
+        self.settings.allows(then)
+    }
+
+    /// Whether it takes more without giving anything up.
+    pub(crate) fn keeps_limits_with(&self, store: &MessageStore, coming: Load) -> bool {
+        self.settings
+            .allows(self.counted(self.held(store)).plus(coming))
+    }
+
+    /// What its limits are about.
+    fn counted(&self, held: Held) -> Load {
+        match self.settings.overflow {
+            Overflow::RejectPublish => held.all,
+            Overflow::DropHead | Overflow::DeadLetterHead => held.unparked(),
+        }
     }
 
     /// Whether it gives something up for what comes.
@@ -163,7 +186,7 @@ impl Queue {
         })
     }
 
-    fn load_of(&self, store: &MessageStore, offset: Offset) -> Load {
+    pub(crate) fn load_of(&self, store: &MessageStore, offset: Offset) -> Load {
         Load {
             messages: 1,
             bytes: store[self.source].bytes_of(offset, 1),

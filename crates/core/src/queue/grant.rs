@@ -13,6 +13,7 @@ use crate::data::grant::Grant;
 use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::row::{AttemptRow, LeaseRow};
+use crate::data::trace::Recipient;
 use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
 use crate::messages::RunPart;
 use crate::messages::runs::RunReader;
@@ -78,7 +79,12 @@ impl Queue {
         }
         credit.messages = credit.messages.min(self.allowed(context.lease_now));
         credit.messages = credit.messages.min(self.left_to_hand_out(context));
+        let to = Recipient::Session {
+            session: id,
+            client: row.client,
+        };
         while let Some(grant) = self.grant_front(&mut credit, deadline, Some(id), context) {
+            context.trace_grant(&grant, to);
             self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
             context.events.push(Event::Delivered {
                 session: id,

@@ -7,6 +7,7 @@ pub(crate) mod capacity;
 pub(crate) mod credit;
 pub(crate) mod ending;
 pub(crate) mod expiry;
+pub(crate) mod failures;
 pub(crate) mod grant;
 pub(crate) mod held_bytes;
 pub(crate) mod peek;
@@ -22,6 +23,7 @@ use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
 use crate::data::settings::QueueSettings;
+use crate::data::trace::Happened;
 use crate::data::version::PRIORITIES;
 use crate::data::view::QueueView;
 use crate::group::ConsumerGroup;
@@ -72,7 +74,7 @@ impl Queue {
         }
     }
 
-    pub(crate) fn view(&self, context: &ApplyContext) -> QueueView<'_> {
+    pub(crate) fn view<'a>(&'a self, context: &'a ApplyContext) -> QueueView<'a> {
         let (messages, group) = (&context.messages[self.source], &self.group);
         let oldest = group.ready.at_or_after(Offset(0));
         let oldest = oldest.and_then(|(first, _)| messages.get(first));
@@ -96,6 +98,8 @@ impl Queue {
             receivable: self.is_receivable(context.lease_now),
             exclusive: self.exclusive().is_some(),
             unused_at: self.unused_at(),
+            failing: group.failed.failing(),
+            first_failing: self.first_failing(context),
         }
     }
 
@@ -184,6 +188,7 @@ impl Queue {
             context.halt(reason);
         }
         self.group.forget(first, end);
+        self.change_failures(first, end, context, |_| None);
     }
 
     /// Takes back what others know of it, and tells them which of its rows are stored, for its deletion.
@@ -203,6 +208,13 @@ impl Queue {
         context.messages[self.source].stored_keys(&mut context.gone);
         context.messages.close(self.source);
         self.group.stored_keys(&mut context.gone);
+    }
+
+    /// Traces what becomes of a message that is still here.
+    pub(crate) fn trace(&self, at: Offset, what: Happened, context: &mut ApplyContext) {
+        if let Some(message) = context.messages[self.source].get(at) {
+            context.trace_message(self.id, at, message.id, what);
+        }
     }
 
     /// Keeps a message that is in no state now, granted to nobody.

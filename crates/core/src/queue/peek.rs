@@ -91,6 +91,7 @@ impl Queue {
             delivery_count,
             deaths: history.deaths,
             redriven_by: history.redriven_by,
+            failures: self.failures(offset, context),
             published_at: message.published_at,
             expires_at: context.messages[self.source].expiries.get(offset),
             due,

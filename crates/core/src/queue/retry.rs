@@ -6,6 +6,7 @@ use crate::data::id::Offset;
 use crate::data::limits::JITTER_OFFSETS;
 use crate::data::row::LeaseRow;
 use crate::data::settings::RetryBackoff;
+use crate::data::trace::Happened;
 use crate::data::version::CAREFUL_DELIVERY;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
@@ -67,7 +68,9 @@ impl Queue {
     ) {
         let mut last = LastLease::of(first, lease);
         last.deliveries = last.deliveries.saturating_sub(1);
-        self.put_back(first, u64::from(lease.count), last, delay_ms, context);
+        let count = u64::from(lease.count);
+        context.trace_leases(self.id, first, count, Happened::Released);
+        self.put_back(first, count, last, delay_ms, context);
     }
 
     /// Remembers of messages that stay in the queue how their last lease was.

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use crate::context::reasons::Reasons;
 use crate::data::id::Offset;
 use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
 use crate::data::row::{QueueRow, Row, RowKey};
@@ -61,13 +62,14 @@ impl Queue {
     }
 
     /// Builds what is derived from the rows of its messages. False if they contradict each other.
-    pub(crate) fn derive(&mut self, store: &mut MessageStore) -> bool {
+    pub(crate) fn derive(&mut self, store: &mut MessageStore, reasons: &mut Reasons) -> bool {
         let mut here: Vec<(Offset, u64)> = Vec::new();
         self.group
             .each_live(|first, count| here.push((first, count)));
         here.sort_unstable();
         // Neighbours in different states, or of different priorities, together: finding them one by one takes long.
         let mut here = here.into_iter().peekable();
+        let mut failed_here = 0;
         while let Some((first, count)) = here.next() {
             let mut end = first.plus(count);
             while let Some((_, count)) = here.next_if(|(next, _)| *next == end) {
@@ -77,6 +79,12 @@ impl Queue {
             if overlaps || !store.revive(self.source, first, end) {
                 return false;
             }
+            failed_here += self.group.failed.count_in(first, end);
+        }
+        if let Some(failed) = self.group.failed.existing_mut()
+            && !(failed_here == failed.records.len() && failed.derive(reasons))
+        {
+            return false;
         }
         let (messages, group) = (&store[self.source], &mut self.group);
         group.parked.weigh(|offset| messages.bytes_of(offset, 1));

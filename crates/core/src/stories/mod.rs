@@ -3,6 +3,7 @@
 mod capacity;
 mod careful_delivery;
 mod consumers;
+mod failures;
 mod idle_queues;
 mod jobs;
 mod labels;
@@ -10,4 +11,5 @@ mod priorities;
 mod programs;
 mod routing;
 pub(crate) mod script;
+mod single_messages;
 mod times;

@@ -186,6 +186,7 @@ fn a_fanout_has_one_id_and_one_body_until_the_last_queue_is_done() {
             count,
             first_fence: grant.first_fence,
             kind: SettleKind::Ack,
+            reason: None,
         }]
     };
     script.settle(ack(0, 2));

@@ -21,6 +21,8 @@ pub(crate) struct Script {
     stored: BTreeMap<RowKey, Row>,
     /// Events of the last entry, in words.
     pub(crate) events: Vec<String>,
+    /// Its trace, in words.
+    pub(crate) trace: Vec<String>,
 }
 
 impl Script {
@@ -49,6 +51,7 @@ impl Script {
             state: State::new(),
             stored: BTreeMap::new(),
             events: Vec::new(),
+            trace: Vec::new(),
         }
     }
 
@@ -86,10 +89,12 @@ impl Script {
 
     pub(crate) fn entry(&mut self, stamps: Stamps, commands: Vec<Command>) -> Vec<Outcome> {
         let index = self.state.applied_index() + 1;
-        let applied = self
-            .state
-            .apply(index, &Entry { stamps, commands }, &())
-            .unwrap();
+        let entry = Entry { stamps, commands };
+        let applied = self.state.apply(index, &entry, &()).unwrap();
+        let trace = applied.trace.iter();
+        self.trace = trace
+            .map(|traced| traced_in_words(traced, &entry))
+            .collect();
         self.events = applied.events.iter().map(event_in_words).collect();
         self.check_rows();
         applied.outcomes
@@ -136,6 +141,16 @@ impl Script {
         }
     }
 
+    /// Receives so many messages and settles them alike, with a reason.
+    pub(crate) fn work(&mut self, queue: &str, count: u32, kind: SettleKind, reason: &str) {
+        let attempt = format!("{}", self.state.applied_index());
+        let grants = self.receive(queue, count, &attempt);
+        assert_eq!(grants.iter().map(|grant| grant.count).sum::<u32>(), count);
+        let exceptions = vec![];
+        let outcome = self.run(settle_because(&grants, kind, reason));
+        assert_eq!(outcome, Outcome::Settled { exceptions });
+    }
+
     /// Settles by receipt, and tells the exceptions in words.
     pub(crate) fn settle(&mut self, ranges: Vec<SettleRange>) -> Vec<String> {
         self.settle_as(None, ranges)
@@ -144,7 +159,11 @@ impl Script {
     /// The same on the stream of session `id`.
     pub(crate) fn settle_as(&mut self, id: Option<u64>, ranges: Vec<SettleRange>) -> Vec<String> {
         let session = id.map(|id| SessionId(u128::from(id)));
-        match self.run(Command::Settle(Settle { session, ranges })) {
+        match self.run(Command::Settle(Settle {
+            session,
+            ranges,
+            reasons: Vec::new(),
+        })) {
             Outcome::Settled { exceptions } => exceptions
                 .iter()
                 .map(|e| format!("{} {:?}", span(e.first_offset, e.count), e.status))
@@ -272,6 +291,7 @@ pub(crate) fn receive(queue: &str, max_messages: u32, attempt: &str) -> Command 
         lease_ms: None,
         attempt: attempt.as_bytes().to_vec(),
         client: None,
+        consumer_name: "".into(),
     })
 }
 
@@ -322,6 +342,7 @@ pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
         priority: 0,
         client: None,
         exclusive: false,
+        consumer_name: "".into(),
     })
 }
 
@@ -347,7 +368,25 @@ pub(crate) fn detach(id: u64, release: bool) -> Command {
 /// By receipt.
 pub(crate) fn settle(ranges: Vec<SettleRange>) -> Command {
     let session = None;
-    Command::Settle(Settle { session, ranges })
+    Command::Settle(Settle {
+        session,
+        ranges,
+        reasons: Vec::new(),
+    })
+}
+
+/// Whole grants, by receipt and with a reason.
+pub(crate) fn settle_because(grants: &[Grant], kind: SettleKind, reason: &str) -> Command {
+    let whole = |grant: &Grant| SettleRange {
+        queue: grant.queue,
+        reason: Some(0),
+        ..range(grant.first_offset.0, grant.count, grant.first_fence.0, kind)
+    };
+    Command::Settle(Settle {
+        session: None,
+        ranges: grants.iter().map(whole).collect(),
+        reasons: vec![reason.into()],
+    })
 }
 
 /// Queue 1's leases from this offset and fence on.
@@ -358,6 +397,7 @@ pub(crate) fn range(first: u64, count: u32, fence: u64, kind: SettleKind) -> Set
         count,
         first_fence: Fence(fence),
         kind,
+        reason: None,
     }
 }
 
@@ -390,6 +430,29 @@ pub(crate) fn grant_in_words(grant: &Grant) -> String {
 
 pub(crate) fn in_words(grants: &[Grant]) -> Vec<String> {
     grants.iter().map(grant_in_words).collect()
+}
+
+/// Queue, offsets, the first id if it is told, and what happened: `q1 0-2 #1 to s7 x1`.
+fn traced_in_words(traced: &Traced, entry: &Entry) -> String {
+    let what = match traced.what {
+        Happened::Delivered { delivery_count, to } => match to {
+            Recipient::Session { session, .. } => format!("to s{session} x{delivery_count}"),
+            Recipient::Receive { place } => format!("to command {place} x{delivery_count}"),
+        },
+        Happened::Failed { kind, reason } => {
+            format!("{kind:?} `{}`", reason.map_or("", |at| entry.reason(at)))
+        }
+        Happened::DeadLettered(reason, to) => format!("{reason:?} to q{} {}", to.queue, to.offset),
+        Happened::Moved(to) => format!("moved to q{} {}", to.queue, to.offset),
+        other => format!("{other:?}"),
+    };
+    let id = traced.first_message_id.map(|id| format!(" #{id}"));
+    let offsets = span(traced.first_offset, traced.count);
+    format!(
+        "q{} {offsets}{} {what}",
+        traced.queue,
+        id.unwrap_or_default()
+    )
 }
 
 fn event_in_words(event: &Event) -> String {

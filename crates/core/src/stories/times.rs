@@ -461,11 +461,11 @@ fn a_message_that_takes_the_place_of_another_needs_it_to_be_there() {
     let Command::Publish(edited) = publish("q", 1) else {
         unreachable!("a publish is one");
     };
-    let takes = Some(command::MessageAt {
+    let takes = Some(command::Taken::Letter(command::MessageAt {
         queue: script.queue("dead").id,
         offset: Offset(0),
         message: MessageId(1),
-    });
+    }));
     let edited = || {
         Command::Publish(Publish {
             takes,
@@ -491,11 +491,11 @@ fn a_full_queue_takes_a_message_in_the_place_of_another() {
     let Command::Publish(edited) = publish("q", 1) else {
         unreachable!("a publish is one");
     };
-    let takes = Some(command::MessageAt {
+    let takes = Some(command::Taken::Letter(command::MessageAt {
         queue: script.queue("q").id,
         offset: Offset(0),
         message: MessageId(1),
-    });
+    }));
     script.run(Command::Publish(Publish { takes, ..edited }));
     assert_eq!(script.counts("q"), [1, 0, 0, 0]);
 }

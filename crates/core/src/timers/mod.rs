@@ -8,11 +8,13 @@ pub(crate) mod schedule;
 
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::event::SessionEnd;
+use crate::data::failure::FailureKind;
 use crate::data::id::{LeaseTime, Offset, ProducerId, QueueId};
 use crate::data::limits;
 use crate::data::version::{
     CAREFUL_DELIVERY, LASTING_NAMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES,
 };
+use crate::queue::failures::Cause;
 use crate::state::{State, producer};
 
 impl State {
@@ -175,7 +177,8 @@ impl State {
         {
             self.tell_lost(session, owner, id, first, 1);
         }
-        self.fail(id, first, &lease, None);
+        let cause = Cause::silent(FailureKind::LeaseExpired);
+        self.fail(id, first, &lease, None, cause);
     }
 
     /// Forgets what is due to be forgotten, so much at most.

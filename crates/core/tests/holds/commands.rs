@@ -103,6 +103,7 @@ pub(crate) fn receive(attempt: u64) -> Command {
         lease_ms: None,
         attempt: attempt.to_le_bytes().into(),
         client: None,
+        consumer_name: String::new(),
     })
 }
 
@@ -118,6 +119,7 @@ pub(crate) fn attach(session: u64, prefetch: u64) -> Command {
         priority: 0,
         client: None,
         exclusive: false,
+        consumer_name: String::new(),
     })
 }
 
@@ -138,11 +140,13 @@ pub(crate) fn settles(grants: &[Grant], kind: SettleKind) -> Vec<Command> {
         count: grant.count,
         first_fence: grant.first_fence,
         kind,
+        reason: None,
     };
     let settle = |grants: &[Grant]| {
         Command::Settle(Settle {
             session: None,
             ranges: grants.iter().map(range).collect(),
+            reasons: Vec::new(),
         })
     };
     grants

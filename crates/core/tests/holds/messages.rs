@@ -69,6 +69,56 @@ fn redrive_some(bench: &mut Bench) {
 }
 
 #[test]
+fn that_fail_each_for_a_reason_of_its_own() {
+    let mut bench = Bench::new("messages with reasons of their own");
+    bench.apply(
+        "declare",
+        [create_queue("q", |_| {}), create_queue("other", |_| {})],
+    );
+    bench.apply("publish", publishes(size(), in_pieces));
+    let received = bench.apply("receive", (0..size() / 1_000).map(receive));
+    let grants = received.into_iter().flat_map(|outcome| match outcome {
+        Outcome::Received { grants } => grants,
+        other => panic!("{other:?}"),
+    });
+    let grants: Vec<Grant> = grants.collect();
+    let delay_ms = Some(HOUR_MS);
+    let mut nacks = settles(&grants, SettleKind::Nack { delay_ms });
+    for nack in &mut nacks {
+        let Command::Settle(Settle {
+            ranges, reasons, ..
+        }) = nack
+        else {
+            unreachable!("a settle is one");
+        };
+        for (range, index) in ranges.iter_mut().zip(0..) {
+            range.reason = Some(index);
+            reasons.push(format!("{:0256}", range.first_offset.0));
+        }
+    }
+    bench.apply("nack", nacks);
+    assert_eq!(bench.queue("q").delayed, size());
+    bench.look("q");
+    let remove = |first| {
+        let named = |n| MessageRef {
+            offset: Offset(scattered(n)),
+            message: MessageId(1 + scattered(n)),
+        };
+        Command::RemoveMessages(RemoveMessages {
+            namespace: NAMESPACE.into(),
+            queue: "q".into(),
+            messages: (first..first + 1_000).map(named).collect(),
+            to_queue: Some("other".into()),
+        })
+    };
+    bench.apply("move", (0..size() / 6).step_by(1_000).map(remove));
+    assert!(bench.queue("other").ready >= size() / 6);
+    bench.repeat("purge", &purge("q"));
+    bench.checkpoint();
+    bench.report();
+}
+
+#[test]
 fn that_are_delayed() {
     let mut bench = Bench::new("messages with one delay");
     bench.apply("declare", [create_queue("q", |_| {})]);

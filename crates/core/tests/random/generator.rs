@@ -159,7 +159,7 @@ impl Generator {
     }
 
     pub(crate) fn command(&mut self, state: &State) -> Command {
-        match self.random.below(127) {
+        match self.random.below(130) {
             0..=24 => self.publish(state),
             25..=34 => self.receive(),
             35..=64 => self.settle(),
@@ -198,6 +198,7 @@ impl Generator {
             99 => self.rare(),
             100..=111 => self.routing(),
             112..=114 => self.labels(),
+            115..=117 => self.single_messages(state),
             _ => self.letters(state),
         }
     }
@@ -357,6 +358,7 @@ impl Generator {
             lease_ms: self.random.one_in(3).then(|| self.number(5_000)),
             attempt: vec![0; self.number(20).min(200) as usize],
             client: self.client(),
+            consumer_name: String::new(),
         })
     }
 
@@ -379,6 +381,7 @@ impl Generator {
             priority: self.random.pick(&priorities),
             client: self.client(),
             exclusive,
+            consumer_name: String::new(),
         })
     }
 
@@ -421,7 +424,17 @@ impl Generator {
         let ranges = (0..self.random.below(4)).map(|_| self.range());
         let ranges = ranges.collect();
         let session = self.random.one_in(2).then(|| self.session());
-        Command::Settle(Settle { session, ranges })
+        let reasons = (0..self.random.below(3)).map(|_| self.reason()).collect();
+        Command::Settle(Settle {
+            session,
+            ranges,
+            reasons,
+        })
+    }
+
+    /// Few different ones, of which some are empty and some too long.
+    fn reason(&mut self) -> String {
+        "€".repeat(self.random.pick(&[0, 1, 2, 3, 100]))
     }
 
     /// Part of a known grant, or a little beside it, or anything.
@@ -442,6 +455,9 @@ impl Generator {
                 lease_ms: self.number(9_000),
             },
         };
+        let reason = self
+            .random
+            .pick(&[None, Some(0), Some(0), Some(1), Some(u16::MAX)]);
         if self.grants.is_empty() || (self.wild && self.random.one_in(10)) {
             return SettleRange {
                 queue: QueueId(self.number(5)),
@@ -449,6 +465,7 @@ impl Generator {
                 count: self.number32(100),
                 first_fence: Fence(self.number(300)),
                 kind,
+                reason,
             };
         }
         let place = self.random.below(self.grants.len() as u64) as usize;
@@ -463,6 +480,7 @@ impl Generator {
             count: self.from32(1, count - skip + 1),
             first_fence: Fence(fence + skip + beside),
             kind,
+            reason,
         }
     }
 }

@@ -162,6 +162,7 @@ const WANTED: &str = "
     count delayed, count parked, count redelivered, count expired, count dead, count dropped,
     count purged, count moved, count redriven, count acknowledged,
     row PrioritySpans, row LevelSpans, row AloneSpans, row ScheduledSpans, row ExpirySpans, row Job, row Requests,
+    row FailureSpans, row Reason, outcome Removed, rejected MessageNotFound,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";

@@ -60,6 +60,8 @@ reasons! {
     SessionNotFound = "SESSION_NOT_FOUND" => NotFound,
     /// The dead letter is not there any more, or a consumer holds it.
     DeadLetterNotFound = "DEAD_LETTER_NOT_FOUND" => NotFound,
+    /// The message is not in its queue any more, or a consumer holds it.
+    MessageNotFound = "MESSAGE_NOT_FOUND" => NotFound,
     /// No such job, or it is forgotten.
     JobNotFound = "JOB_NOT_FOUND" => NotFound,
     /// There, with other settings; `PreconditionFailure` names them.

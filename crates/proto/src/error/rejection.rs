@@ -53,6 +53,10 @@ impl From<&Rejection> for Problem {
                 Reason::DeadLetterNotFound,
                 "the dead letter is not there any more, or a consumer has leased it; Peek shows those that are there",
             ),
+            Rejection::MessageNotFound => Problem::new(
+                Reason::MessageNotFound,
+                "the message is not in its queue any more, or a consumer has leased it; Peek shows those that are there, and EndLeases ends a lease",
+            ),
             Rejection::JobNotFound { job } => Problem::new(
                 Reason::JobNotFound,
                 format!("job {job} not found; ListJobs shows those that are remembered, and only a redrive can be undone"),

@@ -78,6 +78,15 @@ impl Bodies {
         })
     }
 
+    /// Each message, with the place of its command and its place in that.
+    pub fn iter(&self) -> impl Iterator<Item = (u32, u32, StoredBody<'_>)> {
+        self.publishes.iter().flat_map(move |publish| {
+            let items = (publish.first_item..=u32::MAX).take(publish.messages.len());
+            items
+                .filter_map(move |item| Some((publish.place, item, self.get(publish.place, item)?)))
+        })
+    }
+
     /// No message at all.
     #[must_use]
     pub fn is_empty(&self) -> bool {

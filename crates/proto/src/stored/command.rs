@@ -1,6 +1,7 @@
 //! Commands, as the log holds them.
 
 mod letters;
+mod messages;
 mod publish;
 mod settle;
 mod topology;
@@ -138,6 +139,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::ChangeJob(c) => Kind::ChangeJob(letters::change_job(c)),
         Command::CancelDelayed(c) => Kind::CancelDelayed(letters::cancel_delayed(c)),
         Command::EndLeases(c) => Kind::EndLeases(letters::end_leases(c)),
+        Command::RemoveMessages(c) => Kind::RemoveMessages(messages::remove(c)),
         Command::CreateExchange(c) => Kind::CreateExchange(topology::create_exchange(c)),
         Command::UpdateExchange(c) => Kind::UpdateExchange(store::UpdateExchange {
             namespace: c.namespace.clone(),
@@ -178,6 +180,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             lease_ms: c.lease_ms,
             attempt: Bytes::copy_from_slice(&c.attempt),
             client: client(c.client),
+            consumer_name: c.consumer_name.clone(),
         }),
         Command::AttachConsumer(c) => Kind::AttachConsumer(store::AttachConsumer {
             namespace: c.namespace.clone(),
@@ -190,6 +193,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             priority: c.priority,
             client: client(c.client),
             exclusive: c.exclusive,
+            consumer_name: c.consumer_name.clone(),
         }),
         Command::SetPrefetch(c) => Kind::SetPrefetch(store::SetPrefetch {
             session: Some(id128(c.session.0)),
@@ -206,6 +210,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::Settle(c) => Kind::Settle(store::Settle {
             ranges: c.ranges.iter().map(settle_range).collect(),
             session: c.session.map(|session| id128(session.0)),
+            reasons: c.reasons.clone(),
         }),
         Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
             node_id: c.node.0,
@@ -263,6 +268,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
         Kind::ChangeJob(c) => Command::ChangeJob(letters::change_job_from(c)?),
         Kind::CancelDelayed(c) => Command::CancelDelayed(letters::cancel_delayed_from(c)),
         Kind::EndLeases(c) => Command::EndLeases(letters::end_leases_from(c)),
+        Kind::RemoveMessages(c) => Command::RemoveMessages(messages::remove_from(c)),
         Kind::CreateExchange(c) => Command::CreateExchange(topology::create_exchange_from(c)?),
         Kind::UpdateExchange(c) => Command::UpdateExchange(UpdateExchange {
             namespace: c.namespace,
@@ -307,6 +313,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             lease_ms: c.lease_ms,
             attempt: c.attempt.to_vec(),
             client: client_from(&c.client, "Receive.client")?,
+            consumer_name: c.consumer_name,
         }),
         Kind::AttachConsumer(c) => Command::AttachConsumer(AttachConsumer {
             namespace: c.namespace,
@@ -319,6 +326,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             priority: c.priority,
             client: client_from(&c.client, "AttachConsumer.client")?,
             exclusive: c.exclusive,
+            consumer_name: c.consumer_name,
         }),
         Kind::SetPrefetch(c) => Command::SetPrefetch(SetPrefetch {
             session: session_from(c.session, "SetPrefetch.session")?,
@@ -337,6 +345,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             Command::Settle(Settle {
                 session: c.session.map(|session| SessionId(id128_from(session))),
                 ranges: ranges.collect::<Result<_, _>>()?,
+                reasons: c.reasons,
             })
         }
         Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {

@@ -66,6 +66,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Labels(all) => Kind::Labels(store::LabelsRow {
             labels: labels(all),
         }),
+        Row::Reason(text) => Kind::Reason(store::ReasonRow { text: text.clone() }),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -209,6 +210,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Runs(row) => Row::Runs(runs_from(&row)?),
         Kind::Spans(row) => Row::Spans(spans_from(&row)?),
         Kind::Labels(row) => Row::Labels(labels_from(&row.labels)),
+        Kind::Reason(row) => Row::Reason(row.text),
         Kind::Exchange(row) => Row::Exchange(ExchangeRow {
             namespace: row.namespace,
             name: row.name,

@@ -2,7 +2,9 @@
 //! `store.v1.Row`, which says what the missing ones are reserved for.
 
 use ticketrail_core::row::{LabelsOf, RowKey};
-use ticketrail_core::{ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, SessionId};
+use ticketrail_core::{
+    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, SessionId,
+};
 
 use super::DecodeError;
 
@@ -33,6 +35,8 @@ const EXPIRY_SPANS: u8 = 29;
 const JOB: u8 = 30;
 const REQUESTS: u8 = 31;
 const LABELS: u8 = 32;
+const FAILURE_SPANS: u8 = 33;
+const REASON: u8 = 34;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -79,6 +83,8 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
             };
             joined(LABELS, &[&encode_row_key(&its_own)])
         }
+        RowKey::FailureSpans(queue, offset) => numbers(FAILURE_SPANS, &[queue.0, offset.0]),
+        RowKey::Reason(id) => joined(REASON, &[&id.0.to_be_bytes()]),
     }
 }
 
@@ -114,6 +120,7 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         NODE => RowKey::Node(NodeId(number(rest)?)),
         JOB => RowKey::Job(JobId(number(rest)?)),
         REQUESTS => RowKey::Requests(number(rest)?),
+        REASON => RowKey::Reason(ReasonId(u32::from_be_bytes(take(rest)?))),
         // Labels have no labels, however many such bytes follow each other.
         LABELS if rest.first() != Some(&LABELS) => {
             RowKey::Labels(match decode_row_key(std::mem::take(rest))? {
@@ -146,6 +153,7 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         PRIORITY_SPANS => RowKey::PrioritySpans,
         SCHEDULED_SPANS => RowKey::ScheduledSpans,
         EXPIRY_SPANS => RowKey::ExpirySpans,
+        FAILURE_SPANS => RowKey::FailureSpans,
         _ => return None,
     })
 }

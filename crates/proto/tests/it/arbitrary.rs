@@ -80,7 +80,11 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
     let request = any::<(u128, u64)>().prop_map(|(id, digest)| PublishRequest { id, digest });
     let runs = vec(run, 0..4);
     let by = (of(producer), of(request));
-    (name(), by, any::<bool>(), runs, of(message_at())).prop_flat_map(
+    let taken = prop_oneof![
+        message_at().prop_map(Taken::Letter),
+        message_at().prop_map(Taken::Message)
+    ];
+    (name(), by, any::<bool>(), runs, of(taken)).prop_flat_map(
         |(namespace, (producer, request), atomic, runs, takes)| {
             let count: u32 = runs.iter().map(|run| run.count).sum();
             let publish = Publish {
@@ -104,19 +108,20 @@ fn settle() -> impl Strategy<Value = Settle> {
         any::<u64>().prop_map(|delay_ms| SettleKind::Release { delay_ms }),
         any::<u64>().prop_map(|lease_ms| SettleKind::Extend { lease_ms }),
     ];
-    let range =
-        (any::<(u64, u64, u32, u64)>(), kind).prop_map(|((queue, offset, count, fence), kind)| {
-            SettleRange {
-                queue: QueueId(queue),
-                first_offset: Offset(offset),
-                count,
-                first_fence: Fence(fence),
-                kind,
-            }
-        });
-    vec(range, 0..5).prop_map(|ranges| Settle {
+    let range = (any::<(u64, u64, u32, u64, Option<u16>)>(), kind).prop_map(
+        |((queue, offset, count, fence, reason), kind)| SettleRange {
+            queue: QueueId(queue),
+            first_offset: Offset(offset),
+            count,
+            first_fence: Fence(fence),
+            kind,
+            reason,
+        },
+    );
+    (vec(range, 0..5), vec(name(), 0..3)).prop_map(|(ranges, reasons)| Settle {
         session: (ranges.len() % 2 == 0).then_some(SessionId(7)),
         ranges,
+        reasons,
     })
 }
 
@@ -266,6 +271,7 @@ fn consuming() -> impl Strategy<Value = Command> {
         any::<(u32, Option<u64>)>(),
         vec(any::<u8>(), 0..130),
         client(),
+        name(),
     );
     let attach = (
         name(),
@@ -274,10 +280,11 @@ fn consuming() -> impl Strategy<Value = Command> {
         owner(),
         any::<(u32, Option<u64>, Option<u64>, i32, bool)>(),
         client(),
+        name(),
     );
     prop_oneof![
         receive.prop_map(
-            |(namespace, queue, (max_messages, lease_ms), attempt, client)| {
+            |(namespace, queue, (max_messages, lease_ms), attempt, client, consumer_name)| {
                 Command::Receive(Receive {
                     namespace,
                     queue,
@@ -285,24 +292,28 @@ fn consuming() -> impl Strategy<Value = Command> {
                     lease_ms,
                     attempt,
                     client,
+                    consumer_name,
                 })
             }
         ),
-        attach.prop_map(|(namespace, queue, session, owner, numbers, client)| {
-            let (prefetch, prefetch_bytes, lease_ms, priority, exclusive) = numbers;
-            Command::AttachConsumer(AttachConsumer {
-                namespace,
-                queue,
-                session,
-                owner,
-                prefetch,
-                prefetch_bytes,
-                lease_ms,
-                priority,
-                client,
-                exclusive,
-            })
-        }),
+        attach.prop_map(
+            |(namespace, queue, session, owner, numbers, client, consumer_name)| {
+                let (prefetch, prefetch_bytes, lease_ms, priority, exclusive) = numbers;
+                Command::AttachConsumer(AttachConsumer {
+                    namespace,
+                    queue,
+                    session,
+                    owner,
+                    prefetch,
+                    prefetch_bytes,
+                    lease_ms,
+                    priority,
+                    client,
+                    exclusive,
+                    consumer_name,
+                })
+            }
+        ),
         (session(), owner(), any::<(u32, Option<u64>)>()).prop_map(|(session, owner, most)| {
             let (prefetch, prefetch_bytes) = most;
             Command::SetPrefetch(SetPrefetch {

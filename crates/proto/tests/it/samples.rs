@@ -3,6 +3,7 @@
 mod holders;
 mod labels;
 mod letters;
+mod messages;
 mod producers;
 mod released;
 mod routing;
@@ -148,6 +149,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(holders::commands());
     all.extend(producers::commands());
     all.extend(labels::commands());
+    all.extend(messages::commands());
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

@@ -138,6 +138,7 @@ impl Scene {
             lease_ms: None,
             attempt: self.attempts.to_string().into_bytes(),
             client: None,
+            consumer_name: String::new(),
         });
         match &self.cluster.propose(NODE, &[receive]).await[..] {
             [Outcome::Received { grants }] => grants.clone(),
@@ -152,10 +153,12 @@ impl Scene {
             count,
             first_fence: ticketrail_core::Fence(grant.first_fence.0 + offset),
             kind,
+            reason: None,
         };
         let settle = Command::Settle(Settle {
             session: None,
             ranges: vec![range],
+            reasons: Vec::new(),
         });
         self.cluster.propose(NODE, &[settle]).await;
     }

@@ -434,6 +434,7 @@ pub(crate) fn receive(max_messages: u32, attempt: &str) -> Command {
         lease_ms: None,
         attempt: attempt.as_bytes().to_vec(),
         client: None,
+        consumer_name: String::new(),
     })
 }
 
@@ -449,6 +450,7 @@ pub(crate) fn ack(outcome: &Outcome) -> Command {
             count,
             first_fence,
             kind: SettleKind::Ack,
+            reason: None,
         };
     let ranges = grants.iter();
     let ranges = ranges
@@ -464,5 +466,6 @@ pub(crate) fn ack(outcome: &Outcome) -> Command {
     Command::Settle(Settle {
         session: None,
         ranges,
+        reasons: Vec::new(),
     })
 }

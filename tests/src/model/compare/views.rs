@@ -1,6 +1,6 @@
 //! Everything that the core shows, held against the model.
 
-use ticketrail_core::row::Counters;
+use ticketrail_core::row::{Counters, Row};
 use ticketrail_core::state::State;
 use ticketrail_core::view::{MessageState, Peeked, SessionView};
 use ticketrail_core::{LeaseTime, Offset};
@@ -77,6 +77,17 @@ impl Pair {
         equal_in(|| of("in flight"), &in_flight, &view.in_flight)?;
         let parked = queue.count(|s| matches!(s, Standing::Parked { .. }));
         equal_in(|| of("parked"), &parked, &view.parked)?;
+        let mut failing = queue.messages.iter().filter(|m| m.is_failing);
+        equal_in(
+            || of("failing"),
+            &(failing.clone().count() as u64),
+            &view.failing,
+        )?;
+        let model = failing.next().map(|m| (m.offset, m.id, m.failures.clone()));
+        let core = view
+            .first_failing
+            .map(|m| (m.offset, m.message_id, Some(m.failures())));
+        equal_in(|| of("first failing"), &model, &core)?;
         let consumers = self.model.sessions.values();
         let consumers = consumers.filter(|s| s.queue == queue.id).count() as u64;
         equal_in(|| of("consumers"), &consumers, &view.consumers)?;
@@ -172,9 +183,27 @@ impl Pair {
             equal_in(|| format!("held by {session}"), &held, &core)?;
         }
         self.compare_redriven()?;
+        self.compare_reasons()?;
         self.compare_bodies()?;
         self.coverage.add("check", "bodies", 1);
         Ok(())
+    }
+
+    /// The core stores exactly the texts that messages have, each once.
+    fn compare_reasons(&self) -> Result<(), Difference> {
+        let messages = self.model.queues.values().flat_map(|queue| &queue.messages);
+        let failures = messages.flat_map(|m| m.failures.iter().chain(&m.set_aside));
+        let mut model: Vec<String> = failures.map(|failures| failures.reason.clone()).collect();
+        model.retain(|text| !text.is_empty());
+        model.sort_unstable();
+        model.dedup();
+        let text = |(_, row)| match row {
+            Row::Reason(text) => Some(text),
+            _ => None,
+        };
+        let mut core: Vec<String> = self.core.rows().into_iter().filter_map(text).collect();
+        core.sort_unstable();
+        equal("reasons", &model, &core)
     }
 
     /// One page of one state, as a user would turn it.
@@ -294,5 +323,6 @@ fn peeked(model: &Model, queue: &Queue, message: &Message) -> Peeked {
         due,
         expires_at: message.expires_at,
         redriven_by: history.redriven_by,
+        failures: message.failures.clone(),
     }
 }

@@ -1,7 +1,7 @@
 //! Publishes, with and without an idempotent producer's claim.
 
 use ticketrail_core::command::{
-    Command, ProducerSequence, Publish, PublishRequest, PublishRun, Timing,
+    Command, ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
 };
 use ticketrail_core::{ProducerId, WallTime, limits};
 
@@ -46,7 +46,7 @@ impl Generator {
         let atomic = self.dice.one_in(2);
         let may_take = atomic && claimant.is_none() || self.wrong();
         let takes = match may_take && self.dice.one_in(8) {
-            true => self.edited(model),
+            true => self.edited(model).map(Taken::Letter),
             false => None,
         };
         let may_ask = atomic && claimant.is_none() && takes.is_none() || self.wrong();

@@ -43,6 +43,7 @@ impl Generator {
                 false => attempt.to_be_bytes().to_vec(),
             },
             client: self.client(),
+            consumer_name: String::new(),
         })
     }
 
@@ -134,6 +135,7 @@ impl Generator {
             priority: self.consumer_priority(),
             client: self.client(),
             exclusive,
+            consumer_name: String::new(),
         })
     }
 
@@ -205,7 +207,11 @@ impl Generator {
                 .map(|_| self.settle_range(model))
                 .collect(),
         };
-        Command::Settle(Settle { session, ranges })
+        Command::Settle(Settle {
+            session,
+            ranges,
+            reasons: Vec::new(),
+        })
     }
 
     /// As for consumers that want no receipts.
@@ -218,6 +224,7 @@ impl Generator {
             count: 1,
             first_fence,
             kind: SettleKind::Ack,
+            reason: None,
         };
         grants.map(ack).collect()
     }
@@ -238,6 +245,7 @@ impl Generator {
             count,
             first_fence,
             kind,
+            reason: None,
         }
     }
 

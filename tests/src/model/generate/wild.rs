@@ -172,7 +172,7 @@ fn publish(dice: &mut Dice) -> Publish {
         }),
         atomic: coin(dice),
         runs,
-        takes: dice.maybe(6, wild_letters::message),
+        takes: dice.maybe(6, wild_letters::taken),
         request: dice.maybe(3, |dice| PublishRequest {
             id: number(dice).into(),
             digest: dice.below(2),
@@ -199,10 +199,16 @@ fn settle(dice: &mut Dice) -> Settle {
                 lease_ms: number(dice),
             },
         },
+        reason: dice.maybe(2, |dice| u16::try_from(number(dice)).unwrap_or(u16::MAX)),
     });
     let ranges = ranges.collect();
     let session = dice.maybe(2, |dice| SessionId(u128::from(number(dice))));
-    Settle { session, ranges }
+    let reasons = (0..dice.below(3)).map(|_| name(dice)).collect();
+    Settle {
+        session,
+        ranges,
+        reasons,
+    }
 }
 
 fn command(dice: &mut Dice) -> Command {
@@ -263,6 +269,7 @@ fn command(dice: &mut Dice) -> Command {
             lease_ms: dice.maybe(2, number),
             attempt: vec![0; usize::try_from(dice.below(200)).expect("small")],
             client: wild_letters::client(dice),
+            consumer_name: name(dice),
         }),
         13 => Command::AttachConsumer(AttachConsumer {
             namespace: name(dice),
@@ -275,6 +282,7 @@ fn command(dice: &mut Dice) -> Command {
             priority: small(dice).cast_signed(),
             client: wild_letters::client(dice),
             exclusive: dice.one_in(3),
+            consumer_name: name(dice),
         }),
         14 => Command::SetPrefetch(SetPrefetch {
             session: SessionId(u128::from(number(dice))),

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use ticketrail_core::command::{
     AdvanceJob, CancelDelayed, ChangeJob, Command, EndLeases, ForwardDeadLetters, Holder,
-    JobChange, Letter, MessageAt, StartJob, Timing,
+    JobChange, Letter, MessageAt, MessageRef, RemoveMessages, StartJob, Taken, Timing,
 };
 use ticketrail_core::{
     DeadLetter, JobId, JobPlace, JobTask, MessageId, Offset, Overflow, QueueId, Rate, SessionId,
@@ -16,7 +16,7 @@ use super::wild::{coin, name, number};
 
 /// Any of the commands that have to do with dead letters, delays and leases of others.
 pub(super) fn command(dice: &mut Dice) -> Command {
-    match dice.below(12) {
+    match dice.below(13) {
         0 => Command::ForwardDeadLetters(ForwardDeadLetters {
             letters: letters(dice),
         }),
@@ -43,6 +43,17 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             namespace: name(dice),
             queue: name(dice),
             holder: dice.maybe(2, holder),
+        }),
+        7 => Command::RemoveMessages(RemoveMessages {
+            namespace: name(dice),
+            queue: name(dice),
+            messages: (0..dice.below(4))
+                .map(|_| MessageRef {
+                    offset: Offset(number(dice)),
+                    message: MessageId(number(dice)),
+                })
+                .collect(),
+            to_queue: dice.maybe(2, name),
         }),
         _ => Command::AdvanceJob(AdvanceJob {
             job: JobId(number(dice)),
@@ -95,8 +106,16 @@ fn place(dice: &mut Dice) -> JobPlace {
     }
 }
 
+/// Whose place a publish may take.
+pub(super) fn taken(dice: &mut Dice) -> Taken {
+    match coin(dice) {
+        true => Taken::Letter(message(dice)),
+        false => Taken::Message(message(dice)),
+    }
+}
+
 /// Where a message may be.
-pub(super) fn message(dice: &mut Dice) -> MessageAt {
+fn message(dice: &mut Dice) -> MessageAt {
     MessageAt {
         queue: QueueId(number(dice)),
         offset: Offset(number(dice)),
@@ -155,6 +174,7 @@ pub(super) fn is_new(command: &Command) -> bool {
             | Command::ChangeJob(_)
             | Command::CancelDelayed(_)
             | Command::EndLeases(_)
+            | Command::RemoveMessages(_)
             | Command::DeleteProducer(_)
     )
 }

@@ -165,10 +165,15 @@ impl Stage {
             count: 1,
             first_fence: grant.first_fence,
             kind: kind(k, grant.first_offset),
+            reason: None,
         });
         let ranges = ranges.collect();
         let session = None;
-        self.one(Command::Settle(Settle { session, ranges }))
+        self.one(Command::Settle(Settle {
+            session,
+            ranges,
+            reasons: Vec::new(),
+        }))
     }
 }
 
@@ -204,6 +209,7 @@ pub(super) fn attach(queue: &str, session: u128, connection: u64, prefetch: u32)
         priority: 0,
         client: None,
         exclusive: false,
+        consumer_name: String::new(),
     }
 }
 
@@ -222,6 +228,7 @@ pub(super) fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
         lease_ms: None,
         attempt: attempt.to_be_bytes().to_vec(),
         client: None,
+        consumer_name: String::new(),
     })
 }
 

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::command::MessageAt;
+use crate::command::Taken;
 use crate::data::id::QueueId;
 use crate::data::outcome::Rejection;
 use crate::data::row::share;
@@ -25,13 +25,13 @@ pub(crate) enum Together {
 #[derive(Default)]
 pub(crate) struct Coming {
     loads: BTreeMap<QueueId, Load>,
-    /// The dead letter whose place they take.
-    taken: Option<MessageAt>,
+    /// The message whose place they take.
+    taken: Option<Taken>,
 }
 
 impl Coming {
-    /// Instead of a dead letter, if one is given.
-    pub(crate) fn in_place_of(taken: Option<MessageAt>) -> Self {
+    /// Instead of a message, if one is given.
+    pub(crate) fn in_place_of(taken: Option<Taken>) -> Self {
         Self {
             taken,
             ..Self::default()
@@ -57,16 +57,21 @@ impl Coming {
                 continue;
             }
             let coming = self.loads.get(&queue.id).copied().unwrap_or_default();
-            let taken = self.taken.filter(|taken| taken.queue == queue.id);
+            let taken = self.taken.filter(|taken| taken.at().queue == queue.id);
             let held = taken.map_or_else(
                 || queue.held(&state.context.messages),
-                |taken| queue.held_without(&state.context.messages, taken.offset),
+                |taken| queue.held_without(&state.context.messages, taken.at().offset),
             );
             let load = |messages: u32| Load {
                 messages: u64::from(messages),
                 bytes: u128::from(share(bytes, messages, count)),
             };
-            let fits = |n: u32| queue.has_capacity(held, coming.plus(load(n)), is_delayed);
+            let replaces = matches!(taken, Some(Taken::Message(_)));
+            let fits = |n: u32| {
+                let coming = coming.plus(load(n));
+                queue.has_capacity(held, coming, is_delayed)
+                    || replaces && queue.is_no_fuller(&state.context.messages, held, coming)
+            };
             if fits(fitting) {
                 continue;
             }

@@ -47,11 +47,8 @@ impl State {
             return Ok(Outcome::Published { accepted, refused });
         }
         let takes = command.takes.filter(|_| self.has(DEAD_LETTERS));
-        if let Some(letter) = takes {
-            let is_right = self.is_letter(&command.namespace, letter);
-            is_right
-                .then_some(())
-                .ok_or(Rejection::DeadLetterNotFound)?;
+        if let Some(taken) = takes {
+            self.check_taken(&command.namespace, taken)?;
         }
         let verdicts = self.judge(namespace, at, command, headers);
         let refused = verdicts
@@ -60,9 +57,9 @@ impl State {
         if command.atomic && refused {
             return Ok(refuse_all(verdicts, count));
         }
-        if let Some(letter) = takes {
-            self.delete_letter(letter);
-            self.look_at_parking(letter.queue);
+        if let Some(taken) = takes {
+            self.delete_message(taken.at());
+            self.look_at_parking(taken.at().queue);
         }
         let outcome = self.store(at, command, verdicts);
         if let (Some(request), Outcome::Published { accepted, .. }) = (request, &outcome) {

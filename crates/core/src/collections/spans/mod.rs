@@ -2,8 +2,8 @@
 
 mod chunk;
 
-pub(crate) use self::chunk::chunk_of;
-use self::chunk::{Span, SpanChunks, Value};
+use self::chunk::{Span, SpanChunks};
+pub(crate) use self::chunk::{Value, chunk_of};
 use crate::collections::on_demand::Empty;
 use crate::data::id::Offset;
 use crate::data::row::StoredSpan;
@@ -14,8 +14,8 @@ pub(crate) struct Spans<V> {
     len: u64,
 }
 
-impl<V> Default for Spans<V> {
-    fn default() -> Self {
+impl<V> Spans<V> {
+    pub(crate) const fn new() -> Self {
         Self {
             chunks: SpanChunks::new(),
             len: 0,
@@ -23,11 +23,14 @@ impl<V> Default for Spans<V> {
     }
 }
 
+impl<V> Default for Spans<V> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<V: 'static> Empty for Spans<V> {
-    const EMPTY: &'static Self = &Self {
-        chunks: SpanChunks::new(),
-        len: 0,
-    };
+    const EMPTY: &'static Self = &Self::new();
 }
 
 impl<V: Value> Spans<V> {

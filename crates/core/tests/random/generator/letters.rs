@@ -186,10 +186,46 @@ impl Generator {
         let queue = self.queue();
         let queue = state.queue("default", &queue).map(|view| view.id);
         let letters = queue.map_or_else(Vec::new, |queue| self.some(state, queue));
-        publish.takes = letters.first().map(|letter| letter.at);
+        publish.takes = letters.first().map(|letter| Taken::Letter(letter.at));
         publish.atomic = !self.random.one_in(9);
         publish.producer = None;
         Command::Publish(publish)
+    }
+
+    /// Deletes, moves or replaces messages in any state, and some that are not there.
+    pub(super) fn single_messages(&mut self, state: &State) -> Command {
+        let name = self.queue();
+        let queue = state
+            .queue("default", &name)
+            .map_or(QueueId(0), |view| view.id);
+        let found = state.peek(queue, None, Offset(self.number(60)), 3);
+        let mut places: Vec<_> = found.iter().map(|found| found_at(queue, found)).collect();
+        places.push(MessageAt {
+            queue,
+            offset: Offset(self.number(60)),
+            message: MessageId(self.number(60)),
+        });
+        if self.random.one_in(3)
+            && let Command::Publish(publish) = self.publish(state)
+        {
+            return Command::Publish(Publish {
+                producer: None,
+                atomic: true,
+                takes: Some(Taken::Message(places[0])),
+                request: None,
+                ..publish
+            });
+        }
+        let named = |at: &MessageAt| MessageRef {
+            offset: at.offset,
+            message: at.message,
+        };
+        Command::RemoveMessages(RemoveMessages {
+            namespace: self.namespace(),
+            queue: name,
+            messages: places.iter().map(named).collect(),
+            to_queue: self.random.one_in(2).then(|| self.queue()),
+        })
     }
 }
 

@@ -1,7 +1,9 @@
 //! `Publish`.
 
 use bytes::Bytes;
-use ticketrail_core::command::{ProducerSequence, Publish, PublishRequest, PublishRun, Timing};
+use ticketrail_core::command::{
+    ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
+};
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::{ProducerId, WallTime};
 
@@ -10,6 +12,11 @@ use crate::stored::error::{DecodeError, required};
 use crate::stored::parts::{id128, id128_from, message_at, message_at_from};
 
 pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
+    let (takes, replaces) = match publish.takes {
+        None => (None, None),
+        Some(Taken::Letter(at)) => (Some(message_at(at)), None),
+        Some(Taken::Message(at)) => (None, Some(message_at(at))),
+    };
     store::Publish {
         namespace: publish.namespace.clone(),
         producer: publish
@@ -25,7 +32,8 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
         atomic: publish.atomic,
         runs: publish.runs.iter().map(publish_run).collect(),
         messages: messages.to_vec(),
-        takes: publish.takes.map(message_at),
+        takes,
+        replaces,
         request: publish.request.map(|request| store::PublishRequest {
             id: Some(id128(request.id)),
             digest: request.digest,
@@ -51,12 +59,21 @@ pub(super) fn publish_from(publish: store::Publish) -> Result<Publish, DecodeErr
     let producer = publish.producer.map(producer_from).transpose()?;
     let runs = publish.runs.into_iter().map(publish_run_from);
     let request = publish.request.map(request_from).transpose()?;
+    let takes = match (publish.takes, publish.replaces) {
+        (None, None) => None,
+        (Some(at), None) => Some(Taken::Letter(message_at_from(at))),
+        (None, Some(at)) => Some(Taken::Message(message_at_from(at))),
+        (Some(_), Some(_)) => {
+            let field = "Publish.replaces";
+            return Err(DecodeError::OutOfRange { field });
+        }
+    };
     Ok(Publish {
         namespace: publish.namespace,
         producer,
         atomic: publish.atomic,
         runs: runs.collect::<Result<_, _>>()?,
-        takes: publish.takes.map(message_at_from),
+        takes,
         request,
     })
 }

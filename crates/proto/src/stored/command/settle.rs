@@ -21,6 +21,7 @@ pub(super) fn settle_range(range: &SettleRange) -> store::SettleRange {
         count: range.count,
         first_fence: range.first_fence.0,
         kind: Some(kind),
+        reason: range.reason.map(u32::from),
     }
 }
 
@@ -38,11 +39,14 @@ pub(super) fn settle_range_from(range: store::SettleRange) -> Result<SettleRange
             lease_ms: extend.lease_ms,
         },
     };
+    let reason = range.reason.map(u16::try_from).transpose();
+    let field = "SettleRange.reason";
     Ok(SettleRange {
         queue: QueueId(range.queue_id),
         first_offset: Offset(range.first_offset),
         count: range.count,
         first_fence: Fence(range.first_fence),
         kind,
+        reason: reason.map_err(|_| DecodeError::OutOfRange { field })?,
     })
 }

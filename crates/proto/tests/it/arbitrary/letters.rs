@@ -60,6 +60,10 @@ fn holder() -> impl Strategy<Value = Holder> {
 
 pub(super) fn command() -> impl Strategy<Value = Command> {
     let names = || (name(), name());
+    let named = message_at().prop_map(|at| MessageRef {
+        offset: at.offset,
+        message: at.message,
+    });
     let filter = vec(any::<u8>(), 0..40);
     prop_oneof![
         letters().prop_map(|letters| Command::ForwardDeadLetters(ForwardDeadLetters { letters })),
@@ -96,6 +100,16 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
                 messages: ids.into_iter().map(MessageId).collect(),
             })
         }),
+        (names(), vec(named, 0..5), of(name())).prop_map(
+            |((namespace, queue), messages, to_queue)| {
+                Command::RemoveMessages(RemoveMessages {
+                    namespace,
+                    queue,
+                    messages,
+                    to_queue,
+                })
+            }
+        ),
         (names(), of(holder())).prop_map(|((namespace, queue), holder)| {
             Command::EndLeases(EndLeases {
                 namespace,

@@ -41,6 +41,8 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         at().prop_map(|(queue, offset)| RowKey::ExpirySpans(queue, offset)),
         number().prop_map(|job| RowKey::Job(JobId(job))),
         number().prop_map(RowKey::Requests),
+        at().prop_map(|(queue, offset)| RowKey::FailureSpans(queue, offset)),
+        any::<u32>().prop_map(|id| RowKey::Reason(ReasonId(id))),
         name().prop_map(|name| RowKey::Labels(LabelsOf::Namespace(name))),
         number().prop_map(|id| RowKey::Labels(LabelsOf::Queue(QueueId(id)))),
         number().prop_map(|id| RowKey::Labels(LabelsOf::Exchange(ExchangeId(id)))),
@@ -70,6 +72,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         job.boxed(),
         requests().boxed(),
         labels::labels().prop_map(Row::Labels).boxed(),
+        name().prop_map(Row::Reason).boxed(),
     ]
     .boxed()
 }

@@ -461,3 +461,41 @@ fn reading_snapshots() {
         &response(Refused(snapshot_refused())),
     );
 }
+
+#[test]
+fn reporting_workers() {
+    use report_workers_request::Scope;
+    let request = |scope| ReportWorkersRequest {
+        header: header(),
+        scope: Some(scope),
+        streams_per_queue: 3,
+    };
+    let of_namespace = request(Scope::Namespace("shop".to_owned()));
+    golden("peer/report_workers_request", &of_namespace);
+    let of_queue = request(Scope::QueueId(7));
+    golden("peer/report_workers_request_queue", &of_queue);
+    let worker = Worker {
+        name: "billing".to_owned(),
+        program: "grpc-go/1.60".to_owned(),
+        client: "10.0.0.7:51234".to_owned(),
+        session_id: (16..32).collect::<Vec<u8>>().into(),
+        since_ms: 1_700_000_000_000,
+        seen_at_ms: 1_700_000_060_000,
+        delivered: 1_050,
+        delivered_per_second: 17.5,
+        in_flight: 4,
+        prefetch: 100,
+    };
+    let queue = ServedQueue {
+        queue_id: 7,
+        workers: vec![worker.clone()],
+        last: Some(worker),
+    };
+    let response = ReportWorkersResponse {
+        header: header(),
+        known_since_ms: 1_699_999_000_000,
+        queues: vec![queue],
+        ends_before_queue_id: Some(9),
+    };
+    golden("peer/report_workers_response", &response);
+}

@@ -54,6 +54,7 @@ fn delivery() -> Delivery {
         offset: 9,
         delivery_count: 2,
         corrected_from: None,
+        failures: None,
         lease_remaining: seconds(30),
         published_at: Some(Timestamp {
             seconds: 1_800_000_000,
@@ -89,6 +90,7 @@ fn item() -> SettleItem {
         kind: SettleKind::Extend.into(),
         delay: seconds(5),
         lease_duration: seconds(60),
+        failure_reason: String::new(),
     }
 }
 
@@ -176,6 +178,7 @@ fn consuming() {
         kind: SettleKind::Nack.into(),
         delay: seconds(5),
         lease_duration: seconds(60),
+        failure_reason: String::new(),
     };
     let settlement = ConsumeSettlement {
         ranges: vec![range],

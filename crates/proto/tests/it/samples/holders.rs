@@ -30,6 +30,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         lease_ms: None,
         attempt: b"attempt-1".to_vec(),
         client: client(),
+        consumer_name: String::new(),
     };
     let attach = AttachConsumer {
         namespace: namespace(),
@@ -42,6 +43,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         priority: 0,
         client: client(),
         exclusive: false,
+        consumer_name: String::new(),
     };
     let attach_alone = AttachConsumer {
         exclusive: true,
@@ -61,7 +63,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             count: 10,
             first_fence: Fence(1_000),
             kind: SettleKind::Release { delay_ms: 1_500 },
+            reason: None,
         }],
+        reasons: Vec::new(),
     };
     let of_attempt = Holder::Attempt(b"attempt-1".to_vec());
     let plain = [

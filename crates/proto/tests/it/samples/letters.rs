@@ -90,7 +90,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             mandatory: true,
             timing: Timing::default(),
         }],
-        takes: Some(at()),
+        takes: Some(Taken::Letter(at())),
         request: None,
     };
     let plain = [

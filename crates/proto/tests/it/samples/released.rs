@@ -71,10 +71,12 @@ fn settle() -> Settle {
         count: 10,
         first_fence: Fence(1_000 + k),
         kind,
+        reason: None,
     };
     Settle {
         session: None,
         ranges: (0..).zip(kinds).map(range).collect(),
+        reasons: Vec::new(),
     }
 }
 
@@ -168,6 +170,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 lease_ms: Some(0),
                 attempt: b"attempt-1".to_vec(),
                 client: None,
+                consumer_name: String::new(),
             }),
         ),
         (
@@ -183,6 +186,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 priority: 0,
                 client: None,
                 exclusive: false,
+                consumer_name: String::new(),
             }),
         ),
         (

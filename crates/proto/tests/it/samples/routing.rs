@@ -56,6 +56,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         priority: -5,
         client: None,
         exclusive: false,
+        consumer_name: String::new(),
     };
     let prefetch = SetPrefetch {
         session: SessionId(ID),

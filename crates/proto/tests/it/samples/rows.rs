@@ -258,6 +258,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(holders::rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
+    all.extend(super::messages::rows());
     all
 }
 

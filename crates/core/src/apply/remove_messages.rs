@@ -1,0 +1,60 @@
+//! `RemoveMessages`.
+
+use super::{Answer, check};
+use crate::command::{MessageAt, RemoveMessages};
+use crate::data::id::{JobId, QueueId};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Removal};
+use crate::dead_letters::give_up::Move;
+use crate::state::State;
+
+impl State {
+    pub(super) fn remove_messages(&mut self, command: &RemoveMessages) -> Answer {
+        check(
+            (1..=limits::MOVED_PER_COMMAND_MAX).contains(&command.messages.len()),
+            "messages",
+            "be 1 to 1,000",
+        )?;
+        let queue = self.find_queue(&command.namespace, &command.queue)?;
+        let target = command.to_queue.as_ref();
+        let target = target.map(|name| self.find_queue(&command.namespace, name));
+        let target = target.transpose()?;
+        check(target != Some(queue), "to_queue", "be another queue")?;
+        let outcomes = command.messages.iter().map(|named| {
+            let (offset, message) = (named.offset, named.message);
+            let at = MessageAt {
+                queue,
+                offset,
+                message,
+            };
+            self.remove_message(at, target)
+        });
+        let outcomes = outcomes.collect();
+        self.look_at_parking(queue);
+        Ok(Outcome::Removed { outcomes })
+    }
+
+    fn remove_message(&mut self, at: MessageAt, target: Option<QueueId>) -> Removal {
+        let store = &self.context.messages;
+        let queue = self.queues.get(&at.queue);
+        let Some(queue) = queue.filter(|queue| queue.contains(store, &at)) else {
+            return Removal::NotFound;
+        };
+        if queue.group.lease_of(at.offset).is_some() {
+            return Removal::InFlight;
+        }
+        let Some(target) = target else {
+            self.delete_message(at);
+            return Removal::Done;
+        };
+        let load = queue.load_of(store, at.offset);
+        let to = self.queues.get(&target);
+        if !to.is_some_and(|to| to.keeps_limits_with(store, load)) {
+            return Removal::TargetFull;
+        }
+        let death = queue.group.parked.get(at.offset);
+        let death = death.map(|parked| (parked.reason, parked.at));
+        self.send_letter(at, &[target], death, Move::Redrive(JobId::NONE));
+        Removal::Done
+    }
+}

@@ -1,0 +1,208 @@
+//! The failed deliveries of a group's messages, by ranges: what fails together takes the memory of one message.
+//!
+//! [`crate::Failures`] has the rules. The texts of reasons are in [`Reasons`], where every message that has one is counted.
+
+use crate::collections::on_demand::Empty;
+use crate::collections::spans::{Spans, Value};
+use crate::context::reasons::Reasons;
+use crate::data::failure::{FailureKind, Failures};
+use crate::data::id::{Offset, ReasonId};
+use crate::data::limits::REASON_ID_MAX;
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct Failed {
+    pub(crate) records: Spans<Record>,
+    /// Those of them that are [`Standing::Failing`]. They are in no row.
+    failing: Spans<()>,
+}
+
+/// The failed deliveries of a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) count: u32,
+    pub(crate) kind: FailureKind,
+    pub(crate) reason: Option<ReasonId>,
+    pub(crate) standing: Standing,
+}
+
+/// What its failures mean for a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// They are shown.
+    Shown,
+    /// They are shown, and the queue counts the message as failing.
+    Failing,
+    /// The message was redriven. They are kept for the undo alone.
+    SetAside,
+}
+
+impl Empty for Failed {
+    const EMPTY: &'static Self = &Self {
+        records: Spans::new(),
+        failing: Spans::new(),
+    };
+}
+
+impl Failed {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.records.len() == 0
+    }
+
+    /// The failures of a message, unless they are set aside.
+    pub(crate) fn shown(&self, at: Offset, reasons: &Reasons) -> Option<Failures> {
+        let record = self.records.get(at)?.shown()?;
+        Some(Failures {
+            count: record.count,
+            kind: record.kind,
+            reason: reasons.text(record.reason).into(),
+        })
+    }
+
+    /// How many messages are failing.
+    pub(crate) fn failing(&self) -> u64 {
+        self.failing.len()
+    }
+
+    pub(crate) fn first_failing(&self) -> Option<(Offset, Record)> {
+        let (first, _) = self.failing.first()?;
+        Some((first, self.records.get(first)?))
+    }
+
+    /// Gives each message of `first..end` the record that `change` makes of its present one.
+    pub(crate) fn change(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        reasons: &mut Reasons,
+        change: impl Fn(Option<Record>) -> Option<Record>,
+    ) {
+        let mut at = first;
+        while at < end {
+            let (old, stop) = self.alike(at, end);
+            let (new, count) = (change(old), stop.0 - at.0);
+            if new != old {
+                // Held first: both may have one reason, and these may be its only messages.
+                reasons.hold(new.and_then(|new| new.reason), count);
+                if let Some(old) = old {
+                    self.remove(at, stop, old);
+                    reasons.release(old.reason, count);
+                }
+                if let Some(new) = new {
+                    self.insert(at, count, new);
+                }
+            }
+            at = stop;
+        }
+    }
+
+    /// How many messages of `first..end` have a record.
+    pub(crate) fn count_in(&self, first: Offset, end: Offset) -> u64 {
+        let (mut at, mut count) = (first, 0);
+        while at < end {
+            let (record, stop) = self.alike(at, end);
+            count += record.map_or(0, |_| stop.0 - at.0);
+            at = stop;
+        }
+        count
+    }
+
+    /// Gives up the reasons of all messages, for the queue's deletion.
+    pub(crate) fn cancel(&self, reasons: &mut Reasons) {
+        for (_, span) in self.records.iter() {
+            reasons.release(span.value.reason, span.count);
+        }
+    }
+
+    /// Builds what is derived from the rows. False if they name a reason that is not there.
+    pub(crate) fn derive(&mut self, reasons: &mut Reasons) -> bool {
+        self.records.iter().all(|(first, span)| {
+            if span.value.standing == Standing::Failing {
+                self.failing.insert(first, span.count, ());
+            }
+            reasons.hold(span.value.reason, span.count)
+        })
+    }
+
+    /// The record of the message at `at`, and up to where before `end` its neighbours have the same.
+    fn alike(&self, at: Offset, end: Offset) -> (Option<Record>, Offset) {
+        match self.records.at_or_after(at) {
+            Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
+            Some((first, _)) => (None, first.min(end)),
+            None => (None, end),
+        }
+    }
+
+    fn remove(&mut self, first: Offset, end: Offset, record: Record) {
+        self.records.remove(first, end);
+        if record.standing == Standing::Failing {
+            self.failing.remove(first, end);
+        }
+    }
+
+    fn insert(&mut self, first: Offset, count: u64, record: Record) {
+        self.records.insert(first, count, record);
+        if record.standing == Standing::Failing {
+            self.failing.insert(first, count, ());
+        }
+    }
+}
+
+impl Record {
+    /// None if it is set aside.
+    pub(crate) fn shown(self) -> Option<Self> {
+        (self.standing != Standing::SetAside).then_some(self)
+    }
+
+    pub(crate) fn with(self, standing: Standing) -> Self {
+        Self { standing, ..self }
+    }
+}
+
+/// Where the parts of a record begin in its word, as [`crate::RowKey::FailureSpans`] tells. The kind has the lowest bits.
+const STANDING_SHIFT: u32 = 2;
+const REASON_SHIFT: u32 = 4;
+const COUNT_SHIFT: u32 = 24;
+const _: () = assert!(REASON_ID_MAX == (1 << (COUNT_SHIFT - REASON_SHIFT)) - 1);
+
+impl Value for Record {
+    fn word(self) -> u64 {
+        let kind = match self.kind {
+            FailureKind::Nacked => 0,
+            FailureKind::Rejected => 1,
+            FailureKind::LeaseExpired => 2,
+            FailureKind::ConsumerLost => 3,
+        };
+        let standing = match self.standing {
+            Standing::Shown => 0,
+            Standing::Failing => 1,
+            Standing::SetAside => 2,
+        };
+        let reason = u64::from(self.reason.map_or(0, |id| id.0));
+        kind | standing << STANDING_SHIFT
+            | reason << REASON_SHIFT
+            | u64::from(self.count) << COUNT_SHIFT
+    }
+
+    fn of(word: u64) -> Option<Self> {
+        let count = u32::try_from(word >> COUNT_SHIFT).ok()?;
+        let reason = (word >> REASON_SHIFT) as u32 & REASON_ID_MAX;
+        let record = Self {
+            count,
+            kind: match word & 3 {
+                0 => FailureKind::Nacked,
+                1 => FailureKind::Rejected,
+                2 => FailureKind::LeaseExpired,
+                _ => FailureKind::ConsumerLost,
+            },
+            reason: (reason > 0).then_some(ReasonId(reason)),
+            standing: match word >> STANDING_SHIFT & 3 {
+                0 => Standing::Shown,
+                1 => Standing::Failing,
+                2 => Standing::SetAside,
+                _ => return None,
+            },
+        };
+        (count > 0).then_some(record)
+    }
+}

@@ -1,0 +1,112 @@
+//! Notes the failed deliveries of a queue's messages, and shows them. `group/failed.rs` keeps them.
+
+use crate::context::ApplyContext;
+use crate::data::failure::{FailureKind, Failures};
+use crate::data::id::Offset;
+use crate::data::limits::FAILING_DELIVERIES_MIN;
+use crate::data::trace::{Happened, ReasonAt};
+use crate::data::version::FAILURES;
+use crate::data::view::FailingView;
+use crate::group::failed::{Record, Standing};
+use crate::queue::Queue;
+
+/// How a delivery failed, and what its consumer said.
+#[derive(Clone, Copy)]
+pub(crate) struct Cause<'a> {
+    pub(crate) kind: FailureKind,
+    /// A text that is not empty, and where it is in the entry.
+    pub(crate) reason: Option<(&'a str, ReasonAt)>,
+}
+
+/// Which delivery failed.
+#[derive(Clone, Copy)]
+pub(crate) enum Delivery {
+    /// The one with this delivery count, and the queue tries again.
+    Retried(u32),
+    /// The one with this delivery count, and the queue gives the message up.
+    Last(u32),
+    /// One that had ended before: a reject came late.
+    Ended,
+}
+
+impl Cause<'_> {
+    /// Where no consumer said anything.
+    pub(crate) fn silent(kind: FailureKind) -> Self {
+        Self { kind, reason: None }
+    }
+}
+
+impl Queue {
+    /// Notes that a delivery of neighbouring messages failed.
+    pub(crate) fn note_failure(
+        &mut self,
+        first: Offset,
+        count: u64,
+        delivery: Delivery,
+        cause: Cause<'_>,
+        context: &mut ApplyContext,
+    ) {
+        let (kind, reason) = (cause.kind, cause.reason.map(|(_, at)| at));
+        context.trace_leases(self.id, first, count, Happened::Failed { kind, reason });
+        if !context.has(FAILURES) {
+            return;
+        }
+        let reasons = &mut context.reasons;
+        let reason = cause.reason.and_then(|(text, _)| reasons.id_of(text));
+        let failed = &mut self.group.failed;
+        failed.change(first, first.plus(count), reasons, |before| {
+            let before = before.and_then(Record::shown);
+            Some(Record {
+                count: delivery.count_after(before.map_or(0, |before| before.count)),
+                kind,
+                reason,
+                standing: delivery.standing(),
+            })
+        });
+    }
+
+    /// Changes or removes the records of those messages of `first..end` that have one.
+    pub(crate) fn change_failures(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        context: &mut ApplyContext,
+        change: impl Fn(Record) -> Option<Record>,
+    ) {
+        if !self.group.failed.is_empty() {
+            let (failed, reasons) = (&mut self.group.failed, &mut context.reasons);
+            failed.change(first, end, reasons, |record| record.and_then(&change));
+        }
+    }
+
+    pub(crate) fn failures(&self, at: Offset, context: &ApplyContext) -> Option<Failures> {
+        self.group.failed.shown(at, &context.reasons)
+    }
+
+    pub(crate) fn first_failing<'a>(&self, context: &'a ApplyContext) -> Option<FailingView<'a>> {
+        let (offset, record) = self.group.failed.first_failing()?;
+        Some(FailingView {
+            offset,
+            message_id: context.messages[self.source].get(offset)?.id,
+            count: record.count,
+            kind: record.kind,
+            reason: context.reasons.text(record.reason),
+        })
+    }
+}
+
+impl Delivery {
+    fn count_after(self, before: u32) -> u32 {
+        match self {
+            Self::Retried(count) | Self::Last(count) => before.saturating_add(1).max(count),
+            Self::Ended => before.max(1),
+        }
+    }
+
+    fn standing(self) -> Standing {
+        match self {
+            Self::Retried(FAILING_DELIVERIES_MIN..) => Standing::Failing,
+            Self::Retried(_) | Self::Last(_) | Self::Ended => Standing::Shown,
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The reasons of failed deliveries: how much of one is kept, and which ones count as alike.
+
+use ticketrail_core as core;
+pub use ticketrail_core::failure::shortened;
+pub use ticketrail_core::limits::REASON_BYTES_MAX;
+
+use crate::v1;
+
+/// The reason with `*` in place of each word that contains a digit. A word is a run of letters, digits and hyphens, of any script.
+///
+/// A job's filter may name a pattern, and a leader of any release goes on with that job. So this rule does not change.
+#[must_use]
+pub fn pattern(reason: &str) -> String {
+    let is_in_word = |letter: char| letter.is_alphanumeric() || letter == '-';
+    let mut pattern = String::with_capacity(reason.len());
+    for piece in reason.split_inclusive(|letter| !is_in_word(letter)) {
+        let word = piece.trim_end_matches(|letter| !is_in_word(letter));
+        if word.chars().any(char::is_numeric) {
+            pattern.push('*');
+            pattern.push_str(&piece[word.len()..]);
+        } else {
+            pattern.push_str(piece);
+        }
+    }
+    pattern
+}
+
+impl From<core::FailureKind> for v1::FailureKind {
+    fn from(kind: core::FailureKind) -> Self {
+        match kind {
+            core::FailureKind::Nacked => Self::Nacked,
+            core::FailureKind::Rejected => Self::Rejected,
+            core::FailureKind::LeaseExpired => Self::LeaseExpired,
+            core::FailureKind::ConsumerLost => Self::ConsumerLost,
+        }
+    }
+}
+
+impl From<core::Failures> for v1::Failures {
+    fn from(failures: core::Failures) -> Self {
+        Self {
+            count: failures.count,
+            kind: v1::FailureKind::from(failures.kind).into(),
+            reason: failures.reason,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pattern_has_a_star_for_each_word_with_a_digit() {
+        for (reason, expected) in [
+            ("", ""),
+            ("no stock", "no stock"),
+            ("4711", "*"),
+            ("order 4711 is unknown", "order * is unknown"),
+            ("user a-17b: HTTP 503!", "user *: HTTP *!"),
+            ("10.0.0.7:5432 refused", "*.*.*.*:* refused"),
+            ("job_7 is out-of-date", "job_* is out-of-date"),
+            ("Größe 42ü\n– ٤٧ fehlt", "Größe *\n– * fehlt"),
+        ] {
+            assert_eq!(pattern(reason), expected);
+            assert_eq!(pattern(expected), expected);
+        }
+    }
+
+    #[test]
+    fn a_long_reason_ends_before_the_character_that_does_not_fit() {
+        let full = "a".repeat(REASON_BYTES_MAX);
+        assert_eq!(shortened(""), "");
+        assert_eq!(shortened(&full), full);
+        assert_eq!(shortened(&format!("{full}b")), full);
+        assert_eq!(shortened(&"€".repeat(100)), "€".repeat(85));
+    }
+}
