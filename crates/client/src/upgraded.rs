@@ -47,7 +47,8 @@ impl Client {
         let mut outcome_unknown = false;
         for _ in 0..self.shared.pool.len() {
             match self.call(repeat, request.clone(), &send).await {
-                Err(error) if error.code() == Code::Unimplemented && !error.is(Reason::NotYet) => {
+                // A refusal that names a field comes from a node that knows the call.
+                Err(error) if error.code() == Code::Unimplemented && error.field().is_none() => {
                     outcome_unknown |= error.is_outcome_unknown();
                 }
                 answer => {
@@ -72,6 +73,13 @@ mod tests {
     use super::*;
     use crate::client::ClientOptions;
     use std::cell::Cell;
+    use tonic_types::{ErrorDetails, StatusExt};
+
+    /// What a node of release 0.2.0 answers.
+    fn no_such_method() -> Status {
+        let details = ErrorDetails::with_error_info("NOT_YET", "ticketrail", []);
+        Status::with_error_details(Code::Unimplemented, "no such method", details)
+    }
 
     /// The answer of a cluster of three nodes, of which the first `older` that are asked do not know the call; and how many were asked.
     async fn asked(older: u32) -> (Result<()>, u32) {
@@ -80,7 +88,7 @@ mod tests {
         let answer = client.call_newer("searching", Repeat::Always, (), |_, _| {
             calls.set(calls.get() + 1);
             std::future::ready(match calls.get() <= older {
-                true => Err(Status::unimplemented("")),
+                true => Err(no_such_method()),
                 false => Ok(Response::new(())),
             })
         });

@@ -46,6 +46,8 @@ SERVICE_CONFIG = {
         {"name": ONCE},
     ],
 }
+# The file name of the running script, as one word. `ticketrail queue show` lists consumers by it.
+PROGRAM = re.sub(r"[^A-Za-z0-9.+-]", "_", os.path.basename(sys.argv[0]))[:50].lstrip("-") or "python"
 # The table in proto/README.md has the same ones.
 OPTIONS = [
     ("grpc.service_config", json.dumps(SERVICE_CONFIG)),
@@ -65,6 +67,7 @@ OPTIONS = [
     ("grpc.enable_http_proxy", 0),
     # Else a new channel takes over the connections of the old one, and a balancer leads it to no other node.
     ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.primary_user_agent", PROGRAM),
 ]
 ANSWERED_WITHIN_S = 10  # else another node is asked: one that has just lost the others may be silent
 ONCE_WITHIN_S = 600
@@ -83,17 +86,12 @@ def connect(nodes: str = "") -> grpc.Channel:
     stands for all of its addresses, and is looked up again while the channel is used.
     """
     nodes = nodes or os.environ.get("TICKETRAIL_NODES") or os.environ.get("TICKETRAIL_ENDPOINTS", "")
-    return Nodes(parse(nodes or "127.0.0.1:7400,7401,7402"), [*OPTIONS, ("grpc.primary_user_agent", program())])
-
-
-def program() -> str:
-    """The file name of the running script, as one word. `ticketrail queue show` lists consumers by it."""
-    return re.sub(r"[^A-Za-z0-9.+-]", "_", os.path.basename(sys.argv[0]))[:50].lstrip("-") or "python"
+    return Nodes(parse(nodes or "127.0.0.1:7400,7401,7402"), OPTIONS)
 
 
 def usual_name() -> str:
     """The name of a consumer that gives itself none."""
-    return f"{program()} ({os.getpid()})"
+    return f"{PROGRAM} ({os.getpid()})"
 
 
 def failure_reason(why: object) -> str:
