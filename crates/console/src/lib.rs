@@ -139,7 +139,8 @@ impl Console {
     /// How other machines open the console, if that is not by [`address`](Self::address) as it is.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
-        let hint = "from another machine, use this machine's name or address with the same port and token";
+        let hint =
+            "from another machine, use this machine's name or address with the same port and token";
         self.listen.ip().is_unspecified().then_some(hint)
     }
 

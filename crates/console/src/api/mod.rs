@@ -106,7 +106,8 @@ struct HistoryOf {
 }
 
 async fn history(State(shared): State<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Json<Value> {
-    Json(shared.live.history(of.id, of.span_ms.unwrap_or(HISTORY_SPAN_MS)))
+    let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
+    Json(shared.live.history(of.id, span_ms))
 }
 
 async fn unknown() -> Refused {
