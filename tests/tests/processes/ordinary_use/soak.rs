@@ -104,7 +104,7 @@ async fn nothing_is_given_up_but_what_is_poisoned() {
     let stats = until(what, LEASES_MAX * form.lease, async || {
         let stats = cluster.stats(QUEUE).await;
         let is_done = stats.acknowledged == others && stats.dead_lettered_out == 1;
-        is_done.then_some(stats).ok_or(stats)
+        if is_done { Ok(stats) } else { Err(stats) }
     })
     .await;
     conserved(QUEUE, &stats);
