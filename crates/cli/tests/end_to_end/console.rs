@@ -4,6 +4,7 @@
 mod access;
 mod http;
 mod letters;
+mod needs;
 mod queues;
 mod streams;
 
@@ -30,6 +31,7 @@ async fn the_console_does_what_a_page_asks_and_nothing_else() {
     };
     queues::all(&shop).await;
     letters::all(&shop).await;
+    needs::all(&shop).await;
     access::all(&shop).await;
     streams::all(&shop).await;
     for twin in shop.twins.list_queues().await.unwrap() {

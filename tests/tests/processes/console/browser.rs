@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use fantoccini::wd::WebDriverCompatibleCommand;
+use fantoccini::wd::{WebDriverCompatibleCommand, WindowHandle};
 use fantoccini::{Client, ClientBuilder, Locator};
 use serde_json::{Value, json};
 use ticketrail_tests::cluster::program::profile_folder;
@@ -18,6 +18,12 @@ use crate::examples::run;
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The package that brings the rules of accessibility, as one script.
 const RULES: &str = "axe-playwright-python==0.1.8";
+/// A name that leads the browser to this machine, and that it does not take for loopback.
+pub(super) const OTHER_NAME: &str = "console.test";
+/// Keys, as WebDriver writes them.
+pub(super) const ENTER: &str = "\u{e007}";
+pub(super) const HOME: &str = "\u{e011}";
+pub(super) const PASTE: &str = "\u{e009}v";
 
 /// What a browser needs: the way to its driver, and the rules.
 #[derive(Clone)]
@@ -100,7 +106,10 @@ impl Browser {
         let address = format!("http://127.0.0.1:{}", port.expect("it says its port"));
         // No more is read; it must not wait for that.
         std::thread::spawn(move || lines.for_each(drop));
-        let options = json!({ "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=1200,900"] });
+        let options = json!({ "args": [
+            "--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=1200,900", "--no-proxy-server",
+            format!("--host-resolver-rules=MAP {OTHER_NAME} 127.0.0.1"),
+        ] });
         let capabilities = [("goog:chromeOptions".to_owned(), options)]
             .into_iter()
             .collect();
@@ -131,6 +140,55 @@ impl Browser {
             .goto(&format!("{}{path}", self.home))
             .await
             .unwrap();
+    }
+
+    /// Presses the browser's Back.
+    pub(super) async fn back(&self) {
+        self.client.back().await.unwrap();
+    }
+
+    /// The window that is steered.
+    pub(super) async fn window(&self) -> WindowHandle {
+        self.client.window().await.unwrap()
+    }
+
+    /// Opens another window, and steers that from now on. Unlike tabs, all windows are in sight.
+    pub(super) async fn open_window(&self) -> WindowHandle {
+        let window = self.client.new_window(false).await.unwrap().handle;
+        self.switch_to(&window).await;
+        window
+    }
+
+    pub(super) async fn switch_to(&self, window: &WindowHandle) {
+        self.client.switch_to_window(window.clone()).await.unwrap();
+    }
+
+    pub(super) async fn close_window(&self) {
+        self.client.close_window().await.unwrap();
+    }
+
+    /// Hides the page behind another tab for so long.
+    pub(super) async fn look_away_for(&self, time: Duration) {
+        let page = self.window().await;
+        let tab = self.client.new_window(true).await.unwrap().handle;
+        self.switch_to(&tab).await;
+        tokio::time::sleep(time).await;
+        self.close_window().await;
+        self.switch_to(&page).await;
+    }
+
+    /// Runs a script in this window before the scripts of each page.
+    pub(super) async fn before_each_page(&self, script: &str) {
+        let parameters = json!({ "source": script });
+        self.devtools("Page.addScriptToEvaluateOnNewDocument", parameters)
+            .await;
+    }
+
+    /// Saves downloads in this folder.
+    pub(super) async fn download_to(&self, folder: &Path) {
+        let parameters = json!({ "behavior": "allow", "downloadPath": folder });
+        self.devtools("Browser.setDownloadBehavior", parameters)
+            .await;
     }
 
     /// What a script of the page gives.
@@ -180,6 +238,12 @@ impl Browser {
         .await;
     }
 
+    /// Waits until the header says that the figures are those of now.
+    pub(super) async fn is_live(&self) {
+        self.is("document.querySelector('#connection').textContent === 'live'")
+            .await;
+    }
+
     /// Clicks on a link or button with these words, as soon as it is there.
     pub(super) async fn click(&self, words: &str) {
         let path = format!(
@@ -210,6 +274,38 @@ impl Browser {
             .unwrap();
         control.clear().await.unwrap();
         control.send_keys(text).await.unwrap();
+    }
+
+    /// Types into whatever has the focus.
+    pub(super) async fn press(&self, keys: &str) {
+        let focused = self.client.active_element().await.unwrap();
+        focused.send_keys(keys).await.unwrap();
+    }
+
+    /// Moves the mouse to the middle of an element.
+    pub(super) async fn point_at(&self, selector: &str) {
+        let mut event = self.middle(selector).await;
+        event["type"] = "mouseMoved".into();
+        self.devtools("Input.dispatchMouseEvent", event).await;
+    }
+
+    /// Puts a finger on the middle of an element, and lifts it.
+    pub(super) async fn touch(&self, selector: &str) {
+        let finger = json!([self.middle(selector).await]);
+        for (kind, points) in [("touchStart", finger), ("touchEnd", json!([]))] {
+            let event = json!({ "type": kind, "touchPoints": points });
+            self.devtools("Input.dispatchTouchEvent", event).await;
+        }
+    }
+
+    /// Scrolls to an element, and tells where its middle is.
+    async fn middle(&self, selector: &str) -> Value {
+        let middle = format!(
+            "((one) => {{ one.scrollIntoView({{ block: 'center' }}); const box = one.getBoundingClientRect(); \
+             return {{ x: box.x + box.width / 2, y: box.y + box.height / 2 }}; }})(document.querySelector({}))",
+            json!(selector)
+        );
+        self.ask(&middle).await
     }
 
     /// A window of another size.

@@ -67,6 +67,11 @@ impl Dev {
         format!("http://{}", local(self.base_port + CONSOLE))
     }
 
+    /// Where its nodes serve their metrics.
+    pub(crate) fn metrics_addresses(&self) -> [String; 3] {
+        [200, 201, 202].map(|port| local(self.base_port + port))
+    }
+
     /// Types `k 3` or `r 3`, for instance, and waits until it says that node 3 is killed, or started.
     pub(crate) async fn press(&mut self, keys: &str) {
         let (key, node) = keys.split_once(' ').expect("a key and a node");

@@ -109,6 +109,21 @@ async fn where_others_reach_it_only_its_own_token_lets_in(shop: &Shop) {
         assert_eq!(rules, "Path=/; HttpOnly; SameSite=Strict");
         cookie.to_owned()
     });
+    let link = format!("GET /search?q=a%20b&token={}", one.token);
+    assert_eq!(
+        one.ask(&link, &[HOST], "").header("location"),
+        "/search?q=a%20b"
+    );
+    // Without the cookie a browser gets the empty page, and neither its scripts nor any figure.
+    for (path, kind) in [
+        ("/cluster", "text/html"),
+        ("/api/console", "application/json"),
+    ] {
+        let answer = one.ask(&format!("GET {path}"), &[HOST, "accept: text/html"], "");
+        assert_eq!((answer.code, answer.header("set-cookie")), (401, ""));
+        assert!(answer.header("content-type").starts_with(kind), "{path}");
+    }
+    assert_eq!(one.ask("GET /assets/app.js", &[HOST], "").code, 401);
     // A browser brings the cookies of both, also when another page asks.
     let both = format!("cookie: {others}; {own}");
     assert_eq!(with(&both), 200);

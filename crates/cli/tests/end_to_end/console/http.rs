@@ -52,6 +52,21 @@ impl Served {
         }
     }
 
+    /// The console that another process serves at this loopback address. That process ends with this.
+    pub(super) fn of(mut process: tokio::process::Child, address: &str) -> Self {
+        let stop = CancellationToken::new();
+        let stopped = stop.clone().cancelled_owned();
+        Self {
+            port: address.rsplit(':').next().unwrap().parse().unwrap(),
+            token: String::new(),
+            stop,
+            task: tokio::spawn(async move {
+                stopped.await;
+                process.kill().await.unwrap();
+            }),
+        }
+    }
+
     pub(super) async fn stop(self) {
         self.stop.cancel();
         self.task.await.unwrap();

@@ -2,7 +2,9 @@
 
 use futures::future::try_join_all;
 use serde_json::{Value, json};
-use ticketrail_client::proto::{ApplyTopologyRequest, DeclaredExchange, DeclaredQueue, Topology};
+use ticketrail_client::proto::{
+    ApplyTopologyRequest, DeclaredExchange, DeclaredQueue, ListConsumersRequest, Topology,
+};
 use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, QueueSettings};
 
 use super::http::{Answer, Served};
@@ -15,6 +17,7 @@ pub(super) async fn all(shop: &Shop) {
     playgrounds_take_away_what_they_made_and_nothing_else(shop).await;
     what_people_made_is_neither_hidden_nor_deleted(shop).await;
     a_playground_has_bounds(shop);
+    a_playground_routes_what_people_send_and_its_workers_have_names(shop).await;
     lists_go_on_behind_their_first_page(shop).await;
     queues_of_one_name_are_told_apart_as_they_change(shop).await;
 }
@@ -136,6 +139,49 @@ fn a_playground_has_bounds(shop: &Shop) {
             field
         );
     }
+}
+
+async fn a_playground_routes_what_people_send_and_its_workers_have_names(shop: &Shop) {
+    let console = Served::start(&shop.client, "127.0.0.1:0", None).await;
+    let mut wanted = settings("topic");
+    wanted["workers"] = json!([{ "ms": 0, "fails": 100 }]);
+    let mut page = console.get("playground", &json!({ "settings": wanted }));
+    let playground = began(&mut page);
+    assert_eq!(playground["rules"], json!(["kern.#", "*.error"]));
+    let send = |key: &str| {
+        console.post(
+            "playground/send",
+            &json!({ "id": playground["id"], "key": key }),
+        )
+    };
+    for (key, queues) in [
+        ("kern.error", json!([0, 1])),
+        ("kern.a.error", json!([0])),
+        ("error", json!([])),
+    ] {
+        assert_eq!(send(key).json(200)["queues"], queues, "{key}");
+    }
+    assert_eq!(send(&"k".repeat(101)).json(400)["field"], "key");
+    page.event(|told| (told["counts"]["unroutable"].as_u64()? > 1).then_some(()));
+
+    let failure = page.event(|told| {
+        let mut events = told["events"].as_array()?.iter();
+        Some(events.find(|event| event[0] == "died")?[4].to_string())
+    });
+    assert!(failure.starts_with("\"the "), "{failure}");
+    let inside = shop
+        .client
+        .with_namespace(playground["namespace"].as_str().unwrap());
+    let listed = inside
+        .list_consumers(ListConsumersRequest::default())
+        .await
+        .unwrap();
+    let consumers = listed.queues.iter().flat_map(|queue| &queue.consumers);
+    assert!(
+        consumers.map(|consumer| &consumer.name).eq(["worker 1"]),
+        "{listed:?}"
+    );
+    console.stop().await;
 }
 
 async fn lists_go_on_behind_their_first_page(shop: &Shop) {
