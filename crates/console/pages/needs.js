@@ -1,0 +1,142 @@
+// What needs somebody, as the console's server found it: a sentence for each trouble, and the way to where one acts.
+
+import { asideWords, isAside, putAside, takeBack } from "./aside.js";
+import { action, h, named, path, refill } from "./dom.js";
+import { about, clock, count } from "./format.js";
+import { live } from "./live.js";
+import { messageLink } from "./message-list.js";
+
+/** @typedef {"cluster" | "full" | "no_worker" | "stuck" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
+/** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
+/**
+ * @typedef {object} Need
+ * @property {Kind} kind @property {"grave" | "notable" | "minor"} weight
+ * @property {string} [namespace] @property {string} [queue] @property {string} [exchange]
+ * @property {Part[]} sentence
+ * @property {number} messages how many it concerns
+ * @property {{id: number, offset: number} | null} message the one to look at
+ * @property {import("./aside.js").Aside | null} aside
+ */
+/** @typedef {{lines: Need[], more: number, more_aside: number}} Needs the worst first, and how many were left out */
+
+/** So many lines are shown at first. */
+const SHOWN_MAX = 8;
+const WEIGHTS = ["grave", "notable", "minor"];
+
+/** Each kind in a word or two, and what its link says. @type {Record<Kind, {word: string, link: string}>} */
+const KINDS = {
+  cluster: { word: "", link: "See the cluster" },
+  full: { word: "full", link: "See who works on it" },
+  no_worker: { word: "no worker", link: "See the queue" },
+  stuck: { word: "stuck", link: "See who holds its messages" },
+  grows: { word: "grows", link: "See who works on it" },
+  unroutable: { word: "loses messages", link: "See its bindings" },
+  failing: { word: "messages fail", link: "See the message" },
+  drops: { word: "drops messages", link: "See the queue" },
+  dead_letters: { word: "dead letters", link: "See why, and send them again" },
+  paused: { word: "paused", link: "Resume it" },
+};
+
+/**
+ * The worst trouble of a queue, for a table or a picture. One that was put aside counts only if there is no other.
+ * @param {import("./live.js").Queue} queue
+ * @returns {{word: string, tone: string, rank: number} | null} the lowest rank is the worst
+ */
+export function trouble(queue) {
+  const need = queue.needs.find((one) => !isAside(one));
+  if (!need) return queue.needs.length > 0 ? { word: "put aside", tone: "aside", rank: WEIGHTS.length } : null;
+  const word = need.kind === "no_worker" && need.weight === "grave" ? "lost its workers" : KINDS[need.kind].word;
+  return { word, tone: need.weight, rank: WEIGHTS.indexOf(need.weight) };
+}
+
+/** @param {string} namespace @param {string} name @returns {Need[]} */
+export function needsOfExchange(namespace, name) {
+  return live.needs.lines.filter((need) => need.namespace === namespace && need.exchange === name);
+}
+
+/**
+ * A list of lines. Those that were put aside stand below the others.
+ * @returns {{element: HTMLElement, show: (needs: Need[], options?: {more?: number, well?: string}) => void}} `more` were left out; `well` is
+ * said while no line is open
+ */
+export function needList() {
+  const [open, aside] = [h("ul", { class: "needs" }), h("ul", { class: "needs aside", "aria-label": "Put aside" })];
+  let isWhole = false;
+  let again = () => {};
+  /** The lines in sight, and those of the look before. @type {Map<string, Line>[]} */
+  let [kept, before] = [new Map(), new Map()];
+  const unfold = () => {
+    isWhole = true;
+    again();
+  };
+
+  /** @param {Need} need */
+  function lineOf(need) {
+    const key = keyOf(need);
+    const its = before.get(key) ?? line(need);
+    kept.set(key, its);
+    its.show(need);
+    return its.element;
+  }
+
+  /** @param {Need[]} needs */
+  function lines(needs) {
+    const shown = isWhole ? needs : needs.slice(0, SHOWN_MAX);
+    const button = h("button", { type: "button", class: "link", onclick: unfold }, `Show ${count(needs.length - shown.length)} more`);
+    return [shown.map(lineOf), shown.length < needs.length && h("li", { class: "more" }, button)];
+  }
+
+  /** @param {Need[]} needs @param {{more?: number, well?: string}} [options] */
+  function show(needs, options = {}) {
+    again = () => show(needs, options);
+    [kept, before] = [new Map(), kept];
+    const [now, later] = [needs.filter((need) => !isAside(need)), needs.filter(isAside)];
+    const rest = Boolean(options.more) && isWhole
+      && h("li", { class: "more" }, h("a", { href: "/queues?trouble=1" }, `${count(options.more ?? 0)} more are in the table of queues`));
+    refill(open, lines(now), rest, now.length === 0 && Boolean(options.well) && h("li", { class: "well" }, options.well));
+    refill(aside, lines(later));
+  }
+
+  return { element: h("div", {}, open, aside), show };
+}
+
+/** @typedef {{element: HTMLElement, show: (need: Need) => void}} Line */
+
+/** A line whose link and button last while its figures change. @param {Need} need @returns {Line} */
+function line(need) {
+  const [quiet, href, words] = [isAside(need), address(need), h("span", { class: "sentence" })];
+  const link = href !== location.pathname && h("a", { href }, KINDS[need.kind].link);
+  const [verb, act] = quiet ? ["Take it back", () => takeBack(need)] : ["Put aside", () => putAside(need, sentence(need))];
+  const button = need.kind !== "cluster" && action(verb, act, { class: "link", "aria-label": `${verb}: ${need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
+  return {
+    element: h("li", { class: quiet ? null : need.weight }, words, " ", h("span", { class: "ways" }, link, " ", button)),
+    show(now) {
+      need = now;
+      const elsewhere = need.namespace !== undefined && need.namespace !== "default" && h("small", {}, " (namespace ", named(need.namespace), ")");
+      refill(words, sentence(need), elsewhere, " ", need.aside && h("small", { class: "remark" }, asideWords(need.aside, quiet)));
+    },
+  };
+}
+
+/** Two troubles with the same key can stand in the same line. @param {Need} need */
+function keyOf(need) {
+  return JSON.stringify([need.kind, need.weight, isAside(need), address(need), need.kind === "cluster" && need.sentence[0]]);
+}
+
+/** @param {Need} need */
+function sentence(need) {
+  return need.sentence.map((part) => {
+    if (typeof part === "string") return part;
+    if ("name" in part) return h("b", {}, named(part.name));
+    if ("quote" in part) return ["“", named(part.quote), "”"];
+    return "at" in part ? clock(part.at) : about((live.at - part.since) / 1000);
+  });
+}
+
+/** Where one acts. @param {Need} need */
+function address({ kind, namespace = "", queue, exchange, message }) {
+  if (exchange !== undefined) return path("exchanges", namespace, exchange);
+  if (queue === undefined) return "/cluster";
+  if (message) return messageLink(namespace, queue, message.id, message.offset);
+  return path(kind === "dead_letters" ? "dead-letters" : "queues", namespace, queue);
+}
