@@ -1,6 +1,9 @@
 //! Dead letters: counted, looked at, corrected, sent back.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod summary;
+mod which;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::{Query, State};
@@ -8,16 +11,17 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use ticketrail_client::proto::{PeekRequest, RedriveDeadLettersRequest};
-use ticketrail_client::{DeathReason, HeaderValue, Message, MessageFilter, Publication, Target};
+use ticketrail_client::{Message, MessageFilter, Publication, Target};
 
-use super::messages::{Body, beginning, filter_headers, find, header};
+use super::messages::beginning;
+use super::messages::correction::Correction;
+use super::messages::exact::with_exact_ids;
 use super::{Answer, NamespaceName, QueueName, Refused};
 use crate::Shared;
-use crate::json::{job, message, time};
-use crate::letter::changed;
-use crate::line_ends;
+use crate::json::{job, message};
+use which::Which;
 
 /// So many letters are looked at for their headers: enough to see what they have in common.
 const LOOKED_AT_MAX: usize = 5_000;
@@ -25,67 +29,20 @@ const LOOK_PAGE: u32 = 1_000;
 /// So many values of a header are told, the most frequent ones.
 const VALUES_MAX: usize = 50;
 const PAGE_SIZE: u32 = 50;
+/// So many jobs are told, the newest ones.
+const JOBS_MAX: usize = 100;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
         .route("/api/letters", get(list))
-        .route("/api/letters/summary", get(summary))
+        .route("/api/letters/summary", get(summary::whole))
+        .route("/api/letters/brief", get(summary::brief))
         .route("/api/letters/headers", get(headers))
         .route("/api/letters/redrive", post(redrive))
         .route("/api/letters/delete", post(delete))
         .route("/api/letters/replace", post(replace))
         .route("/api/jobs", get(jobs))
         .route("/api/job", post(change_job))
-}
-
-/// Which letters, as a page chooses them.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Which {
-    ids: Vec<u64>,
-    offsets: Vec<u64>,
-    /// Only those that were given up before this time of the cluster: what came since the page counted is not meant.
-    before: Option<String>,
-    reason: Option<String>,
-    source: Option<String>,
-    headers: Map<String, Value>,
-    text: String,
-}
-
-impl Which {
-    /// None for all.
-    fn filter(self) -> Result<Option<MessageFilter>, Refused> {
-        let reason = self.reason.filter(|reason| !reason.is_empty());
-        let before = self.before.map(|time| time.parse()).transpose();
-        let before = before.map_err(|_| Refused::field("before", "`before` is no time"))?;
-        let filter = MessageFilter {
-            message_ids: self.ids,
-            offsets: self.offsets,
-            died_before: before,
-            reasons: match reason {
-                Some(reason) => vec![reason_of(&reason)?.into()],
-                None => Vec::new(),
-            },
-            source_queue: self.source.unwrap_or_default(),
-            headers: filter_headers(self.headers),
-            body_text: self.text,
-            ..MessageFilter::default()
-        };
-        Ok((filter != MessageFilter::default()).then_some(filter))
-    }
-}
-
-fn reason_of(word: &str) -> Result<DeathReason, Refused> {
-    let reasons = [
-        DeathReason::Rejected,
-        DeathReason::Expired,
-        DeathReason::MaxDeliveries,
-        DeathReason::MaxLength,
-    ];
-    let found = reasons
-        .into_iter()
-        .find(|reason| message::reason(*reason) == word);
-    found.ok_or_else(|| Refused::field("reason", &format!("nothing dies of `{word}`")))
 }
 
 #[derive(Deserialize)]
@@ -119,27 +76,6 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
     Ok(Json(json!({
         "letters": page.messages.iter().map(beginning).collect::<Vec<_>>(),
         "next_page_token": page.next_page_token,
-    })))
-}
-
-async fn summary(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
-    let client = shared.of(&look.of.namespace);
-    let summary = client
-        .summarize_dead_letters(&look.of.queue, look.filter()?)
-        .await?;
-    let groups = summary.groups.iter().map(|group| {
-        json!({
-            "source": group.source_queue,
-            "reason": message::reason(group.reason()),
-            "count": group.count,
-            "first_time": time(group.first_time.as_ref()),
-            "last_time": time(group.last_time.as_ref()),
-        })
-    });
-    Ok(Json(json!({
-        "groups": groups.collect::<Vec<_>>(),
-        "count": summary.count(),
-        "in_flight": summary.in_flight,
     })))
 }
 
@@ -222,71 +158,32 @@ async fn delete(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> An
 #[derive(Deserialize)]
 struct Replacement {
     #[serde(flatten)]
-    of: QueueName,
-    id: u64,
-    offset: Option<u64>,
-    /// Absent: as it is.
-    body: Option<Body>,
-    /// The texts come from a form, which has rewritten their line ends: they get those of the letter again.
-    #[serde(default)]
-    keep_line_ends: bool,
-    /// Those that are new or differ.
-    #[serde(default)]
-    headers: Map<String, Value>,
-    #[serde(default)]
-    remove_headers: BTreeSet<String>,
+    correction: Correction,
     /// Absent: the queue that gave it up.
     to: Option<String>,
 }
 
-impl Replacement {
-    fn restore_line_ends(&mut self, old: &Message) {
-        if let (Some(Body::Text(new)), Ok(old)) = (&mut self.body, str::from_utf8(old.body())) {
-            *new = line_ends::restored(old, new);
-        }
-        for (key, old) in old.headers() {
-            if let (Some(Value::String(new)), HeaderValue::Text(old)) =
-                (self.headers.get_mut(key), old)
-            {
-                *new = line_ends::restored(&old, new);
-            }
-        }
-    }
-}
-
-async fn replace(State(shared): State<Arc<Shared>>, Json(mut new): Json<Replacement>) -> Answer {
-    let client = shared.of(&new.of.namespace);
-    let letter = find(&client, &new.of.queue, new.id, new.offset).await?;
-    let old = letter.message.clone().unwrap_or_default();
-    if new.keep_line_ends {
-        new.restore_line_ends(&Message::from(old.clone()));
-    }
-    let body = new.body.map(Body::bytes).transpose()?;
-    let headers = new
-        .headers
-        .into_iter()
-        .map(|(key, value)| (key, header(value)));
-    let message = changed(old, body.map(Into::into), headers, &new.remove_headers);
-    let message = message.map_err(|missing| {
-        let text = format!("it has no header `{missing}`");
-        Refused::field("remove_headers", &text)
-    })?;
+async fn replace(State(shared): State<Arc<Shared>>, Json(new): Json<Replacement>) -> Answer {
+    let of = new.correction.of.clone();
+    let client = shared.of(&of.namespace);
+    let (letter, message) = new.correction.old_and_new(&client).await?;
     // An empty name is the queue that gave it up.
     let to = new.to.unwrap_or_default();
     let publication = Publication::to_queue(to, Message::from(message));
     let published = client
-        .correct_dead_letter(&new.of.queue, &letter, publication)
+        .correct_dead_letter(&of.queue, &letter, publication)
         .await?;
-    Ok(Json(
-        json!({ "message_id": published.message_id, "queues": published.queues }),
-    ))
+    let told = json!({ "message_id": published.message_id, "queues": published.queues });
+    Ok(Json(with_exact_ids(told)))
 }
 
 async fn jobs(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
-    let jobs = shared.of(&of.namespace).jobs().await?;
-    Ok(Json(
-        json!({ "jobs": jobs.iter().take(100).map(job::json).collect::<Vec<_>>() }),
-    ))
+    let fetch = async {
+        let jobs = shared.of(&of.namespace).jobs().await?;
+        let jobs = jobs.iter().take(JOBS_MAX).map(job::json);
+        Ok(Json(json!({ "jobs": jobs.collect::<Vec<_>>() })))
+    };
+    shared.cached(format!("jobs {of:?}"), fetch).await
 }
 
 #[derive(Deserialize)]

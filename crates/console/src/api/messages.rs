@@ -1,34 +1,50 @@
-//! Messages: a look at those of a queue, which takes none, and a new one.
+//! Messages of a queue: a look at them, which takes none.
+
+mod changes;
+pub(super) mod correction;
+pub(super) mod exact;
+mod lease;
+pub(super) mod past;
 
 use std::sync::Arc;
 
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::routing::{get, post};
+use axum::routing::get;
 use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use ticketrail_client::proto::{PeekRequest, PeekedMessage};
+use serde_json::{Value, json};
+use ticketrail_client::proto::{FailureKind, PeekRequest, PeekedMessage};
 use ticketrail_client::{Client, HeaderValue, Message, MessageFilter, MessageState, Publication};
 
 use super::{Answer, QueueName, Refused};
 use crate::Shared;
 use crate::json::{dead_letter, message, route};
 use crate::letter::type_name;
+use exact::{Exact, with_exact_ids};
 
 /// So many messages are on a page, and so much of each.
 const PAGE_SIZE: u32 = 50;
 const BEGINNING_CHARS: usize = 200;
 /// So many messages of one id are offered to choose from.
 const COPIES_MAX: usize = 20;
+/// All ways in which a delivery fails.
+const FAILURES: [FailureKind; 4] = [
+    FailureKind::Nacked,
+    FailureKind::Rejected,
+    FailureKind::LeaseExpired,
+    FailureKind::ConsumerLost,
+];
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
         .route("/api/messages", get(list))
         .route("/api/message", get(show))
-        .route("/api/publish", post(publish))
+        .merge(changes::routes())
+        .merge(lease::routes())
+        .merge(past::routes())
 }
 
 #[derive(Deserialize)]
@@ -39,6 +55,9 @@ struct Look {
     state: Option<String>,
     /// Only those whose body has this text in it.
     text: Option<String>,
+    /// Only those of which a delivery has failed.
+    #[serde(default)]
+    failed: bool,
     page_token: Option<String>,
 }
 
@@ -56,16 +75,18 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
             ));
         }
     };
-    let text = look.text.filter(|text| !text.is_empty());
+    let failures = FAILURES.into_iter().filter(|_| look.failed);
+    let filter = MessageFilter {
+        body_text: look.text.unwrap_or_default(),
+        failure_kinds: failures.map(i32::from).collect(),
+        ..MessageFilter::default()
+    };
     let request = PeekRequest {
         queue: look.of.queue,
         states: state.map(i32::from).into_iter().collect(),
         page_size: Some(PAGE_SIZE),
         page_token: look.page_token.unwrap_or_default(),
-        filter: text.map(|body_text| MessageFilter {
-            body_text,
-            ..MessageFilter::default()
-        }),
+        filter: (filter != MessageFilter::default()).then_some(filter),
         ..PeekRequest::default()
     };
     let page = shared.of(&look.of.namespace).peek(request).await?;
@@ -75,9 +96,23 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
     })))
 }
 
+/// A message for a page. A browser rounds large numbers, so pages read the headers from `header_texts`.
+fn whole(peeked: &PeekedMessage) -> Value {
+    let content = Message::from(peeked.message.clone().unwrap_or_default());
+    let headers = content.headers().map(|(key, value)| {
+        json!({ "key": key, "text": message::header_text(&value), "type": type_name(&value) })
+    });
+    let mut told = with_exact_ids(dead_letter::json(peeked));
+    if let Some(old) = told.get_mut("corrected_from") {
+        *old = with_exact_ids(old.take());
+    }
+    told["header_texts"] = headers.collect();
+    told
+}
+
 /// A message for a list: of its body the first characters.
 pub(super) fn beginning(peeked: &PeekedMessage) -> Value {
-    let mut told = dead_letter::json(peeked);
+    let mut told = whole(peeked);
     if let Some(Value::String(body)) = told.get_mut("body")
         && let Some((end, _)) = body.char_indices().nth(BEGINNING_CHARS)
     {
@@ -90,32 +125,51 @@ pub(super) fn beginning(peeked: &PeekedMessage) -> Value {
 struct One {
     #[serde(flatten)]
     of: QueueName,
-    id: u64,
+    id: Exact,
     /// Where it lies. Needed where several messages of the queue have this id.
-    offset: Option<u64>,
+    offset: Option<Exact>,
 }
 
 async fn show(State(shared): State<Arc<Shared>>, Query(one): Query<One>) -> Answer {
-    let client = shared.of(&one.of.namespace);
-    let found = find(&client, &one.of.queue, one.id, one.offset).await?;
+    let (client, queue) = (shared.of(&one.of.namespace), &one.of.queue);
+    let found = find(&client, queue, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());
-    // As text, since a browser rounds large numbers.
-    let headers = content.headers().map(|(key, value)| {
-        json!({ "key": key, "text": message::header_text(&value), "type": type_name(&value) })
-    });
-    let headers: Vec<Value> = headers.collect();
     let way = Publication::to_exchange(&found.exchange, &found.routing_key, content);
     // The exchange may be gone since.
     let way = client.explain_route(&way).await.ok();
     let way = way.map(|way| route::json(&found.exchange, &found.routing_key, &way));
-    Ok(Json(
-        json!({ "message": dead_letter::json(&found), "headers": headers, "route": way }),
-    ))
+    let holders = lease::Holders::of(&client, queue, &found).await?;
+    Ok(Json(json!({
+        "message": whole(&found),
+        "is_dead_letter": is_dead_letter(&client, queue, &found).await?,
+        "holders": holders.as_ref().map(lease::Holders::json),
+        "route": way,
+    })))
+}
+
+/// A history does not tell: a message that was sent back keeps it.
+async fn is_dead_letter(
+    client: &Client,
+    queue: &str,
+    found: &PeekedMessage,
+) -> Result<bool, Refused> {
+    if found.deaths.is_empty() {
+        return Ok(false);
+    }
+    let request = PeekRequest {
+        from_offset: found.offset,
+        page_size: Some(1),
+        without_bodies: true,
+        dead_letters_only: true,
+        ..by_id(queue, found.message_id, None)
+    };
+    let page = client.peek(request).await?;
+    Ok(page.messages.iter().any(|one| one.offset == found.offset))
 }
 
 /// The one message with this id, and at this offset where that is given. Another copy of the message never stands in for it: the
 /// refusal offers those that are there.
-pub(super) async fn find(
+async fn find(
     client: &Client,
     queue: &str,
     id: u64,
@@ -149,15 +203,7 @@ async fn copies(
     id: u64,
     offset: Option<u64>,
 ) -> Result<Vec<PeekedMessage>, Refused> {
-    let mut request = PeekRequest {
-        queue: queue.to_owned(),
-        filter: Some(MessageFilter {
-            message_ids: vec![id],
-            offsets: Vec::from_iter(offset),
-            ..MessageFilter::default()
-        }),
-        ..PeekRequest::default()
-    };
+    let mut request = by_id(queue, id, offset);
     let most = if offset.is_some() { 1 } else { COPIES_MAX };
     let mut found = Vec::new();
     while found.len() < most {
@@ -171,39 +217,16 @@ async fn copies(
     Ok(found)
 }
 
-/// What somebody wrote into a form.
-#[derive(Deserialize)]
-struct New {
-    namespace: String,
-    /// Empty is the default exchange, which takes the name of a queue as the key.
-    #[serde(default)]
-    exchange: String,
-    routing_key: String,
-    body: Body,
-    #[serde(default)]
-    headers: Map<String, Value>,
-    #[serde(default)]
-    content_type: String,
-    priority: Option<u32>,
-}
-
-async fn publish(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
-    let mut message = Message::new(new.body.bytes()?);
-    for (key, value) in new.headers {
-        message = message.header(key, header(value));
+fn by_id(queue: &str, id: u64, offset: Option<u64>) -> PeekRequest {
+    PeekRequest {
+        queue: queue.to_owned(),
+        filter: Some(MessageFilter {
+            message_ids: vec![id],
+            offsets: Vec::from_iter(offset),
+            ..MessageFilter::default()
+        }),
+        ..PeekRequest::default()
     }
-    if !new.content_type.is_empty() {
-        message = message.content_type(new.content_type);
-    }
-    if let Some(priority) = new.priority {
-        message = message.priority(priority);
-    }
-    let publication = Publication::to_exchange(new.exchange, new.routing_key, message);
-    let published = shared.of(&new.namespace).publish([publication]).await?;
-    let published = published.first().cloned().unwrap_or_default();
-    Ok(Json(
-        json!({ "message_id": published.message_id, "queues": published.queues }),
-    ))
 }
 
 /// A body as a page sends it.
@@ -236,19 +259,4 @@ pub(super) fn header(value: Value) -> HeaderValue {
         Value::String(text) => text.into(),
         other => other.to_string().into(),
     }
-}
-
-/// The headers of a message that a filter asks for: each with its value.
-pub(super) fn filter_headers(headers: Map<String, Value>) -> Vec<ticketrail_client::proto::Header> {
-    let wanted = headers
-        .into_iter()
-        .fold(Message::default(), |all, (key, value)| {
-            all.header(key, message_text(&value))
-        });
-    ticketrail_client::proto::Message::from(wanted).headers
-}
-
-/// A text fits any header that is written so.
-fn message_text(value: &Value) -> String {
-    message::header_text(&header(value.clone()))
 }

@@ -1,11 +1,15 @@
 //! Dead letters: those that a page shows are those that its buttons work on.
 
+mod failures;
+mod search;
+mod single;
+
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use ticketrail_client::{
     Binding, ExchangeSettings, ExchangeType, JobState, Message, OverflowPolicy, Publication,
-    QueueSettings, RejectPolicy, Target,
+    QueueSettings, RejectPolicy, Settlement, Target, Wanted,
 };
 
 use super::{Shop, each, has, until};
@@ -19,6 +23,9 @@ pub(super) async fn all(shop: &Shop) {
     of_two_copies_the_one_is_worked_on_that_is_named(shop).await;
     headers_are_counted_over_pages_up_to_a_bound(shop).await;
     letters_too_large_for_one_look_are_all_found(shop).await;
+    failures::all(shop).await;
+    single::all(shop).await;
+    search::all(shop).await;
 }
 
 pub(super) fn parking() -> QueueSettings {
@@ -55,6 +62,15 @@ async fn moved(shop: &Shop, job: &Value) -> u64 {
     })
     .await;
     now().await.moved
+}
+
+/// Takes the next message of a queue, and says why it failed.
+async fn fail(shop: &Shop, queue: &str, how: Settlement, reason: &str) {
+    let wanted = Wanted::up_to(1).wait(Duration::from_secs(10));
+    let wanted = wanted.name("cashier");
+    let got = shop.client.receive(queue, wanted).await.unwrap();
+    let item = (got[0].receipt().clone(), how, reason);
+    shop.client.settle_because(queue, [item]).await.unwrap();
 }
 
 async fn each_part_of_a_choice_narrows_it(shop: &Shop) {
@@ -106,6 +122,8 @@ async fn each_part_of_a_choice_narrows_it(shop: &Shop) {
 async fn a_choice_that_is_not_understood_is_not_all_letters(shop: &Shop) {
     for (which, code) in [
         (json!({ "reason": "rejectd" }), 400),
+        (json!({ "kind": "nakced" }), 400),
+        (json!({ "ids": ["seven"] }), 422),
         (json!({ "sorce": "mail" }), 422),
     ] {
         let asked = json!({ "namespace": "shop", "queue": "dead", "which": which });

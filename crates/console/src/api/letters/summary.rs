@@ -1,0 +1,91 @@
+//! Why the dead letters of a queue failed: groups by the reasons of their consumers.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use serde_json::{Value, json};
+use ticketrail_client::DeadLetterSummary;
+use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
+
+use super::Look;
+use crate::Shared;
+use crate::api::{Answer, Refused};
+use crate::json::{message, time};
+
+/// So many groups are told, the largest ones.
+const GROUPS_MAX: usize = 50;
+/// So many queues are named that gave letters up.
+const SOURCES_MAX: usize = 100;
+
+/// The groups, and the sums over all of them.
+pub(super) async fn whole(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+    let summary = summarize(&shared, &look).await?;
+    let all = &summary.groups;
+    let groups = all.iter().take(GROUPS_MAX).map(|one| group_json(one, all));
+    let sources = BTreeSet::from_iter(all.iter().map(|group| &group.source_queue));
+    let last_times = all.iter().map(|group| time(group.last_time.as_ref()));
+    Ok(Json(json!({
+        "groups": groups.collect::<Vec<_>>(),
+        "group_count": all.len(),
+        "sources": sources.into_iter().take(SOURCES_MAX).collect::<Vec<_>>(),
+        "last_time": last_times.max(),
+        "count": summary.count(),
+        "in_flight": summary.in_flight,
+    })))
+}
+
+/// The number of letters and their largest group, for pages that ask again and again.
+pub(super) async fn brief(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+    let asked = (&look.of.namespace, &look.of.queue, &look.which);
+    let key = format!("letters/brief {asked:?}");
+    let fetch = async {
+        let summary = summarize(&shared, &look).await?;
+        let all = &summary.groups;
+        let main = all.first().map(|group| group_json(group, all));
+        Ok(Json(json!({ "count": summary.count(), "main": main })))
+    };
+    shared.cached(key, fetch).await
+}
+
+async fn summarize(shared: &Shared, look: &Look) -> Result<DeadLetterSummary, Refused> {
+    let (client, filter) = (shared.of(&look.of.namespace), look.filter()?);
+    Ok(client.summarize_failures(&look.of.queue, filter).await?)
+}
+
+fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
+    let mut failures = Vec::from_iter(&group.failure_reasons);
+    failures.retain(|one| !one.reason.is_empty());
+    failures.sort_by_key(|one| Reverse(one.count));
+    let failures = failures.iter();
+    let failures = failures.map(|one| json!({ "reason": one.reason, "count": one.count }));
+    json!({
+        "source": group.source_queue,
+        "reason": message::reason(group.reason()),
+        "kind": message::failure_kind(group.failure_kind()),
+        "pattern": group.failure_pattern,
+        "failures": failures.collect::<Vec<_>>(),
+        "count": group.count,
+        "first_time": time(group.first_time.as_ref()),
+        "last_time": time(group.last_time.as_ref()),
+        "which": which_json(group, all),
+    })
+}
+
+/// The choice that means this group and no other. A cluster that is not upgraded records no failures and refuses a filter on them, so
+/// the choice names them only where it must.
+fn which_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
+    let reason = message::reason(group.reason());
+    let mut which = json!({ "source": group.source_queue, "reason": reason });
+    let has_failed = |other: &DeadLetterGroup| {
+        (&other.source_queue, other.reason) == (&group.source_queue, group.reason)
+            && other.failure_kind() != FailureKind::Unspecified
+    };
+    if all.iter().any(has_failed) {
+        which["kind"] = message::failure_kind(group.failure_kind()).into();
+        which["pattern"] = group.failure_pattern.as_str().into();
+    }
+    which
+}

@@ -1,0 +1,85 @@
+//! Which dead letters a page means.
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use ticketrail_client::proto::{self, FailureKind, Header};
+use ticketrail_client::{DeathReason, Message, MessageFilter};
+
+use crate::api::Refused;
+use crate::api::messages::exact::Exact;
+use crate::api::messages::header;
+use crate::json::message;
+
+/// Which letters, as a page chooses them.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Which {
+    ids: Vec<Exact>,
+    offsets: Vec<Exact>,
+    /// Only those that were given up before this time of the cluster: what came since the page counted is not meant.
+    before: Option<String>,
+    /// Why the queue gave them up.
+    reason: Option<String>,
+    source: Option<String>,
+    /// How their last delivery failed; `unknown` if no failure is recorded.
+    kind: Option<String>,
+    /// The pattern of their consumers' reason. An empty one means those without a reason.
+    pattern: Option<String>,
+    /// Their consumers' reason, exactly.
+    failure: Option<String>,
+    headers: Map<String, Value>,
+    text: String,
+}
+
+impl Which {
+    /// None for all.
+    pub(super) fn filter(self) -> Result<Option<MessageFilter>, Refused> {
+        let reason = self.reason.filter(|reason| !reason.is_empty());
+        let reason = reason.as_deref().map(reason_of).transpose()?;
+        let kind = self.kind.as_deref().map(kind_of).transpose()?;
+        let before = self.before.map(|time| time.parse()).transpose();
+        let before = before.map_err(|_| Refused::field("before", "`before` is no time"))?;
+        let filter = MessageFilter {
+            message_ids: self.ids.into_iter().map(u64::from).collect(),
+            offsets: self.offsets.into_iter().map(u64::from).collect(),
+            died_before: before,
+            reasons: Vec::from_iter(reason.map(i32::from)),
+            source_queue: self.source.unwrap_or_default(),
+            failure_kinds: Vec::from_iter(kind.map(i32::from)),
+            failure_pattern: self.pattern,
+            failure_reason: self.failure,
+            headers: filter_headers(self.headers),
+            body_text: self.text,
+            ..MessageFilter::default()
+        };
+        Ok((filter != MessageFilter::default()).then_some(filter))
+    }
+}
+
+fn reason_of(word: &str) -> Result<DeathReason, Refused> {
+    let reasons = [
+        DeathReason::Rejected,
+        DeathReason::Expired,
+        DeathReason::MaxDeliveries,
+        DeathReason::MaxLength,
+    ];
+    let found = reasons
+        .into_iter()
+        .find(|reason| message::reason(*reason) == word);
+    found.ok_or_else(|| Refused::field("reason", &format!("nothing dies of `{word}`")))
+}
+
+fn kind_of(word: &str) -> Result<FailureKind, Refused> {
+    let text = "`kind` is nacked, rejected, lease_expired, consumer_lost or unknown";
+    message::failure_kind_of(word).ok_or_else(|| Refused::field("kind", text))
+}
+
+/// Each value becomes a text, which fits any header that is written so.
+fn filter_headers(headers: Map<String, Value>) -> Vec<Header> {
+    let wanted = headers
+        .into_iter()
+        .fold(Message::default(), |all, (key, value)| {
+            all.header(key, message::header_text(&header(value)))
+        });
+    proto::Message::from(wanted).headers
+}

@@ -1,0 +1,123 @@
+//! What an operator does with one message of any queue: correct it, move it, delete it.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::post;
+use axum::{Json, Router};
+use serde::Deserialize;
+use serde_json::json;
+use ticketrail_client::proto::{
+    DeleteMessagesRequest, MessageReference, MoveMessagesRequest, RemovalOutcome,
+    ReplaceMessageRequest,
+};
+
+use super::correction::Correction;
+use super::exact::{Exact, with_exact_ids};
+use crate::Shared;
+use crate::api::{Answer, QueueName, Refused, done};
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/message/replace", post(replace))
+        .route("/api/message/move", post(move_to))
+        .route("/api/message/delete", post(delete))
+}
+
+/// Exactly one message. Its copies have the same id, and a queue that is created again has the same offsets.
+#[derive(Deserialize)]
+pub(super) struct Placed {
+    #[serde(flatten)]
+    pub(super) of: QueueName,
+    pub(super) id: Exact,
+    pub(super) offset: Exact,
+}
+
+impl Placed {
+    fn reference(&self) -> MessageReference {
+        MessageReference {
+            offset: self.offset.0,
+            message_id: self.id.0,
+        }
+    }
+
+    /// Why it was not deleted or moved, if it was not.
+    fn answer(&self, outcome: Option<RemovalOutcome>) -> Answer {
+        let (id, queue) = (self.id.0, &self.of.queue);
+        let (code, reason, text) = match outcome.unwrap_or_default() {
+            RemovalOutcome::Ok => return done(),
+            RemovalOutcome::NotFound => (
+                StatusCode::NOT_FOUND,
+                "MESSAGE_NOT_FOUND",
+                format!("message {id} is not at its place in `{queue}` any more"),
+            ),
+            RemovalOutcome::InFlight => (
+                StatusCode::CONFLICT,
+                "MESSAGE_IN_FLIGHT",
+                format!("a consumer holds message {id} now: pause `{queue}` and end the lease"),
+            ),
+            RemovalOutcome::TargetFull => (
+                StatusCode::CONFLICT,
+                "QUEUE_FULL",
+                format!("the target is full, so message {id} stays in `{queue}`"),
+            ),
+            RemovalOutcome::Unspecified => (
+                StatusCode::BAD_GATEWAY,
+                "OUTCOME_UNKNOWN",
+                format!("this console does not know the cluster's answer: look at `{queue}` again"),
+            ),
+        };
+        Err(Refused::new(code, reason, &text))
+    }
+}
+
+async fn replace(State(shared): State<Arc<Shared>>, Json(wanted): Json<Correction>) -> Answer {
+    let of = wanted.of.clone();
+    let client = shared.of(&of.namespace);
+    let (old, new) = wanted.old_and_new(&client).await?;
+    let request = ReplaceMessageRequest {
+        queue: of.queue,
+        old: Some(MessageReference {
+            offset: old.offset,
+            message_id: old.message_id,
+        }),
+        message: Some(new),
+        keep_times: true,
+        ..ReplaceMessageRequest::default()
+    };
+    let replaced = client.replace_message(request).await?;
+    let told = json!({ "message_id": replaced.message_id });
+    Ok(Json(with_exact_ids(told)))
+}
+
+#[derive(Deserialize)]
+struct Move {
+    #[serde(flatten)]
+    message: Placed,
+    to: String,
+}
+
+async fn move_to(State(shared): State<Arc<Shared>>, Json(wanted): Json<Move>) -> Answer {
+    let Move { message, to } = wanted;
+    let request = MoveMessagesRequest {
+        queue: message.of.queue.clone(),
+        messages: vec![message.reference()],
+        to_queue: to,
+        ..MoveMessagesRequest::default()
+    };
+    let client = shared.of(&message.of.namespace);
+    let moved = client.move_messages(request).await?;
+    message.answer(moved.outcomes().next())
+}
+
+async fn delete(State(shared): State<Arc<Shared>>, Json(message): Json<Placed>) -> Answer {
+    let request = DeleteMessagesRequest {
+        queue: message.of.queue.clone(),
+        messages: vec![message.reference()],
+        ..DeleteMessagesRequest::default()
+    };
+    let client = shared.of(&message.of.namespace);
+    let deleted = client.delete_messages(request).await?;
+    message.answer(deleted.outcomes().next())
+}

@@ -1,0 +1,70 @@
+//! What somebody changes in a message, whether it is a dead letter or not.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use ticketrail_client::proto::{self, PeekedMessage};
+use ticketrail_client::{Client, HeaderValue, Message};
+
+use super::exact::Exact;
+use super::{Body, find, header};
+use crate::api::{QueueName, Refused};
+use crate::letter::changed;
+use crate::line_ends;
+
+/// A message of a queue, and its changes.
+#[derive(Deserialize)]
+pub(in crate::api) struct Correction {
+    #[serde(flatten)]
+    pub(in crate::api) of: QueueName,
+    id: Exact,
+    offset: Option<Exact>,
+    /// Absent: as it is.
+    body: Option<Body>,
+    /// The texts come from a form, which has rewritten their line ends: they get those of the message again.
+    #[serde(default)]
+    keep_line_ends: bool,
+    /// Those that are new or differ.
+    #[serde(default)]
+    headers: Map<String, Value>,
+    #[serde(default)]
+    remove_headers: BTreeSet<String>,
+}
+
+impl Correction {
+    /// The message as it lies in its queue, and the one to publish in its place.
+    pub(in crate::api) async fn old_and_new(
+        mut self,
+        client: &Client,
+    ) -> Result<(PeekedMessage, proto::Message), Refused> {
+        let offset = self.offset.map(u64::from);
+        let found = find(client, &self.of.queue, self.id.0, offset).await?;
+        let old = found.message.clone().unwrap_or_default();
+        if self.keep_line_ends {
+            self.restore_line_ends(&Message::from(old.clone()));
+        }
+        let body = self.body.map(Body::bytes).transpose()?;
+        let headers = self.headers.into_iter();
+        let headers = headers.map(|(key, value)| (key, header(value)));
+        let new = changed(old, body.map(Into::into), headers, &self.remove_headers);
+        let new = new.map_err(|missing| {
+            let text = format!("it has no header `{missing}`");
+            Refused::field("remove_headers", &text)
+        })?;
+        Ok((found, new))
+    }
+
+    fn restore_line_ends(&mut self, old: &Message) {
+        if let (Some(Body::Text(new)), Ok(old)) = (&mut self.body, str::from_utf8(old.body())) {
+            *new = line_ends::restored(old, new);
+        }
+        for (key, old) in old.headers() {
+            if let (Some(Value::String(new)), HeaderValue::Text(old)) =
+                (self.headers.get_mut(key), old)
+            {
+                *new = line_ends::restored(&old, new);
+            }
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Ending the lease of one message. The cluster ends leases by their holder, so a page must say beforehand how many end with it.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::post;
+use axum::{Json, Router};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use ticketrail_client::proto::{LeaseHolder, MessageEventKind, PeekedMessage};
+use ticketrail_client::{Client, LeasesOf, MessageState};
+
+use super::changes::Placed;
+use super::find;
+use crate::Shared;
+use crate::api::{Answer, Refused};
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new().route("/api/message/end-lease", post(end))
+}
+
+/// The holders among which one has a certain message: as few as the cluster can tell.
+#[derive(Debug, PartialEq)]
+pub(super) struct Holders {
+    /// The address that they all have; none if they are all holders of the queue.
+    client: Option<String>,
+    leases: Vec<LeasesOf>,
+    /// The number of messages that they hold.
+    messages: u64,
+}
+
+impl Holders {
+    /// None if the message is not in flight.
+    pub(super) async fn of(
+        client: &Client,
+        queue: &str,
+        message: &PeekedMessage,
+    ) -> Result<Option<Self>, Refused> {
+        if message.state() != MessageState::InFlight {
+            return Ok(None);
+        }
+        let all = client.lease_holders(queue).await?.holders;
+        // A node may have forgotten the delivery, or be too old to know events.
+        let past = client.message_events(message.message_id).await;
+        let mut events = past.unwrap_or_default().events.into_iter();
+        let delivery = events.rfind(|event| {
+            event.kind() == MessageEventKind::Delivered
+                && (event.queue.as_str(), event.offset) == (queue, message.offset)
+        });
+        let address = delivery.map(|event| event.client).unwrap_or_default();
+        Ok(Some(Self::among(&all, &address)))
+    }
+
+    /// The only holder, or those at the address that got the message, or else all.
+    fn among(all: &[LeaseHolder], address: &str) -> Self {
+        let address = match all {
+            [only] => &only.client,
+            _ => address,
+        };
+        let there = || all.iter().filter(|holder| holder.client == address);
+        match there().map(leases_of).collect::<Option<Vec<_>>>() {
+            Some(leases) if !leases.is_empty() && !address.is_empty() => Self {
+                client: Some(address.to_owned()),
+                leases,
+                messages: there().map(|holder| holder.messages).sum(),
+            },
+            _ => Self {
+                client: None,
+                leases: vec![LeasesOf::Everybody(true)],
+                messages: all.iter().map(|holder| holder.messages).sum(),
+            },
+        }
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({ "client": self.client, "messages": self.messages })
+    }
+}
+
+/// None for calls of Receive that the cluster has forgotten.
+fn leases_of(holder: &LeaseHolder) -> Option<LeasesOf> {
+    let (session, attempt) = (&holder.session_id, &holder.receive_attempt_id);
+    if !session.is_empty() {
+        return Some(LeasesOf::SessionId(session.clone()));
+    }
+    (!attempt.is_empty()).then(|| LeasesOf::ReceiveAttemptId(attempt.clone()))
+}
+
+#[derive(Deserialize)]
+struct End {
+    #[serde(flatten)]
+    message: Placed,
+    /// The address that the page named; absent if it named all holders. Nobody else loses a lease.
+    client: Option<String>,
+}
+
+async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+    let Placed { of, id, offset } = wanted.message;
+    let client = shared.of(&of.namespace);
+    let found = find(&client, &of.queue, id.0, Some(offset.0)).await?;
+    let holders = Holders::of(&client, &of.queue, &found).await?;
+    let Some(holders) = holders.filter(|holders| holders.client == wanted.client) else {
+        let text = "that lease has ended meanwhile: look at the message again";
+        return Err(Refused::new(StatusCode::CONFLICT, "LEASE_ENDED", text));
+    };
+    let mut ended = 0;
+    for leases in holders.leases {
+        ended += client.end_leases(&of.queue, leases).await?;
+    }
+    Ok(Json(json!({ "ended": ended })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn holder(session: &'static str, client: &str, messages: u64) -> LeaseHolder {
+        LeaseHolder {
+            session_id: session.into(),
+            client: client.to_owned(),
+            messages,
+            ..LeaseHolder::default()
+        }
+    }
+
+    #[test]
+    fn as_few_lose_their_leases_as_can_be_told_apart() {
+        let all = [
+            holder("a", "here:1", 1),
+            holder("b", "there:2", 2),
+            holder("c", "there:2", 4),
+            holder("", "forgotten:3", 8),
+        ];
+        for (holders, address, client, leases, messages) in [
+            (&all[..], "here:1", Some("here:1"), 1, 1),
+            (&all[..], "there:2", Some("there:2"), 2, 6),
+            (&all[..1], "", Some("here:1"), 1, 1),
+            (&all[..], "", None, 1, 15),
+            (&all[..], "gone:4", None, 1, 15),
+            (&all[..], "forgotten:3", None, 1, 15),
+        ] {
+            let found = Holders::among(holders, address);
+            let told = (found.client.as_deref(), found.leases.len(), found.messages);
+            assert_eq!(told, (client, leases, messages), "{address}");
+            let is_everybody = found.leases == [LeasesOf::Everybody(true)];
+            assert_eq!(is_everybody, client.is_none(), "{address}");
+        }
+    }
+}
