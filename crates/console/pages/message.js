@@ -1,142 +1,110 @@
-// One message: what is in it, which way it went, and what happened to it, as a line of time.
+// One message: why it failed, what happened to it, what is in it, and what can be done with it. It has a page also after it has left.
 
-import { action, field, fill, h, path } from "./dom.js";
-import { about, bytes, clock, count, death, many } from "./format.js";
-import { messageItem } from "./queue.js";
-import { get, post } from "./server.js";
+import { bodyView } from "./body.js";
+import { action, fill, h, named, path } from "./dom.js";
+import { couldSayWhy, failureWords, howToSayWhy } from "./failures.js";
+import { clock, many } from "./format.js";
+import { messageActions } from "./message-actions.js";
+import { messageItem, queueLink } from "./message-list.js";
+import { eventWords, eventsOfCopy, memory, timeline } from "./message-past.js";
+import { get } from "./server.js";
 
-/** @typedef {{key: string, text: string, type: string}} Header */
+/** @typedef {import("./message-list.js").QueueName} QueueName */
+/** @typedef {import("./message-list.js").Header} Header */
+/** @typedef {import("./message-past.js").Past} Past */
 
-/** @param {string} namespace @param {string} queue @param {string} id @param {URLSearchParams} query */
-export function messagePage(namespace, queue, id, query) {
+/** The events after which a copy of a message is in no queue. */
+const LAST_EVENTS = new Set(["acknowledged", "dropped", "deleted"]);
+
+/**
+ * A message in its queue.
+ * @param {string} namespace @param {string} queue @param {string} id
+ * @param {URLSearchParams} params `offset` chooses among copies
+ */
+export function messagePage(namespace, queue, id, params) {
   const of = { namespace, queue };
-  const content = h("div", {}, "…");
-  const element = h("section", {}, h("h1", {}, `Message ${id}`),
-    h("p", {}, "in ", h("a", { href: path("queues", namespace, queue) }, queue)), content);
-  get("message", { ...of, id, offset: query.get("offset") }).then(
-    ({ message, headers, route }) => fill(content, whole(of, { ...message, headers }, route, content)),
-    (error) => fill(content, h("p", { class: "bad" }, error.message),
-      error.copies?.length > 0 && [h("h2", {}, "Messages with this id"),
-        h("ul", { class: "messages" }, error.copies.map((/** @type {any} */ copy) => messageItem(of, copy)))]),
-  );
+  const [said, content] = [h("p", { class: "outcome", role: "status" }), h("div", {}, "…")];
+
+  async function look(/** @type {boolean} */ wasChanged = false) {
+    const past = pastOf(namespace, id);
+    try {
+      const found = await get("message", { ...of, id, offset: params.get("offset") });
+      fill(content, whole(of, found, await past, () => look()), messageActions(of, found, done));
+    } catch (error) {
+      const hasLeft = error.reason === "MESSAGE_NOT_FOUND" || error.reason === "QUEUE_NOT_FOUND";
+      const choice = error.field === "offset" && [h("h2", {}, "Messages with this id"), h("ul", { class: "messages" }, error.copies.map((/** @type {any} */ copy) => messageItem(of, copy)))];
+      fill(content, hasLeft && wasChanged ? null : h("p", { class: hasLeft ? null : "bad" }, error.message), hasLeft ? await everywhere(namespace, id, past) : choice);
+    }
+  }
+
+  function done(/** @type {any[]} */ ...words) {
+    fill(content, "…");
+    fill(said, words);
+    scrollTo(0, 0);
+    look(true);
+  }
+
+  look();
+  const element = h("section", {}, h("h1", {}, `Message ${id} `, h("small", {}, "in ", queueLink(namespace, queue))), said, content);
   return { title: `Message ${id}`, element, close: () => {} };
 }
 
-/** @param {{namespace: string, queue: string}} of @param {any} message @param {any} route @param {Element} all where it is shown */
-function whole(of, message, route, all) {
-  const headers = message.headers.map((/** @type {Header} */ { key, text }) => [key, text]);
-  const told = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to]]
-    .filter(([, value]) => value !== undefined);
+/** A message by its id alone, wherever it is or was. @param {string} namespace @param {string} id */
+export function pastMessagePage(namespace, id) {
+  const content = h("div", {}, "…");
+  const look = async () => fill(content, await everywhere(namespace, id, pastOf(namespace, id)), action("Look again", look));
+  look();
+  const element = h("section", {}, h("h1", {}, `Message ${id}`, namespace === "default" ? null : h("small", {}, " ", named(namespace))), content);
+  return { title: `Message ${id}`, element, close: () => {} };
+}
+
+/** @param {string} namespace @param {string} id @returns {Promise<Past>} */
+function pastOf(namespace, id) {
+  return get("message/events", { namespace, id }).catch((error) => ({ events: [], error: error.message }));
+}
+
+/** Where its copies are, and what happened to all of them. @param {string} namespace @param {string} id @param {Promise<Past>} asked */
+async function everywhere(namespace, id, asked) {
+  const [places, past] = await Promise.all([get("message/places", { namespace, id }).catch((error) => ({ error: error.message })), asked]);
+  if (places.error) return [h("p", { class: "bad" }, places.error)];
+  const copies = places.copies.map((/** @type {any} */ { queue, message }) => messageItem({ namespace, queue }, message, true));
+  const last = past.events.at(-1);
+  const end = last && LAST_EVENTS.has(last.kind) && [` Its end, at ${clock(last.time)} in `, queueLink(namespace, last.queue), ": ", ...eventWords(namespace, last), "."];
+  const nothing = copies.length > 0 ? "It has not been delivered in that time." : "It left before that time, was purged, or never existed.";
   return [
-    h("h2", {}, "What happened to it"), h("ol", { class: "time" }, events(message)),
-    h("h2", {}, "Which way it went"), way(of.namespace, message, route),
-    h("h2", {}, "Body"), body(message),
-    h("h2", {}, "Headers"), headers.length + told.length > 0
-      ? h("dl", { class: "pairs" }, [...told, ...headers].map(([key, value]) => h("div", {}, h("dt", {}, key), h("dd", {}, String(value)))))
-      : h("p", {}, "None."),
-    message.deaths.length > 0 ? [h("h2", {}, "Correct it and send it again"), edit(of, message, all)] : null,
+    h("h2", {}, "Where it is now"),
+    copies.length > 0 ? h("ul", { class: "messages" }, copies) : h("p", { class: "verdict" }, places.is_all ? "It is in no queue." : "It was not found.", end),
+    places.is_all ? null : h("p", { class: "note" }, "Not all queues were looked through. ", h("a", { href: `/search?${new URLSearchParams({ q: id })}` }, "Search all of them"), "."),
+    h("h2", {}, "What happened to it"), last ? timeline(namespace, past.events) : null, memory(past),
+    last || past.error ? null : h("p", {}, nothing),
   ];
 }
 
-/** @param {any} message */
-function events(message) {
-  const from = message.corrected_from;
-  const all = [[message.published_at, from ? `corrected from dead letter ${from.message_id}, at offset ${from.offset} of ${from.queue}` : "published"]];
-  for (const one of message.deaths) {
-    const what = `given up by ${one.queue}: ${death(one.reason)}`;
-    all.push([one.first_time, what]);
-    if (one.count > 1) all.push([one.last_time, `${what}, ${count(one.count)} times in all`]);
-  }
-  all.sort(([one], [other]) => Date.parse(one) - Date.parse(other));
-  const now = [`${message.state} now, at offset ${message.offset}`];
-  if (message.delivery_count > 0) now.push(`delivered ${many(message.delivery_count, "time")}`);
-  if (message.time_remaining_seconds) now.push(`for ${about(message.time_remaining_seconds)} more`);
-  if (message.expires_at) now.push(`expires at ${clock(message.expires_at)}`);
-  if (message.redriven_by) now.push(`sent here by job ${message.redriven_by}`);
-  return [...all.map(([at, what]) => h("li", {}, h("time", {}, clock(at)), ` ${what}`)), h("li", { class: "now" }, now.join(", "))];
+/** @param {QueueName} of @param {any} found @param {Past} past @param {() => Promise<void>} again */
+function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, again) {
+  const { failures } = message;
+  const events = eventsOfCopy(past.events, of.queue, message);
+  const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
+  const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to]];
+  const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
+  return [
+    failures && h("p", { class: "verdict failed" }, "It ", failureWords(failures)),
+    failures && !failures.reason && couldSayWhy(failures.kind) ? howToSayWhy() : null,
+    h("h2", {}, "What happened to it"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
+    h("p", { class: "bar" }, action("Look again", again), h("a", { href: "#change" }, holders ? "End its lease" : "Correct, move or delete it"),
+      others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
+    h("h2", {}, "Which way it went"), way(of.namespace, message, route),
+    h("h2", {}, "Body"), bodyView(message),
+    h("h2", {}, "Headers"), pairs.length > 0
+      ? h("dl", { class: "pairs" }, pairs.map(([key, value]) => h("div", {}, h("dt", {}, named(key)), h("dd", {}, named(String(value))))))
+      : h("p", {}, "None."),
+  ];
 }
 
 /** @param {string} namespace @param {any} message @param {any} route */
-function way(namespace, message, route) {
-  const begin = message.exchange ? `Through the exchange ${message.exchange}, with the key ${message.routing_key || "“”"}.` : `To the queue ${message.routing_key}, by its name.`;
-  if (!message.exchange || !route) return h("p", {}, begin);
-  const queues = route.queues.flatMap((/** @type {string} */ queue, /** @type {number} */ place) =>
-    [place > 0 ? ", " : "", h("a", { href: path("queues", namespace, queue) }, queue)]);
-  return h("p", {}, begin, " By the present bindings it gets to ", queues.length > 0 ? queues : "no queue", ".");
-}
-
-/** The body as JSON, as text, or byte by byte. @param {any} message */
-function body(message) {
-  const data = bytesOf(message);
-  const forms = { JSON: json(message), Text: message.body_encoding === "utf8" ? message.body : null, Hex: hex(data) };
-  const shown = h("pre", { tabindex: 0, "aria-label": "Body" });
-  const tabs = Object.entries(forms).filter(([, text]) => text !== null).map(([name, text]) => {
-    const tab = h("button", { type: "button", "aria-pressed": "false", onclick: () => {
-      for (const other of tabs) other.setAttribute("aria-pressed", String(other === tab));
-      fill(shown, /** @type {string} */ (text));
-    } }, name);
-    return tab;
-  });
-  tabs[0].click();
-  return h("div", {}, h("p", { class: "bar" }, tabs, h("span", { class: "note" }, bytes(message.body_bytes))), shown);
-}
-
-/** @param {any} message @returns {string | null} */
-function json(message) {
-  if (message.body_encoding !== "utf8") return null;
-  try {
-    const read = JSON.parse(message.body);
-    return typeof read === "object" ? JSON.stringify(read, null, 2) : null;
-  } catch {
-    return null;
-  }
-}
-
-/** @param {any} message */
-function bytesOf(message) {
-  if (message.body_encoding === "utf8") return new TextEncoder().encode(message.body);
-  return Uint8Array.from(atob(message.body), (letter) => letter.charCodeAt(0));
-}
-
-/** Sixteen bytes a line, the first 64 KiB. @param {Uint8Array} data */
-function hex(data) {
-  const most = 65_536;
-  const lines = [];
-  for (let at = 0; at < Math.min(data.length, most); at += 16) {
-    const part = Array.from(data.subarray(at, at + 16));
-    const codes = part.map((byte) => byte.toString(16).padStart(2, "0")).join(" ").padEnd(48);
-    const letters = part.map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : ".")).join("");
-    lines.push(`${at.toString(16).padStart(6, "0")}  ${codes} ${letters}`);
-  }
-  if (data.length > most) lines.push(`… ${bytes(data.length - most)} more`);
-  return lines.join("\n");
-}
-
-/** @param {{namespace: string, queue: string}} of @param {any} message @param {Element} all what is shown of it */
-function edit(of, message, all) {
-  const isText = message.body_encoding === "utf8";
-  const text = control(h("textarea", { rows: 8, spellcheck: "false", value: isText ? message.body : "" }));
-  const headers = message.headers.map((/** @type {Header} */ header) =>
-    ({ ...header, ...control(h(/[\r\n]/.test(header.text) ? "textarea" : "input", { value: header.text })) }));
-  const to = h("input", { placeholder: message.source_queue ?? "" });
-  const send = async () => {
-    const changed = headers.filter((one) => one.isChanged()).map((one) => [one.key, one.element.value]);
-    const sent = await post("letters/replace", {
-      ...of, id: message.message_id, offset: message.offset, headers: Object.fromEntries(changed),
-      body: text.isChanged() ? { text: text.element.value } : null, keep_line_ends: true, to: to.value || null,
-    });
-    const queue = to.value || message.source_queue;
-    fill(all, h("p", { role: "status" }, "It was corrected and sent as ",
-      h("a", { href: path("queues", of.namespace, queue, "messages", sent.message_id) }, `message ${sent.message_id}`), ` to ${queue}. This one is gone.`));
-  };
-  return h("div", { class: "form" },
-    isText ? field("Body", text.element) : h("p", {}, "The body is no text: ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."),
-    headers.map((one) => field(one.key, one.element, one.type === "text" ? undefined : `${one.type}; anything else is sent as text`)),
-    field("To the queue", to, "empty: back to the one that gave it up"), action("Send it again", send));
-}
-
-/** A control that knows whether somebody changed it. A browser rewrites line ends, so its first value is not the message's. @param {any} element */
-function control(element) {
-  const first = element.value;
-  return { element, isChanged: () => element.value !== first };
+function way(namespace, { exchange, routing_key: key }, route) {
+  if (!exchange) return h("p", {}, "To the queue ", named(key), ", by its name.");
+  const queues = route?.queues.flatMap((/** @type {string} */ queue, /** @type {number} */ place) => [place > 0 ? ", " : "", queueLink(namespace, queue)]);
+  return h("p", {}, "Through the exchange ", h("a", { href: path("exchanges", namespace, exchange) }, named(exchange)), ", with the key “", named(key), "”.",
+    queues && [" By the present bindings it gets to ", queues.length > 0 ? queues : "no queue", "."]);
 }
