@@ -348,10 +348,10 @@ impl Asking {
         let found = messages.search_messages(search).await.unwrap().into_inner();
         let at = |nth: usize| {
             let found = found.matches[nth].message.as_ref().unwrap();
-            with!(MessageReference {
+            MessageReference {
                 offset: found.offset,
-                message_id: found.message_id
-            })
+                message_id: found.message_id,
+            }
         };
         let events = with!(ListMessageEventsRequest {
             message_id: at(0).message_id
