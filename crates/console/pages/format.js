@@ -56,7 +56,7 @@ export function bytes(value) {
 export function clock(time) {
   if (!time) return "–";
   const date = new Date(time);
-  const today = date.toDateString() === new Date(live.at).toDateString();
+  const today = date.toDateString() === new Date(live.at || Date.now()).toDateString();
   const shown = date.toLocaleTimeString("en-GB");
   return today ? shown : `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${shown}`;
 }
