@@ -99,12 +99,12 @@ async fn without_a_shared_worker_only_tabs_in_sight_ask(browser: &Browser) {
     browser.go("/cluster").await;
     browser.open_window().await;
     // It notes each request, and whether the tab was hidden when that began and when it was ended.
-    let watched = "delete window.SharedWorker; window.asked = []; const { fetch } = window;
+    let watched = "delete window.SharedWorker; window.asked = []; const plainFetch = fetch;
         window.fetch = (address, options) => {
             const one = { address, hidden: document.hidden, endedHidden: null };
             options?.signal?.addEventListener('abort', () => { one.endedHidden = document.hidden; });
             asked.push(one);
-            return fetch(address, options);
+            return plainFetch(address, options);
         };";
     let streams =
         "asked.filter((one) => one.address === '/api/live').map((one) => one.endedHidden)";
