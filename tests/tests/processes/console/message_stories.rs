@@ -133,15 +133,19 @@ async fn an_order_is_found_as_people_ask_for_it(browser: &Browser, client: &Clie
     };
     client.create_exchange("invoiced", fanout).await.unwrap();
     search(browser, "INVOICE").await;
-    browser.says("Look further").await;
-    browser.says("found so far").await;
-    browser.click("Look further").await;
-    browser.says("63 found. Looked at").await;
-    lists(browser, 63).await;
     browser
         .is("[...document.querySelectorAll('.names a')].map((one) => one.textContent).join() === 'invoices,invoices.failed,invoiced'")
         .await;
     client.delete_exchange("invoiced", true).await.unwrap();
+
+    // A search pauses after 50 to 99 matches.
+    let many = vec![Publication::to_queue("parcels.later", "fragile"); 100];
+    client.publish(many).await.unwrap();
+    search(browser, "fragile").await;
+    browser.says("found so far").await;
+    browser.click("Look further").await;
+    lists(browser, 100).await;
+    client.purge_queue("parcels.later", false).await.unwrap();
 
     search(browser, "unheard-of").await;
     browser.says("Acknowledged messages are gone.").await;
