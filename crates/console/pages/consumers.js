@@ -115,7 +115,7 @@ function workersOf({ consumers, stream_count, receiver_count, last, unanswered_n
   const lastOne = last && ["The last one to leave was ", h("b", {}, named(last.name ?? last.program ?? "without a name")),
     last.name && last.program ? [" (", named(last.program), ")"] : null, last.client ? ` at ${last.client}` : null,
     `, until ${clock(last.until)}. It got ${many(last.delivered, "message")}.`];
-  const nobody = ["Nobody. ", lastOne ?? (known_since && `No worker has left it since ${clock(known_since)}, as far back as the nodes remember.`)];
+  const nobody = ["Nobody. ", lastOne ?? (known_since && `The nodes remember no worker of this queue; they know the time since ${clock(known_since)}.`)];
   return [
     consumers.length > 0 ? workersTable(consumers) : more <= 0 && h("p", {}, nobody),
     more > 0 && h("p", { class: "note" }, `${count(more)} more are not listed.`),

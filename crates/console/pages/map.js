@@ -135,30 +135,30 @@ function middle(row) {
   return top(row) + BOX / 2;
 }
 
-/** The ways that leave exchanges. All bindings with the same two ends are one way. @param {Layout} placed @param {Topology} topology @param {Places} at */
+/** The ways that leave exchanges. All bindings with the same two ends are one way. Nothing flows on them: the cluster does not count by which way messages came. @param {Layout} placed @param {Topology} topology @param {Places} at */
 function routes(placed, { bindings }, at) {
   return [...placed.exchanges.values()].flatMap(({ exchange, row, column }) => {
     const own = bindings.filter((binding) => binding.exchange === exchange.name);
     const x = at.exchange(column) + WIDTH.exchange;
-    /** @param {string} kind @param {import("./map-layout.js").Binding[]} some @param {string} name @param {Point} end @param {number} gap @param {number} perSecond */
-    const route = (kind, some, name, end, gap, perSecond) => {
+    /** @param {string} kind @param {import("./map-layout.js").Binding[]} some @param {string} name @param {Point} end @param {number} gap */
+    const route = (kind, some, name, end, gap) => {
       const keys = exchange.type === "fanout" ? "" : [...new Set(some.map(bindingWords))].join(", ");
       const y = middle(row) + (kind === "alternate" ? OFFSET / 2 : 0);
       const what = kind === "alternate" ? "what no binding takes" : keys || "messages";
-      return way(kind, `M${x} ${y}H${end[0] - gap}${curve([end[0] - gap, y], end)}`, `${exchange.name} sends ${what} to ${name}`, perSecond,
+      return way(kind, `M${x} ${y}H${end[0] - gap}${curve([end[0] - gap, y], end)}`, `${exchange.name} sends ${what} to ${name}`, 0,
         keys && text(end[0] - gap / 2, (y + end[1]) / 2 - 5, keys, gap, "key"));
     };
     const toQueues = [...placed.queues.values()].flatMap(({ queue, row: to }) => {
       const some = own.filter((binding) => binding.queue === queue.name);
-      return some.length > 0 ? route("binding", some, queue.name, [at.queue, middle(to)], GAP.queue, queue.came) : [];
+      return some.length > 0 ? route("binding", some, queue.name, [at.queue, middle(to)], GAP.queue) : [];
     });
     const toExchanges = [...placed.exchanges].flatMap(([name, to]) => {
       const some = own.filter((binding) => binding.to_exchange === name);
       /** @type {Point} */
       const end = [at.exchange(to.column), middle(to.row)];
       return [
-        ...(some.length > 0 ? [route("binding", some, name, end, GAP.exchange, 0)] : []),
-        ...(exchange.alternate_exchange === name ? [route("alternate", [], name, end, GAP.exchange, 0)] : []),
+        ...(some.length > 0 ? [route("binding", some, name, end, GAP.exchange)] : []),
+        ...(exchange.alternate_exchange === name ? [route("alternate", [], name, end, GAP.exchange)] : []),
       ];
     });
     return [...toQueues, ...toExchanges];

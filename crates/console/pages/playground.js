@@ -123,7 +123,7 @@ export function playgroundPage(begins, query) {
     if (scene.still) scene.clear();
   } });
   const element = h("section", { class: "playground" }, h("h1", {}, "Playground"),
-    h("p", {}, "Real messages in real queues, which go away with this page."), paused,
+    h("p", {}, "Real messages, in queues of this page alone, which go away with it. Your own queues are not touched."), paused,
     h("div", { class: "board" },
       h("div", { class: "view" }, stage.element, h("ul", { class: "legend" }, LEGEND.map(([name, words]) => h("li", { class: name }, words))), rule, own,
         h("div", { class: "bar" }, action("Send priority", () => {

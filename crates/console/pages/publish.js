@@ -20,7 +20,7 @@ export function publishForm(of) {
 
 /** @param {Address} of */
 function whole(of) {
-  const key = h("input", { placeholder: "orders.paid", spellcheck: "false" });
+  const key = h("input", { placeholder: "a routing key", spellcheck: "false" });
   const headers = headersEditor();
   const content = contentFields();
   const addressed = () => ({ exchange: of.exchange ?? "", routing_key: of.queue ?? key.value, headers: headers.read() });

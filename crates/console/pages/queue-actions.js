@@ -27,7 +27,7 @@ export function queueActions(of) {
     }));
   }
 
-  return { element: h("p", { class: "bar" }, pause, action("Purge…", () => purge(of)), action("Delete…", () => remove(of))), show };
+  return { element: h("p", { class: "bar" }, pause, action("Purge…", () => purge(of)), action("Delete the queue…", () => remove(of))), show };
 }
 
 /** @param {QueueName} of */

@@ -20,7 +20,7 @@ import { post } from "./server.js";
  * @returns {{element: HTMLElement, again: () => void}}
  */
 export function routeForm(of, params) {
-  const key = h("input", { value: params.get("key") ?? "", placeholder: "orders.paid", spellcheck: "false" });
+  const key = h("input", { value: params.get("key") ?? "", placeholder: "a routing key", spellcheck: "false" });
   const headers = headersEditor(headersOf(params.get("headers")));
   const controls = h("div", {}, h("div", { class: "bar" }, field("Key", key), h("button", { type: "submit" }, "Show it")), headers.element);
   let isAsked = params.has("key") || params.has("headers");

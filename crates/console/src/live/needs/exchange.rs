@@ -12,6 +12,8 @@ use crate::live::epoch_ms;
 
 /// An exchange that has lost nothing for so long has probably been mended.
 const RECENT_MS: u64 = 300_000;
+/// The same for one that has an alternate exchange: exchanges are listed once a minute at least.
+const RECENT_WITH_ALTERNATE_MS: u64 = 65_000;
 
 /// See the top of the file.
 #[derive(Debug, Default)]
@@ -89,8 +91,17 @@ impl Loss {
                 .says(", the last at ")
                 .clock(last),
         };
+        let settings = self.exchange.settings.as_ref();
+        let alternate = settings.map(|settings| &settings.alternate_exchange);
+        let alternate = alternate.filter(|name| !name.is_empty());
+        let sentence = match alternate {
+            Some(name) => sentence.says("; what no binding takes goes to ").name(name),
+            None => sentence,
+        };
+        // An alternate exchange is the cure, unless that loses messages, too.
+        let recent_ms = alternate.map_or(RECENT_MS, |_| RECENT_WITH_ALTERNATE_MS);
         let weight = match self.last_at {
-            Some(last) if at.saturating_sub(last) < RECENT_MS => Weight::Grave,
+            Some(last) if at.saturating_sub(last) < recent_ms => Weight::Grave,
             _ => Weight::Notable,
         };
         let subject = Subject::Exchange {

@@ -69,12 +69,12 @@ async fn a_question_counts_what_goes(browser: &Browser, client: &Client) {
     press(browser, "Remove them").await;
     browser.says("1 message removed.").await;
 
-    press(browser, "Delete…").await;
+    press(browser, "Delete the queue…").await;
     browser
         .says("Delete the queue stock with 3 messages and 1 binding, for good?")
         .await;
     press(browser, "Cancel").await;
-    press(browser, "Delete…").await;
+    press(browser, "Delete the queue…").await;
     browser.says("Delete the queue stock with 3 messages").await;
     assert_eq!(client.queue_stats("stock").await.unwrap().delayed, 3);
     press(browser, "Delete it").await;
