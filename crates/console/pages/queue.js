@@ -20,7 +20,7 @@ const LOOK_EVERY_MS = 2_000;
 const COUNTS = {
   ready: "waiting", in_flight: "worked on", delayed: "delayed", parked: "parked",
   published: "published", acknowledged: "acknowledged", redelivered: "delivered again",
-  dead_lettered_in: "dead letters in", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped", purged: "purged",
+  dead_lettered_in: "dead letters in", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped", purged: "purged", moved: "moved or deleted",
 };
 
 /** @param {string} namespace @param {string} name @param {URLSearchParams} params @returns {import("./app.js").Page} */
@@ -93,8 +93,7 @@ function stateOf(queue) {
 }
 
 /** What fails again and again, and whether that will end. @param {{namespace: string, queue: string}} of @param {any} queue */
-function failingOf(of, { stats, settings }) {
-  const first = stats.first_failing;
+function failingOf(of, { stats, settings, first_failing: first }) {
   // Messages that are only unlucky come and go, and would make the page jump.
   if (!first || !queueOf(of.namespace, of.queue)?.needs.some((need) => need.kind === "failing")) return null;
   const limit = settings.max_deliveries;

@@ -55,7 +55,7 @@ async fn stats_when(
 ) -> QueueStats {
     until(what, PATIENCE, async || {
         let stats = cluster.stats(queue).await;
-        if is_so(&stats) { Ok(stats) } else { Err(stats) }
+        is_so(&stats).then_some(stats).ok_or(stats)
     })
     .await
 }

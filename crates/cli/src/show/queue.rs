@@ -72,7 +72,7 @@ pub(crate) fn pairs(
         }));
     }
     pairs.push(("", String::new()));
-    pairs.extend(stats_pairs(stats, receivers));
+    pairs.extend(stats_pairs(queue, stats, receivers));
     pairs
 }
 
@@ -97,7 +97,7 @@ fn settings_pairs(settings: &QueueSettings, until: Option<&str>) -> [(&'static s
     ]
 }
 
-fn stats_pairs(stats: &QueueStats, receivers: u32) -> Vec<(&'static str, String)> {
+fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'static str, String)> {
     let counts = [
         ("ready", stats.ready),
         ("in flight", stats.in_flight),
@@ -127,7 +127,7 @@ fn stats_pairs(stats: &QueueStats, receivers: u32) -> Vec<(&'static str, String)
         .collect();
     pairs.push(("bytes", show_bytes(stats.bytes)));
     pairs.push(("oldest ready", about(stats.oldest_ready_age.as_ref())));
-    if let Some(first) = &stats.first_failing {
+    if let Some(first) = &queue.first_failing {
         let failed = first.failures.as_ref().map(failures::text);
         let (id, failed) = (first.message_id, failed.unwrap_or_default());
         pairs.push(("failing", show_count(stats.failing)));
@@ -242,7 +242,7 @@ mod tests {
             consumers: 1,
             ..Default::default()
         };
-        let text = table(&[(queue(), stats.clone())], |_| 1);
+        let text = table(&[(queue(), stats)], |_| 1);
         let expected = [
             "NAME     READY   IN FLIGHT   DELAYED   PARKED   CONSUMERS     BYTES   STATE",
             "orders   1,234           0         0        0           2   2.0 KiB   paused",
@@ -251,10 +251,7 @@ mod tests {
         let mut limited = queue();
         let settings = limited.settings.get_or_insert_default();
         settings.max_messages = Some(1_234);
-        let text = table(
-            &[(limited.clone(), stats.clone()), (queue(), stats.clone())],
-            |_| 0,
-        );
+        let text = table(&[(limited.clone(), stats), (queue(), stats)], |_| 0);
         assert!(text.contains("STATE          LIMITS\n"), "{text}");
         assert!(text.contains("paused, full   1,234 → refused\n"), "{text}");
         assert_eq!(json(&limited, Some(&stats))["full"], true);

@@ -108,8 +108,7 @@ async fn queues_with_delays(context: &Context) -> Result<Vec<String>> {
     loop {
         let page = context.client.list_queues_page_with_stats(token).await?;
         let queues = page.queues.into_iter();
-        let queues =
-            queues.filter(|queue| queue.stats.as_ref().is_none_or(|stats| stats.delayed > 0));
+        let queues = queues.filter(|queue| queue.stats.is_none_or(|stats| stats.delayed > 0));
         names.extend(queues.map(|queue| queue.name));
         token = page.next_page_token;
         if token.is_empty() {

@@ -154,9 +154,9 @@ fn what_fails_again_and_again_is_shown(dev: &Dev) {
     );
     let text = says(dev, "queue peek looping");
     assert!(text.contains("(failed 2 times: no  [2Jgas)"), "{text}");
-    let stats = &dev.json(&["queue", "show", "looping"])[0]["stats"];
+    let queue = &dev.json(&["queue", "show", "looping"])[0];
     let failures = json!({ "count": 2, "kind": "nacked", "reason": "no \u{1b}[2Jgas" });
-    assert_eq!(stats["first_failing"]["failures"], failures);
+    assert_eq!(queue["first_failing"]["failures"], failures);
 }
 
 fn a_command_says_why_it_failed(dev: &Dev) {

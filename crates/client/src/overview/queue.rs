@@ -41,6 +41,8 @@ pub struct QueueRow {
     pub full: bool,
     /// Its counts, ever since it was created.
     pub stats: QueueStats,
+    /// The first of its messages that fail again and again.
+    pub first_failing: Option<crate::proto::FailingMessage>,
     /// Its settings.
     pub settings: QueueSettings,
     /// Those of its labels whose keys begin with `tr.`.
@@ -91,7 +93,8 @@ impl QueueRow {
             workers,
             paused: queue.paused,
             full: is_full(&settings, stats),
-            stats: stats.clone(),
+            stats: *stats,
+            first_failing: queue.first_failing,
             labels: queue.labels,
             settings,
         }

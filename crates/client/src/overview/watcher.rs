@@ -335,7 +335,7 @@ mod tests {
             ..Default::default()
         };
         let mut consumers = |workers| {
-            let queues = vec![(Queue::default(), stats.clone())];
+            let queues = vec![(Queue::default(), stats)];
             watcher.note_queues(Ok((queues, false)), Instant::now(), workers);
             assert!(watcher.last.error().is_none());
             let row = &watcher.last.queues[0];

@@ -23,6 +23,11 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "active_consumer": queue.active_consumer.as_ref().map(|active| json!({
             "session_id": hex(&active.session_id), "client": active.client, "node_id": active.node_id,
         })),
+        "first_failing": queue.first_failing.as_ref().map(|first| json!({
+            "message_id": first.message_id,
+            "offset": first.offset,
+            "failures": first.failures.as_ref().map(failures_json),
+        })),
         "labels": queue.labels,
         "settings": queue.settings.as_ref().map(settings_json),
         "stats": stats.map(stats_json),
@@ -100,11 +105,6 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "consumers": stats.consumers,
         "oldest_ready_age_seconds": seconds(stats.oldest_ready_age.as_ref()),
         "failing": stats.failing,
-        "first_failing": stats.first_failing.as_ref().map(|first| json!({
-            "message_id": first.message_id,
-            "offset": first.offset,
-            "failures": first.failures.as_ref().map(failures_json),
-        })),
     })
 }
 

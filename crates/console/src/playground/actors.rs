@@ -234,9 +234,7 @@ pub(super) async fn look(play: Play) -> Result<()> {
         let stats = |name: &str| {
             let mut queues = page.queues.iter();
             let queue = queues.find(|queue| queue.name == name);
-            queue
-                .and_then(|queue| queue.stats.clone())
-                .unwrap_or_default()
+            queue.and_then(|queue| queue.stats).unwrap_or_default()
         };
         let all = play.plan.queues.iter().map(|name| stats(name));
         let all: Vec<_> = all.collect();

@@ -159,10 +159,5 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, broker: &Broker) -> v1::
             .map(|published| duration_to_proto(age(published))),
         paused: view.settings.paused,
         failing: view.failing,
-        first_failing: view.first_failing.map(|first| v1::FailingMessage {
-            message_id: first.message_id.0,
-            offset: first.offset.0,
-            failures: Some(first.failures().into()),
-        }),
     }
 }

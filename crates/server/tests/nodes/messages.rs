@@ -171,7 +171,13 @@ async fn failures_are_counted_grouped_and_chosen() {
         offset: 4,
         failures,
     };
-    assert_eq!((stats.failing, stats.first_failing), (1, Some(first)));
+    let request = v1::GetQueueRequest {
+        name: "orders".to_owned(),
+        ..Default::default()
+    };
+    let found = cluster.topology(0).get_queue(request).await.unwrap();
+    let queue = found.into_inner().queue.unwrap();
+    assert_eq!((stats.failing, queue.first_failing), (1, Some(first)));
 
     let groups = async |by_failure| {
         let request = v1::SummarizeDeadLettersRequest {

@@ -55,7 +55,7 @@ impl QueueMemory {
             done: row.stats.acknowledged,
         });
         let is_failing = self.failing_ms.is_some_and(|ms| ms >= FAILING_MS);
-        let failing = row.stats.first_failing.as_ref().filter(|_| is_failing);
+        let failing = row.first_failing.as_ref().filter(|_| is_failing);
         let found = [
             self.full.map(|_| queue.full()),
             self.why_messages_wait(&queue, speed),

@@ -180,7 +180,7 @@ fn a_message_that_fails_for_ever_is_named_with_its_reason() {
         }),
     };
     orders.row.stats.failing = 1;
-    orders.row.stats.first_failing = Some(first(FailureKind::Nacked, "no such customer"));
+    orders.row.first_failing = Some(first(FailureKind::Nacked, "no such customer"));
     assert_eq!(orders.after(5, 0, 0), NONE, "it may be bad luck");
     let told = "`orders` has a message that fails again and again: message 4711 failed 6 times, last with \"no such customer\"";
     assert_eq!(orders.after(1, 0, 0), [told]);
@@ -188,10 +188,10 @@ fn a_message_that_fails_for_ever_is_named_with_its_reason() {
     assert_eq!(json!(orders.needs[0])["message"], link);
 
     orders.row.stats.failing = 2;
-    orders.row.stats.first_failing = Some(first(FailureKind::LeaseExpired, ""));
+    orders.row.first_failing = Some(first(FailureKind::LeaseExpired, ""));
     let told = "`orders` has 2 messages that fail again and again: message 4711 failed 6 times, last because its lease ran out";
     assert_eq!(orders.after(1, 0, 0), [told]);
-    (orders.row.stats.failing, orders.row.stats.first_failing) = (0, None);
+    (orders.row.stats.failing, orders.row.first_failing) = (0, None);
     assert_eq!(orders.after(1, 0, 0), NONE);
 }
 

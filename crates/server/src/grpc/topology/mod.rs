@@ -156,6 +156,7 @@ impl TopologyService for Topology {
             .read_queue(&namespace, &name, deadline, |state, view| {
                 let mut found = queue(state, view);
                 found.0.active_consumer = active_consumer(state, view);
+                found.0.first_failing = first_failing(view);
                 found
             })
             .await?
@@ -178,6 +179,7 @@ impl TopologyService for Topology {
                 let mut found = queue(state, view);
                 found.0.stats = request.with_stats.then(|| stats(state, view, &self.broker));
                 found.0.active_consumer = active_consumer(state, view);
+                found.0.first_failing = first_failing(view);
                 found
             };
             let rest = state.queues(namespace, after).take(size + 1);
@@ -386,6 +388,7 @@ fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
         exclusive: view.exclusive,
         stats: None,
         active_consumer: None,
+        first_failing: None,
         labels: WireLabels::new(),
     };
     Found(queue, state.labels(&LabelsOf::Queue(view.id)))
@@ -414,4 +417,12 @@ pub(super) fn page<T>(
         .filter(|_| more)
         .map(|last| convert::next_page_token(name(last)));
     (page, token.unwrap_or_default())
+}
+
+fn first_failing(view: QueueView<'_>) -> Option<v1::FailingMessage> {
+    view.first_failing.map(|first| v1::FailingMessage {
+        message_id: first.message_id.0,
+        offset: first.offset.0,
+        failures: Some(first.failures().into()),
+    })
 }
