@@ -56,6 +56,8 @@ export class Scene {
     this.last = 0;
     this.stray = 0;
     this.still = false;
+    /** Whether the next frame differs from the last one. A picture at rest is not drawn again. */
+    this.changes = false;
     this.sizes = new ResizeObserver(() => this.measure());
     this.scheme = matchMedia("(prefers-color-scheme: dark)");
     this.scheme.onchange = () => this.paint();
@@ -71,6 +73,7 @@ export class Scene {
 
   /** Reads the colors of the present scheme. */
   paint() {
+    this.changes = true;
     const style = getComputedStyle(document.documentElement);
     const names = [...LEGEND.map(([name]) => name), "paper", "ink"];
     this.colors = Object.fromEntries(names.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
@@ -187,6 +190,7 @@ export class Scene {
     }
     if (dot.legs.length === 0) this.leave(key, dot);
     dot.legs.push(...legs);
+    this.changes = true;
   }
 
   /** @param {string} name */
@@ -244,7 +248,7 @@ export class Scene {
 
   /** @param {number} now */
   animate(now) {
-    this.draw(Math.min(now - this.last, 100));
+    if (this.changes) this.draw(Math.min(now - this.last, 100));
     this.last = now;
     this.frame = requestAnimationFrame((next) => this.animate(next));
   }
@@ -253,6 +257,7 @@ export class Scene {
   draw(passed) {
     /** @type {Dot[]} */
     const labelled = [];
+    this.changes = false;
     const pen = /** @type {CanvasRenderingContext2D} */ (this.canvas.getContext("2d"));
     const scale = devicePixelRatio || 1;
     pen.setTransform(scale, 0, 0, scale, 0, 0);
@@ -260,6 +265,7 @@ export class Scene {
     for (const [key, dot] of this.dots) {
       const [leg] = dot.legs;
       if (leg) {
+        this.changes = true;
         const to = this.center(leg.to);
         const isRead = leg.routes && dot.label !== "";
         if (isRead) labelled.push(dot);
