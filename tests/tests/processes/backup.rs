@@ -14,8 +14,8 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use ticketrail_proto::v1::header_value::Value;
 use ticketrail_proto::v1::{
-    Header, HeaderValue, MessageState, PeekedMessage, PublishItem, SettleItem, SettleKind,
-    SettleOutcome,
+    FailureKind, Failures, Header, HeaderValue, MessageState, PeekedMessage, PublishItem,
+    SettleItem, SettleKind, SettleOutcome,
 };
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::consumer::{body, receive, settle, settle_items};
@@ -109,6 +109,20 @@ pub(crate) fn given_back(mut messages: Vec<PeekedMessage>) -> Vec<PeekedMessage>
         }
         // Of what is delayed, and moves on with the time.
         message.time_remaining = None;
+    }
+    messages
+}
+
+/// A restore counts each lease as a failed delivery.
+fn with_leases_failed(mut messages: Vec<PeekedMessage>) -> Vec<PeekedMessage> {
+    for message in &mut messages {
+        if message.state() == MessageState::InFlight {
+            message.failures = Some(Failures {
+                count: 1,
+                kind: FailureKind::LeaseExpired as i32,
+                reason: String::new(),
+            });
+        }
     }
     messages
 }
@@ -210,7 +224,8 @@ async fn a_new_cluster_holds_byte_by_byte_what_was_confirmed_before_the_backup()
     let old_cluster = cluster.cluster_id();
     cluster.restore(&backup).await;
     assert_ne!(cluster.cluster_id(), old_cluster);
-    assert_eq!(there(&cluster, "orders").await, given_back(orders));
+    let orders = given_back(with_leases_failed(orders));
+    assert_eq!(there(&cluster, "orders").await, orders);
     assert_eq!(there(&cluster, "dead").await, dead);
     let labels = cluster.ok(&["queue", "label", "orders"]).await;
     assert_eq!(labels.trim(), "team=billing");
