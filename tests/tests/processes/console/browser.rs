@@ -266,12 +266,16 @@ impl Browser {
             "//label[contains(span, {})]//*[self::input or self::textarea]",
             quoted(label)
         );
-        let control = self
-            .client
-            .wait()
-            .for_element(Locator::XPath(&path))
-            .await
-            .unwrap();
+        // A page hides its forms until it knows what they are about.
+        let shown = async || {
+            for control in self.client.find_all(Locator::XPath(&path)).await.unwrap() {
+                if control.is_displayed().await.unwrap_or(false) {
+                    return Ok(control);
+                }
+            }
+            Err(())
+        };
+        let control = until(&format!("a control for {label}"), PATIENCE, shown).await;
         control.clear().await.unwrap();
         control.send_keys(text).await.unwrap();
     }
