@@ -36,7 +36,6 @@ async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client)
     browser.is("[...document.querySelectorAll('.needs li')].some((one) => one.textContent.includes('late has 3'))").await;
     browser.ask("[...document.querySelectorAll('.needs li')].find((one) => one.textContent.includes('late has 3')).querySelector('a').click()").await;
     browser.says("failed as often").await;
-    picture(browser, "dead-letters").await;
     browser.click("Bern (2)").await;
     browser.says("2 dead letters.").await;
     browser.click("Send back all 2").await;
