@@ -60,6 +60,13 @@ impl ConsumerService for Consumer {
     ) -> Result<Response<v1::PeekResponse>, Status> {
         Err(Status::unimplemented("streams only"))
     }
+
+    async fn list_consumers(
+        &self,
+        _: tonic::Request<v1::ListConsumersRequest>,
+    ) -> Result<Response<v1::ListConsumersResponse>, Status> {
+        Err(Status::unimplemented("streams only"))
+    }
 }
 
 fn take(
