@@ -25,7 +25,7 @@ const EXCHANGES = {
   default: { label: "by the queue's name", rule: "The default exchange puts a message into the queue that its key names." },
   direct: { label: "by the key", rule: "A direct exchange follows each binding whose key equals the message's key.", example: "invoice" },
   fanout: { label: "a copy for each", rule: "A fanout exchange follows every binding, whatever the key is.", example: "anything" },
-  topic: { label: "by patterns", rule: "A topic exchange follows each binding whose pattern fits the key: * is one word, # is any number of words.", example: "kern.disk.error" },
+  topic: { label: "by patterns", rule: "A topic exchange follows each binding whose pattern fits the key. Dots separate words: * is exactly one word, # is any number of words.", example: "kern.disk.error" },
   headers: { label: "by headers", rule: "A headers exchange follows each binding whose headers the message has. The key does not count.", example: "format=gif, size=large" },
 };
 
