@@ -1,7 +1,5 @@
 //! The list and the names of the exchange types, for every crate that shows or reads one.
 
-use ticketrail_core as core;
-
 use crate::v1::ExchangeType;
 
 impl ExchangeType {
@@ -26,16 +24,5 @@ impl ExchangeType {
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Self::all().find(|kind| kind.word() == word)
-    }
-}
-
-impl From<core::ExchangeType> for ExchangeType {
-    fn from(kind: core::ExchangeType) -> Self {
-        match kind {
-            core::ExchangeType::Direct => Self::Direct,
-            core::ExchangeType::Fanout => Self::Fanout,
-            core::ExchangeType::Topic => Self::Topic,
-            core::ExchangeType::Headers => Self::Headers,
-        }
     }
 }

@@ -50,6 +50,8 @@ reasons! {
     NamespaceNotFound = "NAMESPACE_NOT_FOUND" => NotFound,
     /// No such queue, or deleted while it was used.
     QueueNotFound = "QUEUE_NOT_FOUND" => NotFound,
+    /// The stream has no such consumer group; metadata `nearest_group` where one has a similar name.
+    GroupNotFound = "GROUP_NOT_FOUND" => NotFound,
     /// Messages were expected under a producer's name, and none was ever stored.
     ProducerNotFound = "PRODUCER_NOT_FOUND" => NotFound,
     /// No such exchange.
@@ -72,6 +74,12 @@ reasons! {
     NamespaceNotEmpty = "NAMESPACE_NOT_EMPTY" => FailedPrecondition,
     /// A queue that still has messages was to be deleted only if it has none.
     QueueNotEmpty = "QUEUE_NOT_EMPTY" => FailedPrecondition,
+    /// The queue is a stream, and the call names none of its consumer groups.
+    GroupRequired = "GROUP_REQUIRED" => FailedPrecondition,
+    /// The call is for a stream or one of its groups, and the queue is a work queue.
+    NotAStream = "NOT_A_STREAM" => FailedPrecondition,
+    /// The position was cut from the stream, or lies beyond its end; metadata `first_offset` and `end_offset`.
+    PositionOutOfRange = "POSITION_OUT_OF_RANGE" => OutOfRange,
     /// Other exchanges lead to it (metadata `exchanges`), or it has bindings.
     ExchangeInUse = "EXCHANGE_IN_USE" => FailedPrecondition,
     /// Messages could come back to an exchange that they went through; metadata `through` has the way.
@@ -100,6 +108,10 @@ reasons! {
     BatchRefused = "BATCH_REFUSED" => Aborted,
     /// The lease is over; nothing changed.
     LeaseLost = "LEASE_LOST" => FailedPrecondition,
+    /// The receipt was settled before, so a transaction cannot settle it.
+    AlreadySettled = "ALREADY_SETTLED" => FailedPrecondition,
+    /// Some items of a transaction were refused, so nothing was done; metadata `settlements` and `items`, and a `TransactionRefusal`.
+    TransactionRefused = "TRANSACTION_REFUSED" => Aborted,
     /// Another stream took the session over.
     SessionMoved = "SESSION_MOVED" => Aborted,
     /// The queue was made for another consumer.
@@ -108,6 +120,10 @@ reasons! {
     QueueFull = "QUEUE_FULL" => ResourceExhausted,
     /// What was published at once is more than the queue may ever hold.
     QueueTooSmall = "QUEUE_TOO_SMALL" => FailedPrecondition,
+    /// The queue has as many keys as it may; it takes a new one when the last message of another has left.
+    TooManyKeys = "TOO_MANY_KEYS" => ResourceExhausted,
+    /// The cluster or the namespace remembers as many deduplication ids as it may; it takes more when some are forgotten.
+    TooManyDeduplicationIds = "TOO_MANY_DEDUPLICATION_IDS" => ResourceExhausted,
     /// The node is over its budget of bytes, memory or disk.
     Overloaded = "OVERLOADED" => ResourceExhausted,
     /// The cluster has as many namespaces as it may.
@@ -179,7 +195,17 @@ impl Reason {
     #[must_use]
     pub const fn invites_retry(self) -> bool {
         matches!(self.code(), Code::Unavailable)
-            || matches!(self, Reason::QueueFull | Reason::Overloaded)
+            || matches!(self, Reason::Overloaded)
+            || self.waits_for_room()
+    }
+
+    /// Whether a message was refused because its queue has no room for it now. A producer waits, and sends it again.
+    #[must_use]
+    pub const fn waits_for_room(self) -> bool {
+        matches!(
+            self,
+            Reason::QueueFull | Reason::TooManyKeys | Reason::TooManyDeduplicationIds
+        )
     }
 }
 

@@ -1,0 +1,24 @@
+//! The public interface of Ticketrail: the generated code of the package `ticketrail.v1`, and the stable [`Reason`] of each error.
+//!
+//! Called by `ticketrail-client`, and through `ticketrail-proto` by the crates of a node. It knows neither the state machine nor what is
+//! stored, and it has no build script: a program that uses the client builds none of them.
+//!
+//! Start reading at [`v1::Message`].
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+mod backup;
+mod exchange_type;
+mod message;
+mod reason;
+mod transaction;
+
+pub use reason::{DOMAIN, Reason};
+
+/// The public interface, package `ticketrail.v1`.
+pub mod v1 {
+    #![allow(missing_docs, unreachable_pub, clippy::all)]
+    include!("generated/ticketrail.v1.rs");
+}
+
+/// The cluster keeps so many bytes of the reason that comes with a nack or a reject.
+pub const REASON_BYTES_MAX: usize = 256;

@@ -1,0 +1,60 @@
+//! What the generated types of a message lack. `Debug` shows no payload, because its output ends up in logs.
+
+use std::fmt;
+
+use crate::v1;
+
+impl From<v1::header_value::Value> for v1::HeaderValue {
+    fn from(value: v1::header_value::Value) -> Self {
+        Self { value: Some(value) }
+    }
+}
+
+/// Shows the size of the body and the keys of the headers. The value of a header may be a token.
+impl fmt::Debug for v1::Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keys: Vec<_> = self.headers.iter().map(|header| &header.key).collect();
+        f.debug_struct("Message")
+            .field("body_bytes", &self.body.len())
+            .field("header_keys", &keys)
+            .field("properties", &self.properties)
+            .finish()
+    }
+}
+
+/// Shows the size of the payload.
+impl fmt::Debug for v1::BackupBody {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("BackupBody")
+            .field("index", &self.index)
+            .field("payload_bytes", &self.payload.len())
+            .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_shows_no_body_and_no_value_of_a_header() {
+        let token = v1::Header {
+            key: "token".to_owned(),
+            value: Some(v1::header_value::Value::Text("secret".to_owned()).into()),
+        };
+        let message = v1::Message {
+            body: "secret".into(),
+            headers: vec![token],
+            properties: None,
+        };
+        assert_eq!(
+            format!("{message:?}"),
+            r#"Message { body_bytes: 6, header_keys: ["token"], properties: None }"#
+        );
+        let payload = message.body;
+        assert_eq!(
+            format!("{:?}", v1::BackupBody { index: 7, payload }),
+            "BackupBody { index: 7, payload_bytes: 6 }"
+        );
+    }
+}
