@@ -56,6 +56,7 @@ impl Bench {
             client: None,
             exclusive: false,
             consumer_name: String::new(),
+            key_prefetch: 1,
         })])
     }
 }
@@ -82,6 +83,8 @@ fn publish(count: u32, sequence: Option<u64>) -> Command {
         }],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 

@@ -84,6 +84,8 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                 }],
                 takes: None,
                 request: None,
+                keys: Vec::new(),
+                deduplication_ids: Vec::new(),
             }));
             if broken_up && entry % 10 == 0 {
                 apply(Command::Receive(Receive {
@@ -94,6 +96,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                     attempt: entry.to_string().into_bytes(),
                     client: None,
                     consumer_name: String::new(),
+                    key_prefetch: 1,
                 }));
             }
         }

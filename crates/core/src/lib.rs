@@ -60,13 +60,14 @@ mod timers;
 pub use apply::entry::{EntryEffects, Halt};
 pub use checkpoint::overdue::Overdue;
 pub use checkpoint::restore::{RestoreError, Restoring};
-pub use command::{Command, Entry, Stamps};
+pub use command::{Command, Entry, Stamps, StreamPosition};
 pub use data::event::{Event, GivenUp};
 pub use data::exchange::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
 };
 pub use data::failure::{FailureKind, Failures};
 pub use data::grant::Grant;
+pub use data::group_name::{join_group, split_group};
 pub use data::history::{Death, DeathReason, History};
 pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
@@ -74,14 +75,18 @@ pub use data::labels::{Labelled, Labels};
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::row::{Counters, Row, RowKey};
 pub use data::settings::{
-    DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
+    DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
+    QueueSettings, Rate, RetryBackoff,
 };
 pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
 pub use data::version::STATE_VERSION;
-pub use data::view::{FailingView, LiveBodies, MessageState, Peeked, QueueView, SessionView};
+pub use data::view::{
+    FailingView, GroupView, KeyView, LiveBodies, MessageState, Peeked, QueueView, SessionView,
+    StreamView,
+};
 pub use data::{
-    digest, event, exchange, failure, id, job, labels, limits, outcome, row, settings, trace,
-    version, view,
+    digest, event, exchange, failure, group_name, id, job, labels, limits, outcome, row, settings,
+    trace, version, view,
 };
 pub use queries::holders::{HolderCount, HolderView};
 pub use queries::runs::MessageRun;

@@ -1,7 +1,7 @@
 //! What a backlog costs in the state machine: bytes per message by a counting allocator, held to a bound
 //! each, and CPU time per message; then what it costs to write the state as rows, to read it back and to
 //! purge the queue. `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core --test
-//! backlog -- --nocapture` is the long form.
+//! backlog -- --nocapture` is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams.
 #![allow(clippy::unwrap_used)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -80,6 +80,25 @@ impl Bench {
         bench
     }
 
+    /// With one stream, which keeps so many messages at most.
+    fn with_stream(max_messages: u64) -> Self {
+        let mut bench = Self::new(0);
+        let settings = QueueSettings {
+            kind: QueueKind::Stream,
+            max_age_ms: Some(limits::AGE_MS_MAX),
+            max_messages: Some(max_messages),
+            ..QueueSettings::default()
+        };
+        let version = STATE_VERSION;
+        bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+        bench.apply(vec![Command::CreateQueue(CreateQueue {
+            namespace: "default".into(),
+            queue: name(0),
+            settings,
+        })]);
+        bench
+    }
+
     fn apply(&mut self, commands: Vec<Command>) -> EntryEffects {
         self.index += 1;
         let stamps = Stamps {
@@ -117,6 +136,7 @@ impl Bench {
                 queue: name(0),
                 max_messages: at_once,
                 lease_ms: Some(limits::LEASE_MS_MAX),
+                key_prefetch: 1,
                 attempt,
                 client: None,
                 consumer_name: String::new(),
@@ -161,9 +181,29 @@ impl Bench {
             };
             rest = *left;
             if rest.is_none() {
-                return slowest;
+                break;
             }
         }
+        // A stream frees what it has cut in the entries that follow.
+        let stream = self.state.queue("default", &name(0)).unwrap().stream;
+        while stream.is_some() && self.state.body_is_live(0, u64::MAX) {
+            assert_eq!(self.state.next_deadline(), Some(self.state.lease_now()));
+            self.apply(vec![]);
+            slowest = slowest.max(self.took);
+        }
+        slowest
+    }
+
+    /// Writes the state as rows and reads it back; what that took.
+    fn to_rows_and_back(&self) -> String {
+        let began = cpu();
+        let rows = self.state.rows();
+        let (count, written) = (rows.len(), (cpu() - began).as_millis());
+        let began = cpu();
+        let restored = State::restore(rows).expect("rows of a state");
+        let read = (cpu() - began).as_millis();
+        assert_eq!(restored.digest(), self.state.digest());
+        format!("{count:>9} rows, {written:>5} ms to rows, {read:>5} ms back")
     }
 
     /// Measures what is there now; `bound` is in bytes per message.
@@ -171,22 +211,15 @@ impl Bench {
         let took = cpu() - self.began;
         self.state.drain_changes(|_, _| {});
         let held = HELD.load(Relaxed) - self.before;
-        let began = cpu();
-        let rows = self.state.rows();
-        let (count, written) = (rows.len(), cpu() - began);
-        let began = cpu();
-        let restored = State::restore(rows).expect("rows of a state");
-        let read = cpu() - began;
-        assert_eq!(restored.digest(), self.state.digest());
-        drop(restored);
+        let rows = match messages <= ROWS_MESSAGES_MAX {
+            true => self.to_rows_and_back(),
+            false => "too many for all rows at once".into(),
+        };
         let slowest = self.purge();
         println!(
-            "{what:<42} {:>7.2} B/msg {:>6.0} ns/msg {count:>9} rows, {:>5} ms to rows, \
-             {:>5} ms back, {:.1} ms a purge at most",
+            "{what:<42} {:>7.2} B/msg {:>6.0} ns/msg {rows}, {:.1} ms a purge at most",
             held as f64 / messages as f64,
             took.as_nanos() as f64 / messages as f64,
-            written.as_millis(),
-            read.as_millis(),
             slowest.as_secs_f64() * 1e3,
         );
         let most = bound * messages as f64 + FIXED_BYTES;
@@ -215,6 +248,8 @@ fn publish(queue: u64, count: u32, priority: u8) -> Command {
             mandatory: true,
             timing: Timing::default(),
         }],
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
         takes: None,
         request: None,
     })
@@ -236,6 +271,9 @@ const PLAIN: u8 = limits::PRIORITY_DEFAULT;
 /// What a state takes that is not per message.
 const FIXED_BYTES: f64 = 64.0 * 1024.0;
 
+/// Rows are not packed: those of more messages may take gigabytes.
+const ROWS_MESSAGES_MAX: u64 = 10_000_000;
+
 const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
 
 #[test]
@@ -247,6 +285,11 @@ fn a_message_costs_little() {
     leased(n);
     returned(n);
     failed(n);
+    let kept = std::env::var("TICKETRAIL_KEPT_MESSAGES").ok();
+    kept_by_a_stream(kept.map_or(n, |kept| kept.parse().unwrap()));
+    idle_groups(n);
+    with_ids(n);
+    with_keys(n);
 }
 
 fn as_it_was_published(n: u64) {
@@ -269,7 +312,67 @@ fn as_it_was_published(n: u64) {
     let queues = n / 10;
     let mut bench = Bench::new(queues);
     bench.publish(n, 1, 200, queues);
-    bench.report("queues of 10", n, 130.0);
+    bench.report("queues of 10", n, 120.0);
+}
+
+fn with_ids(n: u64) {
+    for (what, deduplication) in [
+        ("an id each, for a window", Deduplication::Window),
+        ("an id each, until done", Deduplication::UntilDone),
+    ] {
+        let mut bench = Bench::new(0);
+        let version = STATE_VERSION;
+        bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+        bench.apply(vec![Command::CreateQueue(CreateQueue {
+            namespace: "default".into(),
+            queue: name(0),
+            settings: QueueSettings {
+                deduplication,
+                ..QueueSettings::default()
+            },
+        })]);
+        let n = n.min(limits::NAMESPACE_DEDUPLICATION_IDS_MAX);
+        for first in (0..n).step_by(100) {
+            let id = |k| Some(DeduplicationHash::new(digest::word(1, k).into()));
+            bench.apply(vec![Command::Publish(Publish {
+                deduplication_ids: (first..first + 100).map(id).collect(),
+                ..publish(0, 100, PLAIN).publish().unwrap().clone()
+            })]);
+        }
+        bench.report(what, n, 80.0);
+    }
+}
+
+fn with_keys(n: u64) {
+    let many = n.min(limits::KEYS_MAX);
+    let publish_all = |bench: &mut Bench, n: u64, keys: u64| {
+        for first in (0..n).step_by(100) {
+            let key = |k| Some(KeyHash::new(digest::word(1, k % keys)));
+            bench.apply(vec![Command::Publish(Publish {
+                keys: (first..first + 100).map(key).collect(),
+                ..publish(0, 100, PLAIN).publish().unwrap().clone()
+            })]);
+        }
+    };
+    for (what, n, keys, bound) in [
+        ("all of one key", n, 1, 0.5),
+        ("ten of each key, in turns", n, many / 10, 80.0),
+        ("a key each", many, many, 80.0),
+    ] {
+        let mut bench = Bench::new(1);
+        let version = STATE_VERSION;
+        bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+        publish_all(&mut bench, n, keys);
+        bench.report(what, n, bound);
+    }
+    for (what, keys, bound) in [
+        ("kept, all of one key", 1, 0.5),
+        ("kept, a key each", n, 26.0),
+    ] {
+        let mut bench = Bench::with_stream(u64::MAX);
+        publish_all(&mut bench, n, keys);
+        bench.report(what, n, bound);
+    }
 }
 
 fn of_two_priorities(n: u64) {
@@ -390,4 +493,52 @@ fn failed(n: u64) {
         }
         bench.report(what, n, bound);
     }
+}
+
+fn kept_by_a_stream(n: u64) {
+    for (what, batch, entry, bound) in [
+        ("kept, batches of 50, 100 an entry", 50, 100, 0.5),
+        ("kept, batches of 50, an entry each", 50, 1, 0.5),
+        ("kept, one by one, 200 an entry", 1, 200, 0.5),
+        ("kept, one by one, an entry each", 1, 1, 8.0),
+    ] {
+        let mut bench = Bench::with_stream(u64::MAX);
+        bench.publish(n, batch, entry, 1);
+        bench.report(what, n, bound);
+    }
+
+    // What was cut leaves nothing behind. The time is that of ten publishes and their cuts.
+    let mut bench = Bench::with_stream(n / 10);
+    bench.publish(n, 1, 1, 1);
+    bench.report("kept, an entry each, 9 of 10 cut", n / 10, 8.0);
+}
+
+/// A publish and a cut change no group that has no consumer, and the stream takes no more memory for them.
+fn idle_groups(n: u64) {
+    const GROUPS: u64 = 10_000;
+    const GROUP_BYTES_MAX: u64 = 1_000;
+    let mut bench = Bench::with_stream(n / 2);
+    for group in 0..GROUPS {
+        bench.apply(vec![Command::CreateGroup(CreateGroup {
+            namespace: "default".into(),
+            stream: name(0),
+            group: format!("group {group}"),
+            start: StreamPosition::Earliest,
+            settings: QueueSettings::default(),
+        })]);
+    }
+    bench.state.drain_changes(|_, _| {});
+    let each = (HELD.load(Relaxed) - bench.before) as u64 / GROUPS;
+    println!("{:<42} {each:>7} B", "an idle group");
+    assert!(each <= GROUP_BYTES_MAX, "a group takes {each} bytes");
+
+    (bench.before, bench.began) = (HELD.load(Relaxed), cpu());
+    for _ in 0..n {
+        bench.apply(vec![publish(0, 1, PLAIN)]);
+        assert!(bench.state.changed_queues() <= 1, "a group was touched");
+    }
+    let group = join_group(&name(0), "group 0");
+    let group = bench.state.queue("default", &group).unwrap();
+    assert_eq!((group.ready, group.counters.cut), (n / 2, n - n / 2));
+    bench.report("kept beside 10,000 idle groups, half cut", n / 2, 8.0);
 }

@@ -1,7 +1,8 @@
 //! The work of 100,000 messages on the hot path, in the shapes that users bring: publish, grant, acknowledge, and a checkpoint now and then.
 //!
 //! Each test checks that every message is granted once and leaves. `tests/instructions.sh` counts their instructions, here and in
-//! a release. So this file uses only what the newest release has, too.
+//! a release. So this file uses only what the newest release has, too. The script leaves out a field that is marked as newer, where
+//! the commands of the other commit lack it.
 
 use ticketrail_core::command::*;
 use ticketrail_core::*;
@@ -119,6 +120,8 @@ fn publish(shape: Shape, published: u64) -> Command {
         }],
         takes: None,
         request: None,
+        keys: Vec::new(),              // newer
+        deduplication_ids: Vec::new(), // newer
     })
 }
 
@@ -134,7 +137,8 @@ fn attach(session: u128) -> Command {
         priority: 0,
         client: None,
         exclusive: false,
-        consumer_name: String::new(),
+        consumer_name: String::new(), // newer
+        key_prefetch: 1,              // newer
     })
 }
 
@@ -146,7 +150,8 @@ fn receive(max: u32, attempt: u64) -> Command {
         lease_ms: None,
         attempt: attempt.to_le_bytes().into(),
         client: None,
-        consumer_name: String::new(),
+        consumer_name: String::new(), // newer
+        key_prefetch: 1,              // newer
     })
 }
 
@@ -157,12 +162,12 @@ fn ack(grants: &[Grant]) -> Command {
         count: grant.count,
         first_fence: grant.first_fence,
         kind: SettleKind::Ack,
-        reason: None,
+        reason: None, // newer
     });
     Command::Settle(Settle {
         session: None,
         ranges: ranges.collect(),
-        reasons: Vec::new(),
+        reasons: Vec::new(), // newer
     })
 }
 

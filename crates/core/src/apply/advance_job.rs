@@ -122,17 +122,26 @@ impl State {
                 if !queue.takes_back(&self.context.messages, at.offset) {
                     return Done::Waits((*queue.name).into());
                 }
+                let expiry = self.context.messages[queue.source]
+                    .stream_expiries()
+                    .get(at.offset);
+                if expiry.is_some_and(|expiry| expiry <= self.context.wall_now) {
+                    return Done::Left;
+                }
                 self.retry_parked(at, row, step.job);
                 return Done::Moved;
             }
             (None, LetterState::Moved) => {
-                let history = self.context.messages[queue.source].deaths.get(&at.offset);
+                let history = queue.history(&self.context.messages, at.offset);
                 let last = history.and_then(|history| history.deaths.last());
                 let source = last.and_then(|death| {
                     let source = self.find_queue(&step.namespace, &death.queue);
                     source.ok()
                 });
-                source.into_iter().collect()
+                match source.map(|source| self.way_back(at, source)) {
+                    Some(Ok(_)) | None => source.into_iter().collect(),
+                    Some(Err(done)) => return done,
+                }
             }
             (Some(to), _) => match self.letter_route(&step.namespace, to, letter, &mut step.routes)
             {
@@ -154,6 +163,23 @@ impl State {
         Done::Moved
     }
 
+    /// The offset that a letter gets in the queue that it is sent back to, or why it cannot go to that group.
+    fn way_back(&self, at: MessageAt, to: QueueId) -> Result<Offset, Done> {
+        let (store, now) = (&self.context.messages, self.context.wall_now);
+        let (Some(from), Some(to)) = (self.queues.get(&at.queue), self.queues.get(&to)) else {
+            return Err(Done::Left);
+        };
+        if !to.is_group() {
+            return Ok(store[to.source].next_offset);
+        }
+        if to.group.seeking().is_some() {
+            return Err(Done::Waits(String::new()));
+        }
+        let history = from.history(store, at.offset);
+        let place = history.and_then(|history| to.old_place(store, history, at.message, now));
+        place.ok_or(Done::Left)
+    }
+
     /// Takes a letter out of its queue and puts it into others.
     pub(super) fn send_letter(
         &mut self,
@@ -163,7 +189,7 @@ impl State {
         by: Move,
     ) {
         if let Some((queue, context)) = self.change(at.queue) {
-            queue.group.take_out(at.offset, 1, context);
+            queue.take_out(at.offset, 1, context);
         }
         self.move_message(at.queue, at.offset, targets, death, by);
     }
@@ -184,7 +210,7 @@ impl State {
         hops: &mut RouteHops,
     ) -> Route {
         if let Some(name) = to.to_queue() {
-            let queue = self.find_queue(namespace, name).ok();
+            let queue = self.find_target(namespace, name).ok();
             return Route::To(queue.into_iter().collect());
         }
         let Ok(exchange) = self.find_exchange(namespace, &to.exchange) else {
@@ -225,12 +251,12 @@ impl State {
         for settled in group.settled.values_mut() {
             settled.remove(offset, end);
         }
-        let mut history = context.messages[queue.source].history(offset);
-        history.add((queue.id, &queue.name), row.reason, row.at, true);
+        let mut history = queue.take_history(&mut context.messages, offset);
+        queue.note_death(&mut history, offset, (row.reason, row.at), true);
         history.round.clear();
         history.redriven_by = Some(job);
-        context.messages[queue.source]
-            .deaths
+        queue
+            .histories_mut(&mut context.messages)
             .insert(offset, history);
         queue.renew_expiry(offset, context);
         queue.make_ready(offset, 1, 0, context);
@@ -258,12 +284,14 @@ impl State {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
             let message = self.context.messages[queue.source].get(at.offset);
-            let history = self.context.messages[queue.source].deaths.get(&at.offset);
+            let history = queue.histories(&self.context.messages).get(&at.offset);
             let group = &queue.group;
             *queue.namespace == *step.namespace
                 && message.is_some_and(|message| message.id == at.message)
                 && history.is_some_and(|history| history.redriven_by == Some(job))
                 && group.is_untouched(at.offset)
+                && group.seeking().is_none()
+                && queue.uncut(&self.context.messages, at.offset) == at.offset
         });
         if sent.is_none() || !self.queues.contains_key(&step.queue) {
             return Done::Left;
@@ -273,6 +301,10 @@ impl State {
             if let Some(full) = self.first_full(&[step.queue], at.queue) {
                 return Done::Waits(full);
             }
+            offset = match self.way_back(at, step.queue) {
+                Ok(offset) => offset,
+                Err(done) => return done,
+            };
             self.send_letter(at, &[step.queue], None, Move::Undo);
             // It may have been parked there, too.
             self.look_at_parking(at.queue);
@@ -282,24 +314,20 @@ impl State {
         let Some((queue, context)) = self.change(step.queue) else {
             return Done::Moved;
         };
-        let messages = &mut context.messages[queue.source];
-        if at.queue != step.queue {
-            offset = Offset(messages.next_offset.0.saturating_sub(1));
-        }
-        let mut history = messages.history(offset);
+        let mut history = queue.take_history(&mut context.messages, offset);
         history.redriven_by = None;
         // What was parked there is so again.
         let was_parked = history.deaths.last();
         let was_parked = was_parked.is_some_and(|death| death.queue == step.queue_name);
         let parked = was_parked.then(|| history.undo_last()).flatten();
-        if history.deaths.is_empty() {
-            messages.deaths.remove(&offset);
-        } else {
-            messages.deaths.insert(offset, history);
+        if !history.deaths.is_empty() {
+            queue
+                .histories_mut(&mut context.messages)
+                .insert(offset, history);
         }
         if let Some((reason, at)) = parked {
-            queue.group.take_out(offset, 1, context);
-            queue.park(&context.messages, offset, ParkedRow { reason, at });
+            queue.take_out(offset, 1, context);
+            queue.park(offset, ParkedRow { reason, at }, context);
             self.wait_for_target(step.queue);
         }
         Done::Moved

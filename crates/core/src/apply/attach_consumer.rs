@@ -13,7 +13,7 @@ use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Alone, SessionRow};
 use crate::data::settings::QueueSettings;
-use crate::data::version::{ENDING_QUEUES, PRIORITIES};
+use crate::data::version::{ENDING_QUEUES, KEYS, PRIORITIES};
 use crate::state::State;
 
 impl State {
@@ -24,6 +24,7 @@ impl State {
             "be 1 to 65,536",
         )?;
         check_prefetch_bytes(command.prefetch_bytes)?;
+        check_key_prefetch(command.key_prefetch)?;
         check(
             (1..=limits::LEASE_MS_MAX).contains(&command.lease_ms.unwrap_or(1)),
             "lease_ms",
@@ -39,7 +40,7 @@ impl State {
         if command.exclusive && there.is_none() && self.has(ENDING_QUEUES) {
             return self.attach_with_queue(command);
         }
-        let queue = self.find_queue(&command.namespace, &command.queue)?;
+        let queue = self.find_consumed(&command.namespace, &command.queue)?;
         if there.is_none_or(|session| session.row.queue != queue) {
             let found = self.queues.get(&queue);
             found.map_or(Ok(()), |queue| queue.check_shared())?;
@@ -94,6 +95,10 @@ impl State {
             owner: command.owner,
             prefetch: command.prefetch,
             prefetch_bytes: command.prefetch_bytes,
+            key_prefetch: match self.has(KEYS) {
+                true => command.key_prefetch,
+                false => 1,
+            },
             priority: command.priority,
             lease_ms: command.lease_ms,
             turn: None,
@@ -167,6 +172,14 @@ impl State {
     }
 }
 
+pub(super) fn check_key_prefetch(key_prefetch: u32) -> Result<(), Rejection> {
+    check(
+        (1..=limits::KEY_PREFETCH_MAX).contains(&key_prefetch),
+        "key_prefetch",
+        "be 1 to 1,000",
+    )
+}
+
 /// What version 1 understood of it.
 fn without_priorities(command: &AttachConsumer) -> AttachConsumer {
     AttachConsumer {
@@ -196,6 +209,7 @@ mod tests {
             session: SessionId(1),
             owner: owner(connection),
             prefetch,
+            key_prefetch: 1,
             prefetch_bytes: None,
             lease_ms: None,
             priority: 0,

@@ -2,12 +2,12 @@
 
 use alloc::boxed::Box;
 
-use super::{Answer, check_name, check_settings};
+use super::{Answer, check_name};
 use crate::command::CreateQueue;
-use crate::data::id::{Fence, Offset, QueueId, SessionId};
+use crate::data::id::{QueueId, SessionId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::row::{Counters, QueueRow};
+use crate::data::row::QueueRow;
 use crate::data::settings::QueueSettings;
 use crate::data::version::CAREFUL_DELIVERY;
 use crate::queue::Queue;
@@ -16,7 +16,7 @@ use crate::state::State;
 impl State {
     pub(super) fn create_queue(&mut self, command: &CreateQueue) -> Answer {
         check_name("queue", &command.queue)?;
-        check_settings(&command.settings)?;
+        self.check_queue_settings(&command.settings)?;
         let mut settings = command.settings.clone();
         if !self.has(CAREFUL_DELIVERY) {
             settings.fill_in_version_1();
@@ -35,7 +35,7 @@ impl State {
         })
     }
 
-    fn same_queue(&mut self, id: QueueId, wanted: &QueueSettings) -> Answer {
+    pub(super) fn same_queue(&mut self, id: QueueId, wanted: &QueueSettings) -> Answer {
         let Some(queue) = self.queues.get(&id) else {
             return Ok(Outcome::Done);
         };
@@ -80,28 +80,12 @@ impl State {
         let id = self.next_queue;
         self.next_queue = QueueId(id.0.saturating_add(1));
         let row = QueueRow {
-            namespace: namespace.into(),
-            name: name.into(),
-            revision: 1,
-            settings,
-            counters: Counters::default(),
-            next_offset: Offset(0),
-            next_fence: Fence(1),
-            next_turn: 0,
-            next_attempt: 0,
-            alone_next: false,
-            is_handing_out: false,
-            kept_free_until: None,
-            active: None,
-            allowance: None,
-            created_at: self.creation_time(),
             exclusive,
-            unused_at: None,
+            ..QueueRow::new(namespace, name, settings, self.creation_time())
         };
-        let source = self.context.messages.open(id, row.next_offset);
-        let mut queue = Box::new(Queue::new(id, row, source));
+        let mut queue = Box::new(Queue::open(id, row, &mut self.context.messages));
         queue.note_use(&mut self.context);
-        self.queues.insert(id, queue);
+        self.insert_queue(queue);
         self.context.touch(id);
         if let Some(namespace) = self.namespaces.get_unmarked(namespace) {
             namespace.queues.insert(name.into(), id);

@@ -8,8 +8,10 @@ use crate::state::State;
 impl State {
     pub(super) fn delete_queue(&mut self, command: &DeleteQueue) -> Answer {
         let id = self.find_queue(&command.namespace, &command.queue)?;
-        let queue = self.queues.get(&id);
-        let messages = queue.map_or(0, |queue| queue.group.messages());
+        let store = &self.context.messages;
+        let messages = self.queues.get(&id).map_or(0, |queue| {
+            queue.message_count(store) + queue.kept.map_or(0, |kept| store[kept].kept())
+        });
         if command.if_empty && messages > 0 {
             return Err(Rejection::QueueNotEmpty { messages });
         }

@@ -3,7 +3,7 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::command::{Command, Publish, Settle};
+use crate::command::{Command, Publish, Settle, SettleKind};
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
 use crate::data::limits;
@@ -27,11 +27,18 @@ impl State {
     pub fn effort(&self, command: &Command, headers: &dyn MessageHeaders, now: LeaseTime) -> u64 {
         let named =
             |namespace: &str, name: &str| self.queues.get(&self.find_queue(namespace, name).ok()?);
-        let messages =
-            |namespace, name| named(namespace, name).map_or(0, |queue| queue.group.messages());
+        let messages = |namespace, name| {
+            named(namespace, name).map_or(0, |queue| queue.message_count(&self.context.messages))
+        };
         let effort = match command {
             Command::Publish(c) => self.effort_to_publish(c, headers),
             Command::Settle(c) => self.effort_to_settle(c, now),
+            // Each settlement is judged before it is done.
+            Command::Transact(c) => {
+                self.effort_to_settle(&c.settle, now)
+                    + c.settle.ranges.len() as u64
+                    + self.effort_to_publish(&c.publish, headers)
+            }
             Command::Receive(c) => messages(&c.namespace, &c.queue).min(c.max_messages.into()),
             Command::AttachConsumer(c) => messages(&c.namespace, &c.queue)
                 .min(c.prefetch.into())
@@ -43,6 +50,9 @@ impl State {
             Command::PurgeQueue(c) => messages(&c.namespace, &c.queue),
             Command::DeleteQueue(c) => {
                 named(&c.namespace, &c.queue).map_or(0, |queue| self.effort_to_delete(queue))
+            }
+            Command::SeekGroup(c) => {
+                named(&c.namespace, &c.name).map_or(0, |queue| queue.effort_to_remove())
             }
             Command::DeleteExchange(c) => self
                 .exchange(&c.namespace, &c.exchange)
@@ -76,6 +86,7 @@ impl State {
             | Command::SetVersion(_)
             | Command::CreateNamespace(_)
             | Command::CreateQueue(_)
+            | Command::CreateGroup(_)
             | Command::CreateExchange(_)
             | Command::DeleteBinding(_)
             | Command::StartJob(_)
@@ -91,13 +102,14 @@ impl State {
         let Some(namespace) = self.namespaces.get(&publish.namespace) else {
             return 0;
         };
+        let one_by_one = !(publish.keys.is_empty() && publish.deduplication_ids.is_empty());
+        let to_put = |queues: &[QueueId], count| self.effort_to_put(queues, count, one_by_one);
         let (mut effort, mut end) = (0, 0_u32);
         for run in &publish.runs {
             let mut item = end;
             end = end.saturating_add(run.count);
             let Some(exchange) = namespace.exchanges.get(&run.exchange) else {
-                effort +=
-                    self.effort_to_put(namespace.route(&run.routing_key).as_slice(), run.count);
+                effort += to_put(namespace.route(&run.routing_key).as_slice(), run.count);
                 continue;
             };
             while item < end {
@@ -119,25 +131,23 @@ impl State {
                 } else {
                     end - item
                 };
-                effort += self
-                    .effort_to_put(&routed.queues, alike)
-                    .max(routed.hops as u64);
+                effort += to_put(&routed.queues, alike).max(routed.hops as u64);
                 item += alike;
             }
         }
         effort
     }
 
-    /// Neighbours are stored together, granted in turns, and push others out one by one.
-    fn effort_to_put(&self, queues: &[QueueId], count: u32) -> u64 {
-        let each = |id: &QueueId| match self.has_limit(*id) {
+    /// Neighbours are stored together, granted in turns, and push others out one by one. Keys and deduplication ids are noted one by one.
+    fn effort_to_put(&self, queues: &[QueueId], count: u32, one_by_one: bool) -> u64 {
+        let each = |id: &QueueId| match one_by_one || self.has_limit(*id) {
             true => count,
             false => count.div_ceil(limits::ROUND_ROBIN_QUANTUM),
         };
         queues.iter().map(each).map(u64::from).sum()
     }
 
-    /// Its messages, and all leases of holders whose renewal is made anew.
+    /// Its messages, the leases that their failures may recall, and all leases of holders whose renewal is made anew.
     fn effort_to_settle(&self, settle: &Settle, now: LeaseTime) -> u64 {
         let mut seen = BTreeSet::new();
         let renewed = settle.ranges.iter().filter_map(|range| {
@@ -154,10 +164,23 @@ impl State {
                 .then_some(session.leases.len() as u64)
         });
         let messages = settle.ranges.iter().map(|range| u64::from(range.count));
-        messages.chain(renewed).sum()
+        let recalled = settle.ranges.iter().filter_map(|range| {
+            let fails = !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. });
+            let queue = fails.then(|| self.queues.get(&range.queue))??;
+            let most = u64::from(range.count) * u64::from(limits::KEY_PREFETCH_MAX);
+            Some(queue.group.keys.followers().min(most))
+        });
+        messages.chain(renewed).chain(recalled).sum()
     }
 
     fn effort_to_delete(&self, queue: &Queue) -> u64 {
+        if queue.is_group() {
+            return queue.effort_to_remove();
+        }
+        if queue.is_stream() {
+            // Its groups are not looked at, and each of them may be large.
+            return ENTRY_EFFORT_MAX;
+        }
         let group = &queue.group;
         let bindings = self
             .edges

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::Answer;
 use crate::command::{EndLeases, Holder};
 use crate::context::ApplyContext;
-use crate::data::id::{Offset, QueueId, saturating_u32};
+use crate::data::id::{Offset, QueueId};
 use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::version::CAREFUL_DELIVERY;
@@ -14,45 +14,44 @@ use crate::state::State;
 
 impl State {
     pub(super) fn end_leases_of(&mut self, command: &EndLeases) -> Answer {
-        let id = self.find_queue(&command.namespace, &command.queue)?;
+        let id = self.find_consumed(&command.namespace, &command.queue)?;
         let (queue, holder) = (self.queues.get(&id), command.holder.as_ref());
         let held = queue.map_or_else(Vec::new, |queue| queue.held_by(holder, &self.context));
-        let mut left = limits::LEASES_ENDED_MAX as u64;
-        let mut more = false;
+        let mut messages = 0;
         for (first, count) in held {
-            let some = saturating_u32(left.min(u64::from(count)));
-            more |= some < count;
-            if some > 0 {
-                self.take_from_holder(id, first, some);
-                left -= u64::from(some);
-            }
+            let left = (limits::LEASES_ENDED_MAX as u64).saturating_sub(messages);
+            let end = first.plus(left.min(count.into()));
+            messages += self.take_from_holder(id, first, end, left) as u64;
         }
-        let messages = limits::LEASES_ENDED_MAX as u64 - left;
+        // Asked anew: recalls may have ended all that was listed, and others may be left.
+        let has_more = |queue: &Queue| !queue.held_by(holder, &self.context).is_empty();
+        let more = self.queues.get(&id).is_some_and(|queue| has_more(queue));
         Ok(Outcome::LeasesEnded { messages, more })
     }
 
-    /// Ends neighbouring leases of one range. The messages go back, not counted.
-    fn take_from_holder(&mut self, id: QueueId, first: Offset, count: u32) {
-        let Some((queue, context)) = self.change(id) else {
-            return;
-        };
-        let Some(start) = queue.group.lease_of(first).map(|(start, _)| *start) else {
-            return;
-        };
-        let Some(lease) = queue.end_leases(start, first, count, context) else {
-            return;
-        };
-        if let Some(holder) = lease.session
-            && context.has(CAREFUL_DELIVERY)
+    /// Ends the leases that are left of `first..end`, and recalls what is behind them, until these are `enough`; how many they were. The
+    /// messages go back, not counted.
+    fn take_from_holder(&mut self, id: QueueId, first: Offset, end: Offset, enough: u64) -> usize {
+        let (mut at, mut ended) = (first, 0);
+        while (ended as u64) < enough
+            && let Some(next) = self.recall_for(id, at, end, None)
+            && let Some((queue, context)) = self.change(id)
+            && let Some(lease) = queue.end_leases(next.start, next.first, next.count, context)
         {
-            queue.group.note_lapse(holder, &lease, context);
+            if let Some(holder) = lease.session
+                && context.has(CAREFUL_DELIVERY)
+            {
+                queue.group.note_lapse(holder, &lease, context);
+            }
+            queue.take_back(next.first, &lease, 0, context);
+            if let Some(holder) = lease.session
+                && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
+            {
+                self.tell_lost(holder, owner, id, next.first, next.count);
+            }
+            (at, ended) = (next.end(), ended + next.with_recalled());
         }
-        queue.take_back(first, &lease, 0, context);
-        if let Some(holder) = lease.session
-            && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
-        {
-            self.tell_lost(holder, owner, id, first, count);
-        }
+        ended
     }
 }
 

@@ -57,12 +57,20 @@ impl State {
         self.admit(index, entry)?;
         self.advance_clocks(entry.stamps);
         self.begin_entry();
+        self.cut_by_age();
         self.hand_out();
         let mut outcomes = Vec::with_capacity(entry.commands.len());
         for (place, command) in entry.commands.iter().enumerate() {
             let place = saturating_u32(place as u64);
             let outcome = self.command(Position { index, place }, command, headers);
-            if let Ok(Outcome::Published { accepted, .. }) = &outcome {
+            if let Ok(
+                Outcome::Published { accepted, .. }
+                | Outcome::Transacted {
+                    accepted,
+                    duplicate: false,
+                },
+            ) = &outcome
+            {
                 self.shed_more_for(accepted);
             }
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
@@ -70,6 +78,7 @@ impl State {
         }
         self.fire_due();
         self.forget_due();
+        self.free_cut();
         self.end_entry()?;
         let events = core::mem::take(&mut self.context.events);
         let clocks = (self.lease_now(), self.wall_now());
@@ -134,8 +143,11 @@ impl State {
     /// Sets how much may happen by itself, and takes up what the last entry left over.
     fn begin_entry(&mut self) {
         let context = &mut self.context;
+        context.deduplication.forget_due(context.lease_now);
         context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
         context.expired.clear();
+        context.wake_left = limits::WOKEN_PER_ENTRY_MAX;
+        context.sweep_left = limits::SWEPT_PER_ENTRY_MAX;
         (context.expired_besides_left, context.shed_left) = match context.has(SHORT_ENTRIES) {
             true => (
                 limits::EXPIRED_BESIDES_MAX,
@@ -155,6 +167,9 @@ impl State {
             self.end_queue(*id);
         }
         self.context.touched.reuse(touched);
+        let freed = core::mem::take(&mut self.context.messages.freed);
+        self.context.dirty.extend(freed);
+        self.keep_work_for_readers();
         match &self.context.broken {
             None => Ok(()),
             Some(reason) => Err(Halt {
@@ -179,10 +194,12 @@ impl State {
             self.context.handing_out.insert(id);
         }
         let became_ready = core::mem::take(&mut queue.group.became_ready);
-        let now = self.context.lease_now;
+        if became_ready && queue.is_stream() {
+            return self.context.events.push(Event::Ready { queue: id });
+        }
         if became_ready
-            && queue.group.ready.len() > 0
-            && queue.is_receivable(now)
+            && queue.ready_count(&self.context.messages) > 0
+            && queue.is_receivable(&self.context)
             && !queue.is_behind(&mut self.context)
         {
             self.context.events.push(Event::Ready { queue: id });

@@ -31,7 +31,8 @@ impl State {
             return false;
         };
         let target = queue.settings.dead_letter.as_ref();
-        let target = target.filter(|target| target.to_queue().is_none());
+        let is_held = queue.group.parked.is_held(at.offset);
+        let target = target.filter(|target| target.to_queue().is_none() && !is_held);
         let (Some(target), Some(LetterState::Parked(row))) =
             (target, queue.letter(&self.context.messages, &at))
         else {
@@ -41,6 +42,9 @@ impl State {
         let Route::To(mut targets) = route else {
             return false;
         };
+        // Every group would get it again.
+        let own_stream = queue.group.cursor_row().map(|cursor| cursor.stream);
+        targets.retain(|target| Some(*target) != own_stream);
         if targets.is_empty() {
             return false;
         }
@@ -54,7 +58,7 @@ impl State {
         if targets.is_empty() {
             fate = GivenUp::Dropped;
             if let Some((queue, context)) = self.change(at.queue) {
-                queue.group.take_out(at.offset, 1, context);
+                queue.take_out(at.offset, 1, context);
             }
             self.remove_given_up(at.queue, at.offset, row.reason);
         } else {

@@ -10,6 +10,7 @@ mod cancel_delayed;
 mod change_job;
 mod create_binding;
 mod create_exchange;
+mod create_group;
 mod create_labelled;
 mod create_namespace;
 mod create_queue;
@@ -30,11 +31,14 @@ mod purge_queue;
 mod receive;
 mod remove_messages;
 mod retire_node;
+mod seek_group;
 mod sessions_lost;
 mod set_prefetch;
 mod set_version;
+mod settings;
 mod settle;
 mod start_job;
+mod transact;
 mod update_exchange;
 mod update_labels;
 mod update_queue;
@@ -44,7 +48,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::Position;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::settings::{DeadLetter, Overflow, QueueSettings, RetryBackoff};
+use crate::data::settings::DeadLetter;
 use crate::state::State;
 
 pub(crate) type Answer = Result<Outcome, Rejection>;
@@ -71,6 +75,8 @@ impl State {
             Command::UpdateQueue(command) => self.update_queue(command),
             Command::DeleteQueue(command) => self.delete_queue(command),
             Command::PurgeQueue(command) => self.purge_queue(command),
+            Command::CreateGroup(command) => self.create_group(command),
+            Command::SeekGroup(command) => self.seek_group(command),
             Command::ForwardDeadLetters(command) => self.forward_dead_letters(command),
             Command::StartJob(command) => self.start_job(command),
             Command::AdvanceJob(command) => self.advance_job(command),
@@ -93,6 +99,7 @@ impl State {
             Command::SetPrefetch(command) => self.set_prefetch(command),
             Command::DetachConsumer(command) => self.detach_consumer(command),
             Command::Settle(command) => self.settle(at.place, command),
+            Command::Transact(command) => self.transact(at, command, headers),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),
@@ -123,80 +130,6 @@ fn check(good: bool, field: &'static str, must: &'static str) -> Result<(), Reje
         return Ok(());
     }
     Err(Rejection::InvalidField { field, must })
-}
-
-fn check_settings(settings: &QueueSettings) -> Result<(), Rejection> {
-    let lease = 1..=limits::LEASE_MS_MAX;
-    check(
-        lease.contains(&settings.lease_ms),
-        "settings.lease_ms",
-        "be 1 ms to 12 h",
-    )?;
-    if let Some(backoff) = &settings.retry_backoff
-        && *backoff != RetryBackoff::NO_WAIT
-    {
-        let delay = 1..=limits::DELAY_MS_MAX;
-        check(
-            delay.contains(&backoff.base_ms),
-            "settings.retry_backoff.base_ms",
-            "be 1 ms to 1 year",
-        )?;
-        check(
-            (100..=10_000).contains(&backoff.factor_percent),
-            "settings.retry_backoff.factor_percent",
-            "be 100 to 10,000",
-        )?;
-        check(
-            (backoff.base_ms..=limits::DELAY_MS_MAX).contains(&backoff.max_ms),
-            "settings.retry_backoff.max_ms",
-            "be at least base_ms and at most 1 year",
-        )?;
-        check(
-            backoff.jitter_percent <= 100,
-            "settings.retry_backoff.jitter_percent",
-            "be 0 to 100",
-        )?;
-    }
-    if let Some(target) = &settings.dead_letter {
-        check_target(
-            target,
-            "settings.dead_letter.exchange",
-            "settings.dead_letter.routing_key",
-        )?;
-    }
-    let ttl = 1..=limits::TTL_MS_MAX;
-    check(
-        settings.message_ttl_ms.is_none_or(|ms| ttl.contains(&ms)),
-        "settings.message_ttl_ms",
-        "be 1 ms to 1 year",
-    )?;
-    check(
-        settings.max_messages != Some(0),
-        "settings.max_messages",
-        "be at least 1",
-    )?;
-    check(
-        settings.max_bytes != Some(0),
-        "settings.max_bytes",
-        "be at least 1",
-    )?;
-    check(
-        settings.overflow != Overflow::DeadLetterHead || settings.dead_letter.is_some(),
-        "settings.overflow",
-        "be something else where there is no dead_letter",
-    )?;
-    let rates = 1..=limits::RATE_MAX;
-    check(
-        settings.rate.is_none_or(|rate| rates.contains(&rate.0)),
-        "settings.rate",
-        "be 1 to 1,000,000,000 messages in 1,000 seconds",
-    )?;
-    let idle = limits::IDLE_EXPIRY_MS_MIN..=limits::IDLE_EXPIRY_MS_MAX;
-    check(
-        settings.idle_expiry_ms.is_none_or(|ms| idle.contains(&ms)),
-        "settings.idle_expiry_ms",
-        "be 1 s to 1 year",
-    )
 }
 
 /// Whether messages can be sent there, if it is there.

@@ -1,7 +1,8 @@
 //! `PurgeQueue`.
 
-use super::Answer;
+use super::{Answer, check};
 use crate::command::PurgeQueue;
+use crate::data::group_name::split_group;
 use crate::data::outcome::{Outcome, PurgeRest};
 use crate::data::version::DEAD_LETTERS;
 use crate::queue::purge::Wanted;
@@ -10,6 +11,8 @@ use crate::state::State;
 impl State {
     pub(super) fn purge_queue(&mut self, command: &PurgeQueue) -> Answer {
         let id = self.find_queue(&command.namespace, &command.queue)?;
+        let (_, group) = split_group(&command.queue);
+        check(group.is_none(), "queue", "not be a group")?;
         let done = Outcome::Purged {
             messages: 0,
             rest: None,
@@ -19,6 +22,10 @@ impl State {
         }
         let Some((queue, context)) = self.change(id) else {
             return Ok(done);
+        };
+        let kept = match command.rest {
+            None => queue.purge_kept(context),
+            Some(_) => 0,
         };
         let next = context.messages[queue.source].next_offset;
         let below = command.rest.map_or(next, |rest| rest.below);
@@ -31,7 +38,7 @@ impl State {
         let rest = PurgeRest { queue: id, below };
         self.look_at_parking(id);
         Ok(Outcome::Purged {
-            messages,
+            messages: messages.saturating_add(kept),
             rest: (!all).then_some(rest),
         })
     }

@@ -2,15 +2,16 @@
 
 use alloc::vec::Vec;
 
+use super::attach_consumer::check_key_prefetch;
 use super::{Answer, check};
 use crate::command::Receive;
+use crate::context::ApplyContext;
 use crate::data::grant::Grant;
-use crate::data::id::{LeaseTime, Offset};
+use crate::data::id::Offset;
 use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::trace::Recipient;
 use crate::data::version::CAREFUL_DELIVERY;
-use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
 use crate::state::State;
@@ -19,7 +20,7 @@ impl State {
     /// `place` is that of the command in its entry.
     pub(super) fn receive(&mut self, place: u32, command: &Receive) -> Answer {
         check_receive(command)?;
-        let id = self.find_queue(&command.namespace, &command.queue)?;
+        let id = self.find_consumed(&command.namespace, &command.queue)?;
         let now = self.context.lease_now;
         let Some(queue) = self.queues.get(&id) else {
             return Ok(Outcome::Done);
@@ -30,6 +31,7 @@ impl State {
         {
             queue.note_use(context);
         }
+        self.cut_for_group(id);
         let Some(queue) = self.queues.get(&id) else {
             return Ok(Outcome::Done);
         };
@@ -38,18 +40,19 @@ impl State {
             let grants = queue.grants_of_attempt(&self.context.messages, attempt);
             return Ok(Outcome::Received { grants });
         }
-        if !queue.is_receivable(now) || queue.group.ready.len() == 0 {
+        if !queue.is_receivable(&self.context) || queue.ready_count(&self.context.messages) == 0 {
             let grants = Vec::new();
             return Ok(Outcome::Received { grants });
         }
         let lease_ms = command.lease_ms.unwrap_or(queue.settings.lease_ms);
         if lease_ms == 0 {
-            let grants = show(queue, &self.context.messages, max, now);
+            let grants = show(queue, max, &self.context);
             return Ok(Outcome::Received { grants });
         }
         let mut grants = Vec::new();
         if let Some((queue, context)) = self.change(id)
             && !queue.is_behind(context)
+            && queue.has_grantable(context)
         {
             let max = max.min(queue.allowed(now));
             let deadline = now.plus_ms(lease_ms);
@@ -59,6 +62,10 @@ impl State {
                 false => Credit::of(turn, max),
             };
             while let Some(grant) = queue.grant_front(&mut credit, deadline, None, context) {
+                context.trace_grant(&grant, Recipient::Receive { place });
+                grants.push(grant);
+            }
+            for grant in queue.grant_behind(&grants, command.key_prefetch, &mut credit, context) {
                 context.trace_grant(&grant, Recipient::Receive { place });
                 grants.push(grant);
             }
@@ -76,6 +83,7 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
         "max_messages",
         "be 1 to 1,000",
     )?;
+    check_key_prefetch(command.key_prefetch)?;
     check(
         command.lease_ms.unwrap_or(0) <= limits::LEASE_MS_MAX,
         "lease_ms",
@@ -89,12 +97,12 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
 }
 
 /// Up to `max` ready messages, leased to nobody.
-fn show(queue: &Queue, store: &MessageStore, max: u64, now: LeaseTime) -> Vec<Grant> {
+fn show(queue: &Queue, max: u64, context: &ApplyContext) -> Vec<Grant> {
     let mut grants = Vec::new();
     let mut left = max;
     for priority in (0..=limits::PRIORITY_MAX).rev() {
         let mut from = Offset(0);
-        while let Some(grant) = queue.show(store, priority, from, left, now) {
+        while let Some(grant) = queue.show(priority, from, left, context) {
             let count = u64::from(grant.count);
             left = left.saturating_sub(count);
             from = grant.first_offset.plus(count);
@@ -120,6 +128,7 @@ mod tests {
             namespace: "default".into(),
             queue: "q".into(),
             max_messages: 10,
+            key_prefetch: 1,
             lease_ms: Some(lease_ms),
             attempt: attempt.as_bytes().to_vec(),
             client: None,
@@ -152,6 +161,8 @@ mod tests {
             namespace: "default".into(),
             producer: None,
             atomic: true,
+            keys: vec![],
+            deduplication_ids: vec![],
             runs: vec![PublishRun {
                 exchange: "".into(),
                 priority: crate::data::limits::PRIORITY_DEFAULT,

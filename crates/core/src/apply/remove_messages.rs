@@ -16,8 +16,11 @@ impl State {
             "be 1 to 1,000",
         )?;
         let queue = self.find_queue(&command.namespace, &command.queue)?;
+        let there = self.queues.get(&queue);
+        let is_work = there.is_some_and(|queue| queue.is_work_queue());
+        check(is_work, "queue", "be a work queue")?;
         let target = command.to_queue.as_ref();
-        let target = target.map(|name| self.find_queue(&command.namespace, name));
+        let target = target.map(|name| self.find_target(&command.namespace, name));
         let target = target.transpose()?;
         check(target != Some(queue), "to_queue", "be another queue")?;
         let outcomes = command.messages.iter().map(|named| {

@@ -24,7 +24,7 @@ impl State {
             "rate",
             "be 1 to 1,000,000,000 messages in 1,000 seconds",
         )?;
-        let queue = self.find_queue(&command.namespace, &command.queue)?;
+        let queue = self.find_consumed(&command.namespace, &command.queue)?;
         let mut next = JobPlace {
             queue,
             offset: Offset(0),
@@ -84,7 +84,7 @@ impl State {
             self.find_exchange(&command.namespace, &to.exchange)?;
             return Ok(());
         };
-        let target = self.find_queue(&command.namespace, name)?;
+        let target = self.find_target(&command.namespace, name)?;
         check(target != queue, "to.routing_key", "be another queue")
     }
 

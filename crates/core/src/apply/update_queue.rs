@@ -1,7 +1,9 @@
 //! `UpdateQueue`.
 
-use super::{Answer, check_settings};
+use super::Answer;
+use super::settings::check_group_settings;
 use crate::command::UpdateQueue;
+use crate::data::group_name::split_group;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::settings::{QueueChanges, QueueSettings};
 use crate::data::version::CAREFUL_DELIVERY;
@@ -21,8 +23,17 @@ impl State {
         if !self.has(CAREFUL_DELIVERY) {
             settings.fill_in_version_1();
         }
-        check_settings(&settings)?;
-        if settings == queue.settings {
+        if queue.is_stream() && settings.paused {
+            return Err(Rejection::GroupRequired {
+                namespace: command.namespace.clone(),
+                stream: command.queue.clone(),
+            });
+        }
+        match split_group(&command.queue) {
+            (stream, Some(_)) => check_group_settings(stream, &settings)?,
+            (_, None) => self.check_queue_settings(&settings)?,
+        }
+        if settings == *queue.settings {
             return Ok(Outcome::Queue {
                 id,
                 revision: current,
@@ -50,8 +61,9 @@ impl State {
                 group.became_ready = true;
             }
             let other_idle_expiry = before.idle_expiry_ms != settings.idle_expiry_ms;
-            queue.settings = settings;
+            queue.settings = settings.into();
             queue.revision = revision;
+            queue.retain(context);
             if other_idle_expiry {
                 queue.note_use(context);
             } else if is_resumed {
@@ -74,6 +86,8 @@ impl State {
 fn changed(there: &QueueSettings, changes: &QueueChanges) -> QueueSettings {
     let dead_letter = changes.dead_letter.as_ref();
     QueueSettings {
+        kind: there.kind,
+        max_age_ms: changes.max_age_ms.unwrap_or(there.max_age_ms),
         lease_ms: changes.lease_ms.unwrap_or(there.lease_ms),
         max_deliveries: changes.max_deliveries.unwrap_or(there.max_deliveries),
         retry_backoff: changes.retry_backoff.unwrap_or(there.retry_backoff),
@@ -89,6 +103,11 @@ fn changed(there: &QueueSettings, changes: &QueueChanges) -> QueueSettings {
             .unwrap_or(there.single_active_consumer),
         idle_expiry_ms: changes.idle_expiry_ms.unwrap_or(there.idle_expiry_ms),
         paused: changes.paused.unwrap_or(there.paused),
+        on_key_failure: changes.on_key_failure.unwrap_or(there.on_key_failure),
+        deduplication: changes.deduplication.unwrap_or(there.deduplication),
+        deduplication_window_ms: changes
+            .deduplication_window_ms
+            .unwrap_or(there.deduplication_window_ms),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Messages of a backup whose time to live has ended since it was taken. They would expire with the first entry of the new cluster.
 
+use alloc::sync::Arc;
+
 use crate::data::id::{Offset, WallTime};
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
@@ -12,6 +14,8 @@ pub struct Overdue {
     pub messages: u64,
     /// Of these, those in queues without a dead-letter target: they are dropped when they expire.
     pub without_target: u64,
+    /// Besides, kept messages that are past the `max_age_ms` of their stream: they are cut.
+    pub cut: u64,
 }
 
 impl State {
@@ -21,6 +25,7 @@ impl State {
         let now = now.max(self.wall_now());
         let mut overdue = Overdue::default();
         for queue in self.queues.values() {
+            overdue.cut += queue.past_age(&self.context.messages, now);
             let mut from = Offset(0);
             while let Some((first, count)) = queue.next_overdue(&self.context.messages, from, now) {
                 from = first.plus(count);
@@ -34,11 +39,17 @@ impl State {
         overdue
     }
 
-    /// Takes the time to live from the messages whose time is over at `now`: they stay until somebody takes them. This is no command. It is
-    /// for a state that no replica has yet, before [`State::take_over`].
+    /// Takes the time to live from the messages whose time is over at `now`: they stay until somebody takes them. A stream with messages
+    /// that are past its `max_age_ms` loses that setting. This is no command. It is for a state that no replica has yet, before [`State::take_over`].
     pub fn keep_overdue(&mut self, now: WallTime) {
         let now = now.max(self.wall_now());
         for (id, queue) in &mut self.queues {
+            if queue.past_age(&self.context.messages, now) > 0 {
+                Arc::make_mut(&mut queue.settings).max_age_ms = None;
+                queue.revision = queue.revision.saturating_add(1);
+                queue.retain(&mut self.context);
+                self.context.dirty.insert(*id);
+            }
             let mut from = Offset(0);
             while let Some((first, count)) = queue.next_overdue(&self.context.messages, from, now) {
                 from = first.plus(count);
@@ -52,6 +63,14 @@ impl State {
 }
 
 impl Queue {
+    /// How many messages a stream would cut at that time.
+    fn past_age(&self, store: &MessageStore, now: WallTime) -> u64 {
+        let kept = self.kept.map(|kept| &store[kept]);
+        kept.map_or(0, |kept| {
+            kept.first_to_keep(&self.settings, now).0 - kept.first_offset.0
+        })
+    }
+
     /// The first neighbours at or after an offset whose time is over, in whatever state.
     fn next_overdue(
         &self,
@@ -137,7 +156,7 @@ mod tests {
     }
 
     fn given_up(state: &State) -> (u64, u64) {
-        let counters = |name| *state.queue("default", name).unwrap().counters;
+        let counters = |name| state.queue("default", name).unwrap().counters;
         (counters("q").expired, counters("moves").dead_lettered_out)
     }
 

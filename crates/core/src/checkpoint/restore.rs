@@ -11,8 +11,8 @@ use crate::context::timer::{Cleanup, Timer};
 use crate::data::history::History;
 use crate::data::id::{ExchangeId, LeaseTime, Offset, ProducerId, QueueId, SessionId};
 use crate::data::row::{
-    Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, Remembered, RouteTarget, Row,
-    RowKey, RunSeries, StoredSpan,
+    Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, QueueRow, Remembered, RouteTarget,
+    Row, RowKey, RunSeries, StoredSpan, UntilDoneId, WindowId,
 };
 use crate::data::version::STATE_VERSION;
 use crate::exchanges::Exchange;
@@ -84,6 +84,8 @@ pub struct Restoring {
     sessions: Vec<(SessionId, Session)>,
     messages: Vec<(QueueId, Part)>,
     bindings: Vec<(ExchangeId, u64, BindingRow)>,
+    /// Groups that came before their streams.
+    groups: Vec<(QueueId, Box<QueueRow>)>,
 }
 
 /// A row of a queue's messages.
@@ -100,10 +102,20 @@ enum Part {
     Scheduled(Offset, Vec<StoredSpan>),
     Expiries(Offset, Vec<StoredSpan>),
     Failures(Offset, Vec<StoredSpan>),
-    Parked(Offset, ParkedRow),
+    /// Whether it is held, too.
+    Parked(Offset, ParkedRow, bool),
+    Keys(Offset, Vec<StoredSpan>),
+    KeptKeys(Offset, Vec<StoredSpan>),
+    Aside(u64, Offset, Vec<StoredSpan>),
+    Followers(Offset, Vec<StoredSpan>),
     Deaths(Offset, History),
     Settled(u64, Offset, Vec<StoredSpan>),
     Attempt(u64, AttemptRow),
+    KeptRuns(Offset, Vec<RunSeries>),
+    KeptDeaths(Offset, History),
+    KeptExpiries(Offset, Vec<StoredSpan>),
+    WindowIds(u64, Vec<WindowId>),
+    UntilDoneIds(Offset, Vec<UntilDoneId>),
 }
 
 impl Restoring {
@@ -140,13 +152,12 @@ impl Restoring {
                 return true;
             }
             (RowKey::Queue(id), Row::Queue(row)) => {
-                let source = self.state.context.messages.open(id, row.next_offset);
-                let mut queue = Box::new(Queue::new(id, *row, source));
-                queue.stored = true;
-                if queue.group.is_handing_out {
-                    self.state.context.handing_out.insert(id);
+                let stream = row.cursor.map(|cursor| cursor.stream);
+                if stream.is_none_or(|stream| self.state.queues.contains_key(&stream)) {
+                    return put_queue(&mut self.state, id, *row);
                 }
-                return self.state.queues.insert(id, queue).is_none();
+                self.groups.push((id, row));
+                return true;
             }
             (RowKey::Session(id), Row::Session(row)) => {
                 self.sessions.push((id, Session::new(row)));
@@ -155,7 +166,10 @@ impl Restoring {
             (RowKey::Node(id), Row::Node(row)) => return self.state.nodes.load(id, row),
             (RowKey::Job(id), Row::Job(row)) => return self.state.jobs.load(id, row),
             (RowKey::Requests(chunk), Row::Requests(rows)) => {
-                return self.state.requests.load(chunk, rows);
+                return self.state.requests.log.load(chunk, rows);
+            }
+            (RowKey::Transactions(chunk), Row::Transactions(rows)) => {
+                return self.state.transactions.load(chunk, rows);
             }
             (RowKey::Exchange(id), Row::Exchange(row)) => {
                 return self.state.exchanges.load(id, Exchange::new(row));
@@ -182,12 +196,26 @@ impl Restoring {
             (RowKey::ScheduledSpans(id, at), Row::Spans(row)) => (id, Part::Scheduled(at, row)),
             (RowKey::ExpirySpans(id, at), Row::Spans(row)) => (id, Part::Expiries(at, row)),
             (RowKey::FailureSpans(id, at), Row::Spans(row)) => (id, Part::Failures(at, row)),
-            (RowKey::Parked(id, at), Row::Parked(row)) => (id, Part::Parked(at, row)),
+            (RowKey::Parked(id, at), Row::Parked(row)) => (id, Part::Parked(at, row, false)),
+            (RowKey::Held(id, at), Row::Parked(row)) => (id, Part::Parked(at, row, true)),
+            (RowKey::KeySpans(id, at), Row::Spans(row)) => (id, Part::Keys(at, row)),
+            (RowKey::KeptKeySpans(id, at), Row::Spans(row)) => (id, Part::KeptKeys(at, row)),
+            (RowKey::AsideSpans(id, priority, at), Row::Spans(row)) => {
+                (id, Part::Aside(priority, at, row))
+            }
+            (RowKey::FollowerSpans(id, at), Row::Spans(row)) => (id, Part::Followers(at, row)),
             (RowKey::Deaths(id, at), Row::Deaths(deaths)) => (id, Part::Deaths(at, deaths)),
             (RowKey::SettledSpans(id, bucket, at), Row::Spans(row)) => {
                 (id, Part::Settled(bucket, at, row))
             }
             (RowKey::Attempt(id, number), Row::Attempt(row)) => (id, Part::Attempt(number, row)),
+            (RowKey::KeptRuns(id, at), Row::Runs(stored)) => (id, Part::KeptRuns(at, stored)),
+            (RowKey::KeptDeaths(id, at), Row::Deaths(row)) => (id, Part::KeptDeaths(at, row)),
+            (RowKey::KeptExpirySpans(id, at), Row::Spans(row)) => (id, Part::KeptExpiries(at, row)),
+            (RowKey::WindowIds(id, at), Row::WindowIds(ids)) => (id, Part::WindowIds(at, ids)),
+            (RowKey::UntilDoneIds(id, at), Row::UntilDoneIds(ids)) => {
+                (id, Part::UntilDoneIds(at, ids))
+            }
             _ => return false,
         };
         // Put in at once, since there may be many: their queue mostly came before them. Only a lease needs its session.
@@ -219,6 +247,11 @@ impl Restoring {
         }
         let state = &mut self.state;
         set_meta(state, meta);
+        for (id, row) in self.groups {
+            if !put_queue(state, id, *row) {
+                return Err(error("a group has no stream, or is there twice"));
+            }
+        }
         for id in state.queues.keys().copied().collect::<Vec<_>>() {
             if id >= state.next_queue || !index_queue(state, id) {
                 return Err(error("a queue has no namespace, or not its name alone"));
@@ -262,8 +295,15 @@ impl Restoring {
                 return Err(error("a row has no queue or session, or is there twice"));
             }
         }
+        for queue in state.queues.values() {
+            for (first, end) in queue.leases_of_cut() {
+                state.context.messages.hold(queue.source, first, end);
+            }
+        }
         for queue in state.queues.values_mut() {
-            if !queue.derive(&mut state.context.messages, &mut state.context.reasons) {
+            if !queue.derive(&mut state.context.messages, &mut state.context.reasons)
+                || !queue.derive_lines(&state.context)
+            {
                 return Err(error("the messages of a queue contradict each other"));
             }
         }
@@ -274,6 +314,7 @@ impl Restoring {
         for id in state.queues.keys().copied().collect::<Vec<_>>() {
             state.wait_for_target(id);
             state.note_overfull(id);
+            state.list_group(id);
             if let Some(queue) = state.queues.get_mut(&id) {
                 queue.first_expired(&mut state.context);
             }
@@ -298,6 +339,25 @@ fn set_meta(state: &mut State, meta: MetaRow) {
     state.requests.reprieve = meta.reprieve;
 }
 
+fn put_queue(state: &mut State, id: QueueId, row: QueueRow) -> bool {
+    let mut queue = Box::new(match row.cursor {
+        None => Queue::open(id, row, &mut state.context.messages),
+        Some(cursor) => {
+            let stream = state.queues.get(&cursor.stream);
+            let Some(kept) = stream.and_then(|stream| stream.kept) else {
+                return false;
+            };
+            state.count_group(kept);
+            Queue::new(id, row, kept)
+        }
+    });
+    queue.stored = true;
+    if queue.group.is_handing_out {
+        state.context.handing_out.insert(id);
+    }
+    state.insert_queue(queue)
+}
+
 fn index_queue(state: &mut State, id: QueueId) -> bool {
     let Some(queue) = state.queues.get(&id) else {
         return false;
@@ -306,7 +366,11 @@ fn index_queue(state: &mut State, id: QueueId) -> bool {
         return false;
     };
     let name = queue.name.clone().into();
-    namespace.queues.insert(name, id).is_none()
+    let names = match queue.is_group() {
+        true => &mut namespace.groups,
+        false => &mut namespace.queues,
+    };
+    names.insert(name, id).is_none()
 }
 
 fn index_exchange(state: &mut State, id: ExchangeId) -> bool {
@@ -447,8 +511,33 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
         }
         Part::Expiries(at, row) => context.messages.load_expiries(queue.source, at, &row),
         Part::Failures(at, row) => group.failed.records.load(at, &row),
-        Part::Parked(at, row) => group.parked.load(at, row),
-        Part::Deaths(at, deaths) => messages.deaths.load(at, deaths),
+        Part::Parked(at, row, is_held) => group.parked.load(at, row, is_held),
+        Part::Keys(at, row) => messages.keys.load(at, &row),
+        Part::KeptKeys(at, row) => queue
+            .kept
+            .is_some_and(|kept| context.messages[kept].keys.load(at, &row)),
+        Part::Aside(priority, at, row) => group.ready.load_aside(priority, at, &row),
+        Part::Followers(at, row) => group.keys.places.load(at, &row),
+        Part::Deaths(at, deaths) => queue.histories_mut(&mut context.messages).load(at, deaths),
+        Part::KeptRuns(at, stored) => queue.kept.is_some_and(|kept| {
+            let kept = &mut context.messages[kept];
+            kept.runs.load(at, &stored, kept.next_offset)
+        }),
+        Part::KeptDeaths(at, deaths) => queue
+            .kept
+            .is_some_and(|kept| context.messages[kept].deaths.load(at, deaths)),
+        Part::KeptExpiries(at, row) => queue
+            .kept
+            .and_then(|kept| context.messages[kept].stream.as_mut())
+            .is_some_and(|stream| stream.expiries.load(at, &row)),
+        Part::WindowIds(number, chunk) => {
+            let ids = &mut context.deduplication;
+            ids.load_window(id, &queue.namespace, number, chunk)
+        }
+        Part::UntilDoneIds(at, chunk) => {
+            let ids = &mut context.deduplication;
+            ids.load_until_done(id, &queue.namespace, at, chunk)
+        }
         Part::Settled(bucket, at, row) => {
             let due = crate::group::settled::forgotten_at(bucket);
             context.cleanups.insert((due, Cleanup::Settled(id, bucket)));

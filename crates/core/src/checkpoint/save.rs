@@ -42,10 +42,15 @@ impl State {
         for (id, job) in self.jobs.iter() {
             rows.push((RowKey::Job(*id), Row::Job(job.clone())));
         }
-        for (chunk, requests) in self.requests.chunks.iter() {
+        for (chunk, requests) in self.requests.log.chunks.iter() {
             let row = Row::Requests(requests.clone());
             rows.push((RowKey::Requests(*chunk), row));
         }
+        for (chunk, transactions) in self.transactions.chunks.iter() {
+            let row = Row::Transactions(transactions.clone());
+            rows.push((RowKey::Transactions(*chunk), row));
+        }
+        self.context.deduplication.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.context.reasons.rows());
         rows.sort_by(|a, b| a.0.cmp(&b.0));
@@ -64,8 +69,8 @@ impl State {
         self.drain_some_changes(usize::MAX, tell);
     }
 
-    /// The same for up to `rows_max` of them; whether these were all. Entries may be applied between two calls, and a row may then be told
-    /// again. What was told adds up to a state only when a call answers true.
+    /// The same for up to `rows_max` of them, and fewer of long ones; whether these were all. Entries may be applied between two calls, and
+    /// a row may then be told again. What was told adds up to a state only when a call answers true.
     pub fn drain_some_changes(
         &mut self,
         rows_max: usize,
@@ -104,11 +109,19 @@ impl State {
             tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));
         });
         self.requests
+            .log
             .chunks
             .drain_dirty(rows_left, |chunk, requests| {
                 let row = requests.map(|requests| Row::Requests(requests.clone()));
                 tell_new(RowKey::Requests(*chunk), row);
             });
+        let transactions = &mut self.transactions.chunks;
+        transactions.drain_dirty(rows_left, |chunk, transactions| {
+            let row = transactions.cloned().map(Row::Transactions);
+            tell_new(RowKey::Transactions(*chunk), row);
+        });
+        let ids = &mut self.context.deduplication;
+        ids.drain_changes(rows_left, &mut tell_new);
         while *rows_left > 0
             && let Some(id) = self.context.dirty.first()
         {

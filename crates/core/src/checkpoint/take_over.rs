@@ -62,18 +62,22 @@ impl State {
         // Whoever is still in line must not be granted what another one loses.
         self.disconnect_all(|_| true);
         let timers = self.context.timers.iter();
-        let leases: Vec<(QueueId, Offset)> = timers
+        let leases: Vec<(QueueId, Offset, u32)> = timers
             .filter_map(|(_, timer)| match timer {
-                Timer::Lease(queue, first) => Some((*queue, *first)),
+                Timer::Lease(queue, first) => {
+                    let lease = self.queues.get(queue)?.group.leases.get(first)?;
+                    Some((*queue, *first, lease.count))
+                }
                 _ => None,
             })
             .collect();
-        for (queue, first) in leases {
-            let lease = self.queues.get(&queue);
-            let lease = lease.and_then(|queue| queue.group.leases.get(&first));
-            let count = lease.map_or(0, |lease| u64::from(lease.count));
-            for k in 0..count {
-                self.expire_one(queue, first.plus(k));
+        for (id, first, count) in leases {
+            for at in (0..count).map(|k| first.plus(k.into())) {
+                // It may have come back with an earlier message of its key.
+                let queue = self.queues.get(&id);
+                if queue.is_some_and(|queue| queue.group.lease_of(at).is_some()) {
+                    self.expire_one(id, at);
+                }
             }
         }
         self.hand_out();

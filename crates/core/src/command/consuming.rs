@@ -32,6 +32,8 @@ pub struct Receive {
     pub client: Option<SocketAddr>,
     /// What the caller calls itself; may be empty. It is in the log for operators: the state machine does not look at it.
     pub consumer_name: String,
+    /// Most messages of one key that it gets, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    pub key_prefetch: u32,
 }
 
 /// Attaches a consumer to a queue, or, for a session that is known, moves it to `owner` with its
@@ -67,6 +69,8 @@ pub struct AttachConsumer {
     pub exclusive: bool,
     /// As in [`Receive`].
     pub consumer_name: String,
+    /// Most messages of one key that it holds, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
+    pub key_prefetch: u32,
 }
 
 /// Changes a consumer's prefetch; below what it holds, it gets nothing until it settled enough; 0

@@ -79,13 +79,38 @@
 //! * Last, [`crate::Event::Ready`] for each queue in which something became ready in this entry, or whose pause ended, if anything is
 //!   ready and the queue is not paused; by id. With `single_active_consumer` also where a lease or the active one ended or the setting was
 //!   switched off, with a `rate` also where its timer fired or it was changed, and where a message expired, and only where a `Receive` would get something.
+//!   In the same order, for each stream in which a message got its offset in this entry, whatever its groups do.
+//!
+//! # Streams
+//!
+//! From version 3 on. The rules of their consumer groups are at [`CreateGroup`].
+//!
+//! * A stream takes messages as any queue does, and is never full. Each gets the stream's end as its offset, and the wall time as its
+//!   `published_at`, also if it comes from another queue. It has no priority there and no [`crate::Failures`]. It keeps its deaths, and
+//!   groups deliver them, but it is no dead letter for any job, and no undo takes it back. It has its own time to live as in a work queue.
+//!   The stream keeps it beyond that time.
+//! * A delayed message waits apart, with a number that counts the stream's delayed messages from 0. That number is its offset in
+//!   [`crate::State::peek`] for `Delayed`, in the trace of `CancelDelayed`, and in the order of those that are due at once. It is counted as
+//!   published and as delayed, and not against the retention. When it would be ready in a work queue, it gets its offset, without a trace.
+//! * A stream *cuts* its oldest message while one of these holds: its time plus `max_age_ms` is not after the wall time; the stream keeps
+//!   more than `max_messages`; the stream keeps more than `max_bytes`, and more than one message. The messages of a [`PublishRun`] share its
+//!   bytes evenly. A cut is counted as `cut`, and has no event and no trace.
+//! * A cut takes effect at once and whole, however large it is: when the clocks have moved, when a message gets its offset, and when
+//!   the settings change. So it comes before anybody is granted anything.
+//! * An entry is due for a stream with `max_age_ms` when its oldest message is to be cut, rounded up to a multiple of
+//!   [`crate::data::limits::AGE_TICK_MS`] of wall time.
+//! * The bodies of cut messages are *freed* at the end of the entry, by stream and offset, up to [`crate::data::limits::FREED_MESSAGES_MAX`] of
+//!   [`crate::data::limits::FREED_RUNS_MAX`] runs. While more are left, the next entry is due at once. A body that a group has leased is freed
+//!   when that lease ends.
 
 mod cluster;
 mod consuming;
 mod dead_letters;
+mod groups;
 mod messages;
 mod publishing;
 mod topology;
+mod transactions;
 
 use alloc::vec::Vec;
 
@@ -95,9 +120,11 @@ use crate::data::trace::ReasonAt;
 pub use self::cluster::*;
 pub use self::consuming::*;
 pub use self::dead_letters::*;
+pub use self::groups::*;
 pub use self::messages::*;
 pub use self::publishing::*;
 pub use self::topology::*;
+pub use self::transactions::*;
 pub use crate::data::outcome::PurgeRest;
 
 /// One entry of the log: a batch of commands and the proposer's clocks.
@@ -115,6 +142,7 @@ impl Entry {
     pub fn reason(&self, at: ReasonAt) -> &str {
         match self.commands.get(at.place as usize) {
             Some(Command::Settle(settle)) => settle.reason(at.index),
+            Some(Command::Transact(transact)) => transact.settle.reason(at.index),
             _ => "",
         }
     }
@@ -149,6 +177,10 @@ pub enum Command {
     DeleteQueue(DeleteQueue),
     /// Removes a queue's ready messages.
     PurgeQueue(PurgeQueue),
+    /// Makes a consumer group of a stream.
+    CreateGroup(CreateGroup),
+    /// Moves a consumer group.
+    SeekGroup(SeekGroup),
     /// Sends parked dead letters to an exchange.
     ForwardDeadLetters(ForwardDeadLetters),
     /// Begins work on a queue's dead letters.
@@ -193,6 +225,8 @@ pub enum Command {
     DetachConsumer(DetachConsumer),
     /// Ends or prolongs leases.
     Settle(Settle),
+    /// Ends leases and stores messages, all or nothing.
+    Transact(Transact),
     /// A node's process started.
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.
@@ -201,4 +235,16 @@ pub enum Command {
     AdmitNode(AdmitNode),
     /// A node was removed; its id is never used again.
     RetireNode(RetireNode),
+}
+
+impl Command {
+    /// The messages that it stores: it is a `Publish`, or a `Transact`, whose bodies are found in the same way.
+    #[must_use]
+    pub fn publish(&self) -> Option<&Publish> {
+        match self {
+            Self::Publish(publish) => Some(publish),
+            Self::Transact(transact) => Some(&transact.publish),
+            _ => None,
+        }
+    }
 }

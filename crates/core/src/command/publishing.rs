@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::command::MessageAt;
-use crate::data::id::{MessageId, ProducerId, WallTime};
+use crate::data::id::{DeduplicationHash, KeyHash, MessageId, ProducerId, WallTime};
 use crate::data::limits::DELAY_MS_MAX;
 
 /// Opens a producer. Without a name: a new producer `fresh_id` at epoch 1. With a name that is
@@ -69,6 +69,34 @@ pub struct DeleteProducer {
 /// From version 2 on, a message that would make one of its queues hold more than its limit, with all before it that are accepted, is refused in all
 /// of them: `QueueFull`. In a queue that rather gives something up that is so only for a message with a delay, where nothing is ready that could be
 /// given up; and, if it makes dead letters of it, while so many are parked there as it may hold.
+///
+/// # Keys and deduplication ids
+///
+/// Before version 3 both lists are overlooked. So is `deduplication_ids` beside `takes`. The messages of a run in which any has a key or an
+/// id are judged one by one, each as if those before it that are accepted were stored. After its sequence and its routing, in this order:
+///
+/// 1. The messages of such runs may together be routed to [`crate::data::limits::ROUTE_HOPS_MAX`] queues. One that would exceed that is
+///    `TooManyCopies`; any other uses up its part, whatever becomes of it.
+/// 2. The queues that remember its id are left out. If that leaves none, and there were any, it is accepted as `duplicate` with `queues` 0
+///    and the lowest message id that they remember for it. It takes no new id. It uses up its sequence, which is remembered with that id.
+/// 3. With an id, each queue that is left will remember one more. `TooManyDeduplicationIds` if the namespace would have more than
+///    [`crate::data::limits::NAMESPACE_DEDUPLICATION_IDS_MAX`], or else the cluster more than [`crate::data::limits::DEDUPLICATION_IDS_MAX`].
+/// 4. `TooManyKeys` for the first work queue that does not have its key, and has [`crate::data::limits::KEYS_MAX`] or more. Never with `takes`.
+///    A delayed message is refused so, too, but does not add its key.
+/// 5. Capacity. Neighbours of a run that are stored in the same queues stay a *piece*, unless a headers exchange looked at them. A piece of
+///    `n` has `n / count` of the run's bytes, rounded down, and a message needs capacity for what it adds to its piece.
+///
+/// An accepted message is counted as `deduplicated` in each queue that was left out. On the default exchange it is a use of that queue.
+///
+/// A queue that stores a message remembers its id as the queue's settings say at that time:
+///
+/// * [`crate::Deduplication::Window`]: until the lease time of now plus the window, whatever becomes of the message. Each entry, when its
+///   clocks have moved, forgets the ids whose time has come: up to [`crate::data::limits::FORGOTTEN_IDS_PER_ENTRY_MAX`], by their time, queue
+///   and message id. An id counts in every way until it is forgotten. An entry is due at once while such ids are left, and else at the
+///   earliest of these times, rounded up to a multiple of [`crate::data::limits::DEDUPLICATION_TICK_MS`].
+/// * [`crate::Deduplication::UntilDone`]: until the message is parked or leaves its place in the queue, in whatever way.
+///
+/// The ids of a queue go when the queue does. Dead letters and moved messages are not looked up, and nothing is remembered of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
     /// Namespace of producer and queues.
@@ -88,6 +116,24 @@ pub struct Publish {
     /// with another digest: `RequestReused`. What is refused is not remembered. While as many are remembered as may be: `TooMany`. Not known to
     /// version 1.
     pub request: Option<PublishRequest>,
+    /// The key of each message; or empty, if none has one. Another length is `InvalidField`, after all other fields.
+    pub keys: Vec<Option<KeyHash>>,
+    /// The deduplication id of each message; or empty, as with `keys`.
+    pub deduplication_ids: Vec<Option<DeduplicationHash>>,
+}
+
+impl Publish {
+    /// The key of a message, if it has one.
+    #[must_use]
+    pub fn key(&self, item: u32) -> Option<KeyHash> {
+        self.keys.get(item as usize).copied().flatten()
+    }
+
+    /// The deduplication id of a message, if it has one.
+    #[must_use]
+    pub fn deduplication_id(&self, item: u32) -> Option<DeduplicationHash> {
+        self.deduplication_ids.get(item as usize).copied().flatten()
+    }
 }
 
 /// The message whose place a publish takes.

@@ -28,6 +28,13 @@ pub struct DeleteNamespace {
 /// Makes a queue. Is there with the same settings: `Queue { created: false }`; with others:
 /// `QueueExists` with the names of the settings that differ. Parked dead letters that wait for
 /// this name move in at the end of the entry (and of the next ones, if there are many).
+///
+/// After the name, and before the bounds of the settings, these are refused with `InvalidField`:
+///
+/// * A stream before version 3: `settings.kind`, which must "be a work queue until the cluster is upgraded".
+/// * A setting that a stream does not have, the first in the order of [`QueueSettings`]: `settings.lease_ms` and so on, which must
+///   "not be set on a stream".
+/// * `settings.max_age_ms` of anything else, which must "be set only on a stream". Its bounds come last: "be 1 s to 100 years".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateQueue {
     /// Its namespace; must exist.
@@ -42,6 +49,9 @@ pub struct CreateQueue {
 /// over a lowered `max_deliveries` is given up at its next failure. Another dead-letter target
 /// sets parked messages free: they move to it if it is there; without one they stay (in version 1 they were dropped). A limit
 /// that is set or lowered must have capacity for what is there: `LimitTooLow`. The revision grows if anything changed. Answer: `Queue`.
+///
+/// The changed settings are judged as by [`CreateQueue`], or by [`crate::command::CreateGroup`] for a group. A stream takes any limit, and
+/// cuts what is over it. To pause a stream is `GroupRequired`, after the revision and before the settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateQueue {
     /// The queue's namespace.
@@ -74,6 +84,10 @@ pub struct DeleteQueue {
 /// removes at most [`crate::data::limits::PURGE_SPANS_MAX`] spans and
 /// [`crate::data::limits::PURGE_MESSAGES_MAX`] messages, the ready ones first, then those that wait for a retry, for their time, and the parked ones,
 /// each kind by their offsets: apply waits for nobody long. Answer: `Purged` with the count, and what is left over for another command.
+///
+/// A stream cuts all that it keeps, at once and however much it is, unless the command has a `rest`. It counts them as purged, and its groups
+/// as cut. Then its delayed messages go as above, if asked; the answer counts both. A group is refused: `InvalidField`, `queue` must
+/// "not be a group".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PurgeQueue {
     /// The queue's namespace.

@@ -2,6 +2,7 @@
 //!
 //! Code that changes one queue gets the queue and the [`ApplyContext`], and cannot reach another queue.
 
+pub(crate) mod deduplication;
 pub(crate) mod reasons;
 pub(crate) mod session;
 pub(crate) mod timer;
@@ -12,6 +13,7 @@ use alloc::vec::Vec;
 
 use crate::collections::deadlines::QueueTimes;
 use crate::collections::tracked::Tracked;
+use crate::context::deduplication::RememberedIds;
 use crate::context::reasons::Reasons;
 use crate::context::session::Session;
 use crate::context::timer::{Cleanup, Timer};
@@ -54,8 +56,16 @@ pub(crate) struct ApplyContext {
     pub(crate) shed_besides_left: usize,
     /// The messages of all queues.
     pub(crate) messages: MessageStore,
+    /// Streams whose first offset or end has moved, and whose groups have not heard of it yet.
+    pub(crate) changed_streams: BTreeSet<QueueId>,
+    /// How many more groups may be woken in this entry, less the grants that groups make.
+    pub(crate) wake_left: u64,
+    /// How many more steps cuts, seeks and expiries may take in groups in this entry.
+    pub(crate) sweep_left: u64,
     /// Why messages of all queues failed.
     pub(crate) reasons: Reasons,
+    /// The deduplication ids of all queues.
+    pub(crate) deduplication: RememberedIds,
     /// Of the entry being applied.
     pub(crate) events: Vec<Event>,
     /// Of that entry, too.

@@ -54,6 +54,7 @@ impl Session {
             owner: self.row.owner,
             connected: self.connected(),
             prefetch: self.row.prefetch,
+            key_prefetch: self.row.key_prefetch,
             held: self.held,
             client: self.row.client,
         }

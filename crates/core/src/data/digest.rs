@@ -7,7 +7,9 @@ use crate::data::event::{Event, GivenUp, SessionEnd};
 use crate::data::grant::Grant;
 use crate::data::history::{Death, DeathReason};
 use crate::data::id::{LeaseTime, Owner, Position, WallTime};
-use crate::data::outcome::{Outcome, Rejection, Removal, SettleStatus};
+use crate::data::outcome::{
+    AcceptedRange, Outcome, RefusedItem, Rejection, Removal, SettleException, SettleStatus,
+};
 
 /// A digest with one more word in it.
 #[must_use]
@@ -98,6 +100,9 @@ impl Fold {
         self.word(death.first_time.0);
         self.word(death.last_time.0);
         self.text(&death.routing_key);
+        if let Some(offset) = death.offset {
+            self.word(offset.0);
+        }
     }
 
     fn grant(&mut self, grant: &Grant) {
@@ -161,6 +166,18 @@ impl Fold {
                 self.word(*messages);
                 self.word(*bindings);
             }
+            Outcome::Sought {
+                offset,
+                previous,
+                replayed,
+                skipped,
+            } => {
+                self.word(18);
+                self.word(offset.0);
+                self.word(previous.0);
+                self.word(*replayed);
+                self.word(*skipped);
+            }
             Outcome::Job { id } => {
                 self.word(10);
                 self.word(id.0);
@@ -202,17 +219,8 @@ impl Fold {
             }
             Outcome::Published { accepted, refused } => {
                 self.word(6);
-                self.each(accepted, |fold, range| {
-                    fold.word(u64::from(range.first_item));
-                    fold.word(u64::from(range.count));
-                    fold.word(range.first_message_id.0);
-                    fold.word(u64::from(range.queues));
-                    fold.word(u64::from(range.duplicate));
-                });
-                self.each(refused, |fold, item| {
-                    fold.word(u64::from(item.item));
-                    fold.rejection(&item.rejection);
-                });
+                self.each(accepted, Self::accepted);
+                self.each(refused, Self::refused);
             }
             Outcome::Received { grants } => {
                 self.word(7);
@@ -230,19 +238,47 @@ impl Fold {
             }
             Outcome::Settled { exceptions } => {
                 self.word(9);
-                self.each(exceptions, |fold, exception| {
-                    fold.word(u64::from(exception.range));
-                    fold.word(exception.first_offset.0);
-                    fold.word(u64::from(exception.count));
-                    fold.word(match exception.status {
-                        SettleStatus::AlreadySettled => 0,
-                        SettleStatus::LeaseLost => 1,
-                        SettleStatus::NotFound => 2,
-                        SettleStatus::Invalid => 3,
-                    });
-                });
+                self.each(exceptions, Self::exception);
+            }
+            Outcome::Transacted {
+                accepted,
+                duplicate,
+            } => {
+                self.word(19);
+                self.each(accepted, Self::accepted);
+                self.word(u64::from(*duplicate));
+            }
+            Outcome::TransactionRefused { settlements, items } => {
+                self.word(20);
+                self.each(settlements, Self::exception);
+                self.each(items, Self::refused);
             }
         }
+    }
+
+    fn accepted(&mut self, range: &AcceptedRange) {
+        self.word(u64::from(range.first_item));
+        self.word(u64::from(range.count));
+        self.word(range.first_message_id.0);
+        self.word(u64::from(range.queues));
+        self.word(u64::from(range.duplicate));
+    }
+
+    fn refused(&mut self, item: &RefusedItem) {
+        self.word(u64::from(item.item));
+        self.rejection(&item.rejection);
+    }
+
+    fn exception(&mut self, exception: &SettleException) {
+        self.word(u64::from(exception.range));
+        self.word(exception.first_offset.0);
+        self.word(u64::from(exception.count));
+        self.word(match exception.status {
+            SettleStatus::AlreadySettled => 0,
+            SettleStatus::LeaseLost => 1,
+            SettleStatus::NotFound => 2,
+            SettleStatus::Invalid => 3,
+        });
     }
 
     fn rejection(&mut self, rejection: &Rejection) {
@@ -384,6 +420,51 @@ impl Fold {
                 self.word(33);
                 self.text(name);
             }
+            Rejection::GroupNotFound {
+                namespace,
+                stream,
+                group,
+            } => {
+                self.word(37);
+                self.text(namespace);
+                self.text(stream);
+                self.text(group);
+            }
+            Rejection::GroupRequired { namespace, stream } => {
+                self.word(38);
+                self.text(namespace);
+                self.text(stream);
+            }
+            Rejection::NotAStream { namespace, queue } => {
+                self.word(39);
+                self.text(namespace);
+                self.text(queue);
+            }
+            Rejection::PositionOutOfRange {
+                first_offset,
+                end_offset,
+            } => {
+                self.word(40);
+                self.word(first_offset.0);
+                self.word(end_offset.0);
+            }
+            Rejection::TooManyKeys { queue, limit } => {
+                self.word(41);
+                self.text(queue);
+                self.word(*limit);
+            }
+            Rejection::TooManyDeduplicationIds {
+                queue,
+                window_ms,
+                limit,
+                of_namespace,
+            } => {
+                self.word(42);
+                self.text(queue);
+                self.word(window_ms.unwrap_or(0));
+                self.word(*limit);
+                self.word(u64::from(*of_namespace));
+            }
             Rejection::RequestReused => self.word(34),
             Rejection::MessageNotFound => self.word(36),
             Rejection::QueueIsExclusive { queue } => {
@@ -440,6 +521,10 @@ impl Fold {
             }
             Event::Ready { queue } => {
                 self.word(4);
+                self.word(queue.0);
+            }
+            Event::Sought { queue } => {
+                self.word(8);
                 self.word(queue.0);
             }
             Event::GivenUp {

@@ -49,7 +49,8 @@ pub enum Event {
         from: Owner,
     },
     /// Ready messages are left over that a `Receive` would get: whoever waits in a long poll may ask. At most once per queue
-    /// and entry, and only when something became ready in this entry, or what kept them from it ended.
+    /// and entry, and only when something became ready in this entry, or what kept them from it ended. For a stream: it got
+    /// messages in this entry, which its groups and readers may want.
     Ready {
         /// The queue's incarnation.
         queue: QueueId,
@@ -73,6 +74,11 @@ pub enum Event {
         name: String,
         /// How many.
         count: u64,
+    },
+    /// A consumer group is moved. The `LeasesLost` that follow for it are by that.
+    Sought {
+        /// The group's incarnation.
+        queue: QueueId,
     },
     /// A queue is gone; those who wait on it must be told.
     QueueDeleted {

@@ -3,7 +3,8 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::data::id::{JobId, QueueId, WallTime};
+use crate::data::group_name::split_group;
+use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::limits;
 
 /// See the top of the file. Messages that never died have none.
@@ -21,7 +22,7 @@ pub struct History {
 /// One line of a dead letter's history: what happened in one queue for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Death {
-    /// Name of the queue that gave it up.
+    /// Name of the queue that gave it up; of a consumer group the joined name.
     pub queue: String,
     /// Why.
     pub reason: DeathReason,
@@ -33,6 +34,8 @@ pub struct Death {
     pub last_time: WallTime,
     /// Key that the message carried in that queue.
     pub routing_key: String,
+    /// Its offset in the stream the last time, if a consumer group gave it up.
+    pub offset: Option<Offset>,
 }
 
 impl History {
@@ -73,7 +76,8 @@ impl History {
             first_time: at,
             last_time: at,
             // On the default exchange the key is the queue's name.
-            routing_key: queue.into(),
+            routing_key: split_group(queue).0.into(),
+            offset: None,
         });
     }
 

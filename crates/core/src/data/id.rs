@@ -1,6 +1,7 @@
 //! A type of its own for every number with a meaning.
 
 use core::fmt;
+use core::num::{NonZeroU64, NonZeroU128};
 
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident, $inner:ty) => {
@@ -77,6 +78,42 @@ number!(
     /// Replicated wall time: milliseconds since 1970 UTC, from the median of the nodes' clocks.
     WallTime, u64
 );
+
+/// The key of a message: `xxh3_64` of its `group_key`, made by the node that takes the call. Keys with equal hashes are one key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct KeyHash(pub NonZeroU64);
+
+impl KeyHash {
+    /// From a hash; 0 becomes 1.
+    #[must_use]
+    pub fn new(hash: u64) -> Self {
+        Self(NonZeroU64::new(hash).unwrap_or(NonZeroU64::MIN))
+    }
+
+    /// The hash; never 0.
+    #[must_use]
+    pub fn get(self) -> u64 {
+        self.0.get()
+    }
+}
+
+/// The deduplication id of a message: `xxh3_128` of its `deduplication_id`, made by the node that takes the call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct DeduplicationHash(pub NonZeroU128);
+
+impl DeduplicationHash {
+    /// From a hash; 0 becomes 1.
+    #[must_use]
+    pub fn new(hash: u128) -> Self {
+        Self(NonZeroU128::new(hash).unwrap_or(NonZeroU128::MIN))
+    }
+
+    /// The hash; never 0.
+    #[must_use]
+    pub fn get(self) -> u128 {
+        self.0.get()
+    }
+}
 
 impl JobId {
     /// No job has it. It stands for an operator who moved a dead letter without one.

@@ -140,6 +140,43 @@ const _: () = assert!(REQUEST_TICK_MS < OUTAGE_MS && OUTAGE_MS < REQUEST_MEMORY_
 pub const REQUESTS_MAX: usize = if cfg!(test) { 600 } else { 4_000_000 };
 /// So many of them are one row of the state.
 pub const REQUEST_CHUNK: u64 = 256;
+/// Settlements of one `Transact`.
+pub const TRANSACTION_SETTLEMENTS_MAX: usize = 1_000;
+/// How long a transaction is known by the id of its request, in ms of lease time.
+pub const TRANSACTION_MEMORY_MS: u64 = 300_000;
+/// So many transactions are remembered in a cluster at most, apart from the requests to publish; some 130 bytes each.
+pub const TRANSACTIONS_MAX: usize = REQUESTS_MAX;
+/// Longest key of a message, in bytes. The state machine sees only its hash.
+pub const KEY_BYTES_MAX: usize = 128;
+/// Keys that a work queue has before it refuses the next one; in this crate's own tests few enough to be reached.
+pub const KEYS_MAX: u64 = if cfg!(test) { 100 } else { 1_000_000 };
+/// Messages that wait for their keys in a group of a stream before its position waits, too. Neighbours with one key count as one. In this
+/// crate's own tests few enough to be reached.
+pub const WAITING_IN_GROUP_MAX: u64 = if cfg!(test) { 1_000 } else { 2_000_000 };
+/// Most messages of one key that a consumer may have at a time.
+pub const KEY_PREFETCH_MAX: u32 = 1_000;
+/// Messages that a queue has in flight behind an earlier one of their key, at most: one settlement may recall all of them. In this crate's own
+/// tests few enough to be reached.
+pub const LEASED_FOLLOWERS_MAX: u64 = if cfg!(test) { 700 } else { 10_000 };
+/// Longest deduplication id, in bytes. The state machine sees only its hash.
+pub const DEDUPLICATION_ID_BYTES_MAX: usize = 128;
+/// Shortest time for which a queue remembers a deduplication id, in ms of lease time.
+pub const DEDUPLICATION_WINDOW_MS_MIN: u64 = 20_000;
+/// Longest such time, 7 days in ms.
+pub const DEDUPLICATION_WINDOW_MS_MAX: u64 = 7 * 86_400_000;
+/// That time in a queue that does not say, 5 min in ms.
+pub const DEDUPLICATION_WINDOW_MS_DEFAULT: u64 = 300_000;
+/// Deduplication ids that a cluster remembers, some 70 bytes each: 13,000 a second with the default window. In this crate's own tests
+/// few enough to be reached.
+pub const DEDUPLICATION_IDS_MAX: u64 = if cfg!(test) { 600 } else { 4_000_000 };
+/// Those of one namespace.
+pub const NAMESPACE_DEDUPLICATION_IDS_MAX: u64 = DEDUPLICATION_IDS_MAX / 2;
+/// Deduplication ids whose window is over that one entry forgets, at most; in this crate's own tests few enough to be reached.
+pub const FORGOTTEN_IDS_PER_ENTRY_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
+/// The end of a window asks for an entry only at multiples of so many ms of lease time, so that a quiet cluster writes few ticks.
+pub const DEDUPLICATION_TICK_MS: u64 = 1_000;
+/// So many deduplication ids are one row of the state, at most.
+pub const DEDUPLICATION_CHUNK: u64 = 128;
 /// Names of queues that are made for one consumer and have no other name begin so.
 pub const EXCLUSIVE_PREFIX: &str = "tr.exclusive.";
 /// A queue that nobody uses lasts for so long at least, in ms of lease time.
@@ -177,6 +214,25 @@ pub const EXPIRIES_PER_ENTRY_MAX: usize = 1_000;
 pub const PURGE_SPANS_MAX: usize = 1_000;
 /// Messages that it removes, at most: neighbours may be of a publish each.
 pub const PURGE_MESSAGES_MAX: u64 = 10_000;
+/// Groups of one stream that are woken for new messages before the grants of these are counted.
+pub const WOKEN_TOGETHER_MAX: u64 = 16;
+/// Groups that one entry wakes, and grants that groups make, before the other groups wait for the next entry.
+pub const WOKEN_PER_ENTRY_MAX: u64 = if cfg!(test) { 100 } else { 10_000 };
+/// Steps that cuts, seeks and expiries of all groups take in one entry: see [`crate::command::CreateGroup`].
+pub const SWEPT_PER_ENTRY_MAX: u64 = if cfg!(test) { 300 } else { 10_000 };
+/// Shortest time for which a stream keeps its messages, in ms.
+pub const AGE_MS_MIN: u64 = 1_000;
+/// Longest such time, 100 years in ms.
+pub const AGE_MS_MAX: u64 = 100 * DELAY_MS_MAX;
+/// A cut by age asks for an entry only at multiples of so many ms of wall time, so that an idle cluster writes few ticks.
+pub const AGE_TICK_MS: u64 = 250;
+/// Streams that an entry cuts by age when it begins, those first that are due for the longest; in this crate's own tests few enough to be
+/// reached. The others wait for the next entry, unless one of their groups is about to grant.
+pub const AGED_STREAMS_PER_ENTRY_MAX: usize = if cfg!(test) { 3 } else { 1_000 };
+/// Cut messages that one entry frees, at most, in all streams together; in this crate's own tests few enough to be reached.
+pub const FREED_MESSAGES_MAX: u64 = if cfg!(test) { 2_000 } else { 100_000 };
+/// The runs that these are of, at most; a publish makes one at least. More than an entry can publish, so that freeing keeps up.
+pub const FREED_RUNS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 /// Messages that one consumer is handed in its turn, before the next one's turn.
 pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 /// Deaths that a dead letter's history keeps; one record per queue and reason.
@@ -195,6 +251,8 @@ pub const FAILING_DELIVERIES_MIN: u32 = 2;
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Rows that a checkpoint takes, or a list looks at, each time that it holds the state.
 pub const ROWS_PER_HOLD: usize = 5_000;
+/// A row of runs counts as one more of these for every so many series in it.
+pub const SERIES_PER_HELD_ROW: usize = 16;
 /// The [`crate::State::effort`] of the commands that a leader puts into one entry, but for one that has more by itself.
 pub const ENTRY_EFFORT_MAX: u64 = 5_000;
 /// Messages that a node settles by one command.

@@ -7,6 +7,7 @@ pub mod event;
 pub mod exchange;
 pub mod failure;
 pub(crate) mod grant;
+pub mod group_name;
 pub(crate) mod history;
 pub mod id;
 pub mod job;

@@ -53,6 +53,17 @@ pub enum Outcome {
         /// What is left over; none if that was all.
         rest: Option<PurgeRest>,
     },
+    /// A consumer group was moved.
+    Sought {
+        /// Where it goes on.
+        offset: Offset,
+        /// Its oldest pending offset before.
+        previous: Offset,
+        /// Messages that it was done with, and gets again.
+        replayed: u64,
+        /// Messages that it was not done with, and does not get.
+        skipped: u64,
+    },
     /// A job is there.
     Job {
         /// Its number.
@@ -117,6 +128,20 @@ pub enum Outcome {
         /// What was not OK, in request order.
         exceptions: Vec<SettleException>,
     },
+    /// A transaction took effect, now or before.
+    Transacted {
+        /// All its messages, ascending; for a repeated one exactly what the first answer had.
+        accepted: Vec<AcceptedRange>,
+        /// Its request is known: nothing changed this time.
+        duplicate: bool,
+    },
+    /// Nothing of a transaction was done. At least one of the two is not empty.
+    TransactionRefused {
+        /// The settlements that are wrong, ascending by `range`. Each has the count 1, and none is `Invalid`.
+        settlements: Vec<SettleException>,
+        /// The messages that are wrong in themselves, ascending. None is `BatchRefused`.
+        items: Vec<RefusedItem>,
+    },
 }
 
 /// What became of one message of a `RemoveMessages`.
@@ -142,7 +167,7 @@ pub struct AcceptedRange {
     pub count: u32,
     /// Id of the first, or 0.
     pub first_message_id: MessageId,
-    /// Queues that each was put in, 0 where it reached none. For duplicates of a producer 0.
+    /// Queues that each was put in, 0 where it reached none. For duplicates of a producer or by a deduplication id 0.
     pub queues: u32,
     /// These were stored before.
     pub duplicate: bool,
@@ -228,6 +253,36 @@ pub enum Rejection {
         /// Its name.
         queue: String,
     },
+    /// The stream is there, and has no such consumer group.
+    GroupNotFound {
+        /// The stream's namespace.
+        namespace: String,
+        /// The stream's name.
+        stream: String,
+        /// The group's own name.
+        group: String,
+    },
+    /// It is a stream, and only its consumer groups can do that.
+    GroupRequired {
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        stream: String,
+    },
+    /// It is a work queue, which has no groups and no positions.
+    NotAStream {
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        queue: String,
+    },
+    /// The position was cut, or lies beyond the end of the stream.
+    PositionOutOfRange {
+        /// The oldest message that the stream keeps, or its end if it keeps none.
+        first_offset: Offset,
+        /// The offset that its next message gets.
+        end_offset: Offset,
+    },
     /// There with other settings.
     QueueExists {
         /// Names of the settings that differ, as in [`crate::QueueSettings`].
@@ -245,6 +300,24 @@ pub enum Rejection {
         /// It never has: what comes together is more than its limit. Not told of a message that stands alone beside neighbours, since only the
         /// size of all of them is known.
         never_fits: bool,
+    },
+    /// A work queue has as many keys as it may, and the message has another one.
+    TooManyKeys {
+        /// Its name.
+        queue: String,
+        /// How many it may have.
+        limit: u64,
+    },
+    /// As many deduplication ids are remembered as may be.
+    TooManyDeduplicationIds {
+        /// The name of the first queue that would remember the id.
+        queue: String,
+        /// Its window; none if it remembers until done.
+        window_ms: Option<u64>,
+        /// How many may be remembered.
+        limit: u64,
+        /// That is the bound of the namespace, and not that of the cluster.
+        of_namespace: bool,
     },
     /// A queue holds more than a limit that it would get.
     LimitTooLow {

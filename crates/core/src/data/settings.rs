@@ -4,9 +4,18 @@ use alloc::{string::String, vec::Vec};
 
 use crate::data::limits;
 
-/// Settings of a work queue.
+/// Settings of a work queue, a stream or a consumer group.
+///
+/// A stream has only `max_age_ms`, `max_messages` and `max_bytes`, which are its retention; without any of them it keeps its messages for
+/// ever. It has `deduplication_window_ms`, too. A group has the kind `Work`, and none of these four, nor `message_ttl_ms`, `overflow` or
+/// `deduplication`. What something does not have must be as in [`QueueSettings::default`]. So must the last three before version 3.
+/// Whatever is wrong with these three is told after all else, in the order of the fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueSettings {
+    /// What it is; that never changes.
+    pub kind: QueueKind,
+    /// How long a stream keeps each message, [`limits::AGE_MS_MIN`]..=[`limits::AGE_MS_MAX`] ms; `None` = any time.
+    pub max_age_ms: Option<u64>,
     /// Lease of a delivery where the consumer does not say, 1..=[`limits::LEASE_MS_MAX`] ms.
     pub lease_ms: u64,
     /// Deliveries after which a failed message is given up; 0 = never. `None` is
@@ -35,6 +44,43 @@ pub struct QueueSettings {
     pub idle_expiry_ms: Option<u64>,
     /// Publishing goes on, granting stops.
     pub paused: bool,
+    /// What becomes of a key whose message is rejected or has used up its deliveries.
+    pub on_key_failure: OnKeyFailure,
+    /// For how long a deduplication id is remembered. A change holds for what comes from then on.
+    pub deduplication: Deduplication,
+    /// The window of [`Deduplication::Window`], [`limits::DEDUPLICATION_WINDOW_MS_MIN`]..=[`limits::DEDUPLICATION_WINDOW_MS_MAX`] ms of
+    /// lease time; `None` = [`limits::DEDUPLICATION_WINDOW_MS_DEFAULT`]. It must be `None` with [`Deduplication::UntilDone`].
+    pub deduplication_window_ms: Option<u64>,
+}
+
+/// What becomes of a key whose message is rejected or has used up its deliveries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum OnKeyFailure {
+    /// The message goes where any other would go, and the next one of the key is granted.
+    #[default]
+    GoOn,
+    /// The message is parked in its place, and its key waits for an operator.
+    Hold,
+}
+
+/// For how long a queue remembers the deduplication id of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Deduplication {
+    /// For its window, whatever becomes of the message.
+    #[default]
+    Window,
+    /// Until the message leaves the queue or is parked.
+    UntilDone,
+}
+
+/// What a queue does with its messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum QueueKind {
+    /// It delivers each to one consumer, and removes it when that is done.
+    #[default]
+    Work,
+    /// It keeps them, and its consumer groups deliver them.
+    Stream,
 }
 
 /// What happens when a queue would hold more than its owner wants.
@@ -56,6 +102,8 @@ pub struct Rate(pub u64);
 impl Default for QueueSettings {
     fn default() -> Self {
         Self {
+            kind: QueueKind::Work,
+            max_age_ms: None,
             lease_ms: limits::LEASE_MS_DEFAULT,
             max_deliveries: None,
             retry_backoff: None,
@@ -69,6 +117,9 @@ impl Default for QueueSettings {
             single_active_consumer: false,
             idle_expiry_ms: None,
             paused: false,
+            on_key_failure: OnKeyFailure::GoOn,
+            deduplication: Deduplication::Window,
+            deduplication_window_ms: None,
         }
     }
 }
@@ -88,6 +139,14 @@ impl QueueSettings {
     #[must_use]
     pub fn backoff(&self) -> RetryBackoff {
         self.retry_backoff.unwrap_or(RetryBackoff::DEFAULT)
+    }
+
+    /// The deduplication window in force, in ms; none with [`Deduplication::UntilDone`].
+    #[must_use]
+    pub fn window_ms(&self) -> Option<u64> {
+        let default = limits::DEDUPLICATION_WINDOW_MS_DEFAULT;
+        let window_ms = self.deduplication_window_ms.unwrap_or(default);
+        (self.deduplication == Deduplication::Window).then_some(window_ms)
     }
 
     /// After how many deliveries a message is granted alone, so that what breaks its consumer takes nothing else
@@ -115,7 +174,13 @@ impl QueueSettings {
             Some(backoff) => self.backoff() == backoff,
             None => matches!(self.retry_backoff, None | Some(RetryBackoff::NO_WAIT)),
         };
+        let window_ms = |settings: &Self| {
+            let default = limits::DEDUPLICATION_WINDOW_MS_DEFAULT;
+            settings.deduplication_window_ms.unwrap_or(default)
+        };
         let settings = [
+            ("kind", self.kind == wanted.kind),
+            ("max_age_ms", self.max_age_ms == wanted.max_age_ms),
             ("lease_ms", self.lease_ms == wanted.lease_ms),
             ("max_deliveries", same_deliveries),
             ("retry_backoff", same_backoff),
@@ -138,6 +203,15 @@ impl QueueSettings {
                 self.idle_expiry_ms == wanted.idle_expiry_ms,
             ),
             ("paused", self.paused == wanted.paused),
+            (
+                "on_key_failure",
+                self.on_key_failure == wanted.on_key_failure,
+            ),
+            ("deduplication", self.deduplication == wanted.deduplication),
+            (
+                "deduplication_window_ms",
+                window_ms(self) == window_ms(wanted),
+            ),
         ];
         let differing = settings.into_iter().filter(|(_, is_same)| !is_same);
         differing.map(|(name, _)| name).collect()
@@ -244,6 +318,8 @@ impl DeadLetter {
 /// A change of settings: `None` leaves a setting as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueChanges {
+    /// See [`QueueSettings::max_age_ms`].
+    pub max_age_ms: Option<Option<u64>>,
     /// See [`QueueSettings::lease_ms`].
     pub lease_ms: Option<u64>,
     /// See [`QueueSettings::max_deliveries`].
@@ -270,4 +346,10 @@ pub struct QueueChanges {
     pub idle_expiry_ms: Option<Option<u64>>,
     /// See [`QueueSettings::paused`].
     pub paused: Option<bool>,
+    /// See [`QueueSettings::on_key_failure`].
+    pub on_key_failure: Option<OnKeyFailure>,
+    /// See [`QueueSettings::deduplication`].
+    pub deduplication: Option<Deduplication>,
+    /// See [`QueueSettings::deduplication_window_ms`].
+    pub deduplication_window_ms: Option<Option<u64>>,
 }

@@ -71,3 +71,15 @@ pub const LETTERS_BY_FAILURE: u32 = RELEASE_0_3_0;
 
 /// An operator deletes, moves or replaces any message that is not leased.
 pub const SINGLE_MESSAGES: u32 = RELEASE_0_3_0;
+
+/// Streams keep their messages, and consumer groups read them.
+pub const STREAMS: u32 = RELEASE_0_3_0;
+
+/// Messages of one key are granted in their order, one at a time.
+pub const KEYS: u32 = RELEASE_0_3_0;
+
+/// A queue does not store a message whose deduplication id it remembers.
+pub const DEDUPLICATION: u32 = RELEASE_0_3_0;
+
+/// One command settles leases and publishes messages, all or nothing.
+pub const TRANSACTIONS: u32 = RELEASE_0_3_0;

@@ -7,7 +7,7 @@ use crate::data::exchange::ExchangeType;
 use crate::data::failure::{FailureKind, Failures};
 use crate::data::history::Death;
 use crate::data::id::{
-    BodyRef, ExchangeId, JobId, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
+    BodyRef, ExchangeId, JobId, KeyHash, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
     SessionId, WallTime,
 };
 use crate::data::row::Counters;
@@ -24,9 +24,11 @@ pub enum MessageState {
     InFlight,
     /// Given up and kept.
     Parked,
+    /// Kept by a stream, and looked at without a group.
+    Kept,
 }
 
-/// A queue, as it is.
+/// A work queue, a stream or a consumer group, as it is. A stream has no messages that are ready, in flight or parked.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueView<'a> {
     /// Its incarnation.
@@ -35,42 +37,111 @@ pub struct QueueView<'a> {
     pub revision: u64,
     /// Its namespace.
     pub namespace: &'a str,
-    /// Its name.
+    /// Its name; of a group the joined name.
     pub name: &'a str,
     /// Its settings.
     pub settings: &'a QueueSettings,
     /// What came and went.
-    pub counters: &'a Counters,
+    pub counters: Counters,
     /// Messages ready.
     pub ready: u64,
+    /// Those of them that wait for an earlier message of their key. A group counts only those that its position has passed.
+    pub waiting_for_key: u64,
+    /// Keys that are busy.
+    pub keys: u64,
+    /// Those of them whose first message is parked.
+    pub held_keys: u64,
     /// Messages delayed.
     pub delayed: u64,
     /// Messages leased.
     pub in_flight: u64,
     /// Messages given up and kept; above 0 an operator should look.
     pub parked: u64,
-    /// Bytes of all these, exact to within a publish.
+    /// Bytes of all these, exact to within a publish. Of a stream: those of its kept and its delayed messages. Of a group: 0.
     pub bytes: u64,
     /// Sessions on it, those in their grace included.
     pub consumers: u64,
     /// The one of them that gets messages, in a queue with a single active consumer.
     pub active: Option<SessionId>,
-    /// Offset that the next message gets.
+    /// Offset that the next message gets. Of a stream and of its groups: the end of the stream.
     pub next_offset: Offset,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
     /// When the first ready message in the queue was published, whatever its priority.
     pub oldest_ready: Option<WallTime>,
-    /// Whether a `Receive` gets messages, if any are ready: not from a paused queue, nor beside a single active consumer.
+    /// Whether a `Receive` gets messages, if any are ready: not from a paused queue, nor beside a single active consumer, nor if all of them
+    /// wait for their keys.
     pub receivable: bool,
     /// It was made for one consumer, and ends with it.
     pub exclusive: bool,
     /// When it is deleted unless somebody uses it.
     pub unused_at: Option<LeaseTime>,
+    /// Deduplication ids that it remembers.
+    pub deduplication_ids: u64,
     /// Messages that failed at least twice here, and that it has not given up.
     pub failing: u64,
     /// The one of them with the lowest offset.
     pub first_failing: Option<FailingView<'a>>,
+    /// What it keeps, if it is a stream.
+    pub stream: Option<StreamView>,
+    /// Where it reads, if it is a consumer group.
+    pub group: Option<GroupView>,
+}
+
+/// What a stream keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StreamView {
+    /// Its oldest message, or its end if it keeps none.
+    pub first_offset: Offset,
+    /// The offset that its next message gets.
+    pub end_offset: Offset,
+    /// The time of its oldest message; none if it keeps none.
+    pub first_time: Option<WallTime>,
+    /// The time of its newest message; none if it keeps none.
+    pub last_time: Option<WallTime>,
+    /// The bytes of the messages that it keeps.
+    pub bytes: u64,
+    /// How many consumer groups it has.
+    pub groups: u64,
+}
+
+impl StreamView {
+    /// How many messages it keeps.
+    #[must_use]
+    pub fn kept(&self) -> u64 {
+        self.end_offset.0.saturating_sub(self.first_offset.0)
+    }
+}
+
+/// Where a consumer group reads, and how far it is behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupView {
+    /// Its stream.
+    pub stream: QueueId,
+    /// Its position: the first kept message that it has not granted yet, or the stream's end.
+    pub next_offset: Offset,
+    /// Its first message that is ready, leased or delayed; `next_offset` if there is none.
+    pub oldest_pending_offset: Offset,
+    /// How many messages are ready, leased or delayed.
+    pub lag: u64,
+    /// When the first of these came to the stream; none if there is none.
+    pub oldest_pending_time: Option<WallTime>,
+}
+
+/// A busy key of a queue or group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyView {
+    /// Which.
+    pub key: KeyHash,
+    /// The message that it waits for.
+    pub head: Offset,
+    /// How many ready messages wait behind that one.
+    pub waiting: u64,
+    /// When the one of these with the lowest offset was published, or when the head was parked if that is earlier.
+    /// None if nothing waits or is parked.
+    pub since: Option<WallTime>,
+    /// Its head is parked.
+    pub is_held: bool,
 }
 
 /// A message that fails again and again.
@@ -140,6 +211,8 @@ pub struct SessionView {
     pub connected: bool,
     /// Most unsettled deliveries.
     pub prefetch: u32,
+    /// Most unsettled deliveries of one key.
+    pub key_prefetch: u32,
     /// Unsettled deliveries.
     pub held: u64,
     /// Where its client connects from; none where that was not recorded.

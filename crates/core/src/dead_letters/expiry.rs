@@ -29,7 +29,7 @@ impl State {
 
     fn expire_message(&mut self, id: QueueId, offset: Offset) {
         if let Some((queue, context)) = self.change(id) {
-            queue.group.take_out(offset, 1, context);
+            queue.take_out(offset, 1, context);
             // Others may have waited for just that.
             queue.group.became_ready = true;
         }

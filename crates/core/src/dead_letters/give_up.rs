@@ -8,7 +8,7 @@
 use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
 use crate::data::history::{DeathReason, History};
-use crate::data::id::{JobId, Offset, QueueId, WallTime};
+use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
@@ -16,13 +16,14 @@ use crate::data::trace::{Happened, MovedTo};
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
 use crate::group::failed::{Record, Standing};
 use crate::messages::store::MessageStore;
+use crate::queue::capacity::Held;
 use crate::queue::retry::LastLease;
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
 
 /// Where a given-up message goes.
 #[derive(Clone, Copy)]
-enum Fate {
+pub(crate) enum Fate {
     Move(QueueId),
     Park,
     Drop,
@@ -64,6 +65,20 @@ impl Move {
 impl State {
     /// What becomes of a message that a queue gives up. Nothing but its owner's word removes one: a rejection, a time to live or a limit.
     fn fate(&self, queue: &Queue, offset: Offset, reason: DeathReason) -> Fate {
+        self.fate_with(queue, offset, reason, |_| None)
+    }
+
+    /// The same if the target holds what `held` says, where that says anything.
+    pub(crate) fn fate_with(
+        &self,
+        queue: &Queue,
+        offset: Offset,
+        reason: DeathReason,
+        held: impl Fn(&Queue) -> Option<Held>,
+    ) -> Fate {
+        if queue.holds(&self.context.messages, offset, reason) {
+            return Fate::Park;
+        }
         let Some(target) = &queue.settings.dead_letter else {
             let is_kept = match reason {
                 DeathReason::MaxDeliveries => true,
@@ -84,13 +99,15 @@ impl State {
         if !reason.is_by_consumer() && queue.goes_round(&self.context.messages, offset, target.id) {
             return Fate::Drop;
         }
-        match target.takes_letter(&self.context.messages, queue.id) {
+        let held = held(target).unwrap_or_else(|| target.held(&self.context.messages));
+        match target.takes_letter_with(held, queue.id) {
             true => Fate::Move(target.id),
             false => Fate::Park,
         }
     }
 
     /// Gives up neighbouring messages, which are in no state now. `last` is how they were leased, if a lease ended just now.
+    /// What a stream has cut meanwhile is only counted.
     pub(crate) fn give_up(
         &mut self,
         id: QueueId,
@@ -106,6 +123,12 @@ impl State {
                 let context = &mut self.context;
                 return context.halt("a message was given up without its queue");
             };
+            if queue.uncut(&self.context.messages, offset) > offset {
+                if let Some((queue, context)) = self.change(id) {
+                    queue.drop_cut(offset, 1, context);
+                }
+                continue;
+            }
             let fate = self.fate(queue, offset, reason);
             match fate {
                 Fate::Drop => self.remove_given_up(id, offset, reason),
@@ -146,7 +169,8 @@ impl State {
     }
 
     /// Moves a message that is in no state now to the end of other queues, or of its own, at once: it is never in
-    /// both and never in none. It keeps its priority, its history, and of its failures what `by` leaves.
+    /// both and never in none. It keeps its priority, its key, its history, and of its failures what `by` leaves. A stream keeps what leaves one
+    /// of its groups, so that is a copy. In a group it comes to its old place, of which the caller has made sure.
     pub(crate) fn move_message(
         &mut self,
         id: QueueId,
@@ -159,14 +183,14 @@ impl State {
         let Some((queue, context)) = self.change(id) else {
             return;
         };
-        let messages = &mut context.messages[queue.source];
+        let messages = &context.messages[queue.source];
         let Some(message) = messages.get(offset) else {
             return context.halt("a dead letter has no run");
         };
-        let priority = messages.priority(offset);
-        let mut history = messages.deaths.remove(&offset).unwrap_or_default();
-        if let Some((reason, at)) = death {
-            history.add((id, &queue.name), reason, at, in_order);
+        let (priority, key) = (messages.priority(offset), messages.keys.get(offset));
+        let mut history = queue.take_history(&mut context.messages, offset);
+        if let Some(death) = death {
+            queue.note_death(&mut history, offset, death, in_order);
         }
         history.note_move(by);
         let failures = queue.group.failed.records.get(offset);
@@ -193,7 +217,7 @@ impl State {
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };
-            let to = queue.take_in(run, priority, &history, failures, context);
+            let to = queue.take_in(run, priority, key, &history, failures, context);
             let what = match (by, death) {
                 (Move::DeadLetter, Some((reason, _))) => Happened::DeadLettered(reason, to),
                 _ => Happened::Moved(to),
@@ -208,10 +232,11 @@ impl State {
         self.context.reasons.release(its_reason, 1);
     }
 
-    /// The first parked message of a queue, and what becomes of it now. None where those that are there stay.
+    /// The first parked message of a queue that is not held, and what becomes of it now. None where those that are there stay.
     fn next_unparked(&self, id: QueueId) -> Option<(Offset, ParkedRow, Fate)> {
         let queue = self.queues.get(&id)?;
-        let (offset, row) = queue.group.parked.first_in(..)?;
+        let (offset, parked) = queue.group.parked.unheld.first()?;
+        let (offset, row) = (*offset, parked.row);
         // Version 1 dropped what had no target any more; now it stays.
         let stays = queue.settings.dead_letter.is_none() && self.has(CAREFUL_DELIVERY);
         let fate = match stays {
@@ -247,7 +272,7 @@ impl State {
         let Some(queue) = self.queues.get(&id) else {
             return;
         };
-        if queue.group.parked.is_empty() {
+        if queue.group.parked.unheld.is_empty() {
             return;
         }
         if self.next_unparked(id).is_some() {
@@ -278,7 +303,7 @@ impl State {
     /// Parked messages of a queue went: another one may be the first now, or none.
     pub(crate) fn look_at_parking(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
-        match queue.is_some_and(|queue| queue.group.parked.is_empty()) {
+        match queue.is_some_and(|queue| queue.group.parked.unheld.is_empty()) {
             true => self.stop_waiting(id),
             false => self.wait_for_target(id),
         }
@@ -330,8 +355,9 @@ impl State {
 impl Queue {
     /// Parks a message that is in no state now. It is not failing any more.
     fn park_given_up(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
+        context.deduplication.free(self.id, offset, offset.plus(1));
         self.trace(offset, Happened::Parked(row.reason), context);
-        self.park(&context.messages, offset, row);
+        self.park(offset, row, context);
         self.change_failures(offset, offset.plus(1), context, |before| {
             match before.standing {
                 Standing::Failing => Some(before.with(Standing::Shown)),
@@ -340,30 +366,40 @@ impl Queue {
         });
     }
 
-    /// Puts a message that left a queue at the end of this one, ready.
+    /// Puts a message that left a queue at the end of this one, or at its old place in a group. It is ready.
     fn take_in(
         &mut self,
         run: Run,
         priority: u8,
+        key: Option<KeyHash>,
         history: &History,
         failures: Option<Record>,
         context: &mut ApplyContext,
     ) -> MovedTo {
-        let messages = &mut context.messages[self.source];
-        let offset = messages.next_offset;
+        if let Some(kept) = self.kept {
+            return self.keep_moved(kept, run, key, history, context);
+        }
+        let last = history.deaths.last().filter(|_| self.is_group());
+        let old_place = last.and_then(|death| death.offset);
+        let offset = old_place.unwrap_or(context.messages[self.source].next_offset);
         if !history.deaths.is_empty() {
-            messages.deaths.insert(offset, history.clone());
+            self.histories_mut(&mut context.messages)
+                .insert(offset, history.clone());
         }
         if failures.is_some() {
             let (failed, reasons) = (&mut self.group.failed, &mut context.reasons);
             failed.change(offset, offset.plus(1), reasons, |_| failures);
         }
         let arrival = Arrival {
+            keys: &[key],
             priority,
             ready_at: None,
             expires_at: self.expires_at(None, context.wall_now),
         };
-        self.append(run, &arrival, context);
+        match old_place {
+            Some(at) => self.make_ready(at, 1, 0, context),
+            None => self.append(run, &arrival, context),
+        }
         self.note_arrival(context);
         MovedTo {
             queue: self.id,

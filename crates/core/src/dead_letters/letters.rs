@@ -1,12 +1,13 @@
 //! Dead letters and single messages as somebody works on them: which messages are dead letters, and how one leaves its queue.
 
 use crate::command::{MessageAt, Taken};
-use crate::data::id::Offset;
+use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;
 use crate::data::row::ParkedRow;
 use crate::data::trace::Happened;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
+use crate::queue::keys::KeptPlace;
 use crate::state::State;
 
 /// How a dead letter waits.
@@ -21,7 +22,7 @@ pub(crate) enum LetterState {
 impl Queue {
     /// The first message that is or was a dead letter.
     pub(crate) fn first_letter(&self, store: &MessageStore) -> Option<Offset> {
-        let moved = store[self.source].deaths.first().map(|(at, _)| *at);
+        let moved = self.histories(store).first().map(|(at, _)| *at);
         let parked = self.group.parked.first_in(..).map(|(at, _)| at);
         moved.into_iter().chain(parked).min()
     }
@@ -38,13 +39,13 @@ impl Queue {
         let is_it = store[self.source]
             .get(at.offset)
             .is_some_and(|message| message.id == at.message);
-        if !is_it {
+        if !is_it || self.uncut(store, at.offset) > at.offset {
             return None;
         }
         if let Some(row) = self.group.parked.get(at.offset) {
             return Some(LetterState::Parked(row));
         }
-        let history = store[self.source].deaths.get(&at.offset);
+        let history = self.histories(store).get(&at.offset);
         let is_free = self.group.lease_of(at.offset).is_none();
         (is_free && history.is_some_and(|history| history.is_dead_in(&self.name)))
             .then_some(LetterState::Moved)
@@ -64,18 +65,38 @@ impl State {
                 Rejection::DeadLetterNotFound,
             ),
             Taken::Message(_) => (
-                queue.is_some_and(|queue| queue.contains(store, &at) && is_free(queue)),
+                queue.is_some_and(|queue| {
+                    queue.is_work_queue() && queue.contains(store, &at) && is_free(queue)
+                }),
                 Rejection::MessageNotFound,
             ),
         };
         is_there.then_some(()).ok_or(rejection)
     }
 
+    /// Removes the message that a publish takes. If it was held, its key waits until [`State::fill_place`], after the publish.
+    pub(crate) fn delete_taken(&mut self, at: MessageAt) -> Option<(QueueId, KeptPlace)> {
+        let (queue, context) = self.change(at.queue)?;
+        let place = queue.keep_place(at.offset, &mut context.messages);
+        self.delete_message(at);
+        self.look_at_parking(at.queue);
+        Some((at.queue, place?))
+    }
+
+    /// Lets a message that was published since take the place of the held one in its key.
+    pub(crate) fn fill_place(&mut self, place: Option<(QueueId, KeptPlace)>) {
+        if let Some((id, place)) = place
+            && let Some((queue, context)) = self.change(id)
+        {
+            queue.fill_place(place, context);
+        }
+    }
+
     /// Removes a message that is there and not leased. Whoever is done with the queue looks at what is parked in it.
     pub(crate) fn delete_message(&mut self, at: MessageAt) {
         if let Some((queue, context)) = self.change(at.queue) {
             context.trace_message(at.queue, at.offset, at.message, Happened::Deleted);
-            queue.group.take_out(at.offset, 1, context);
+            queue.take_out(at.offset, 1, context);
             queue.forget(at.offset, 1, context);
             queue.counters.moved = queue.counters.moved.saturating_add(1);
         }

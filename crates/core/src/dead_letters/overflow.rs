@@ -66,7 +66,7 @@ impl State {
         let Some((queue, context)) = self.change(id) else {
             return;
         };
-        queue.group.take_out(offset, 1, context);
+        queue.take_out(offset, 1, context);
         if queue.settings.overflow == Overflow::DropHead {
             let reason = DeathReason::MaxLength;
             self.remove_given_up(id, offset, reason);

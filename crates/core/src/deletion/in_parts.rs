@@ -1,6 +1,7 @@
-//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function here answers none,
-//! and changes nothing, where all can go at once. Rows are noted as gone part by part, or the last command would have to list them all.
+//! What `DeleteQueue`, `DeleteExchange` and `DeleteNamespace` do where there is too much for one command. Each function here answers none
+//! where the rest can go at once. Rows are noted as gone part by part, or the last command would have to list them all.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::data::event::SessionEnd;
@@ -15,9 +16,11 @@ const PART: u64 = DELETED_PER_COMMAND_MAX as u64;
 
 impl State {
     pub(crate) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
-        self.delete_some_leases(id)
+        self.delete_some_groups(id)
+            .or_else(|| self.delete_some_leases(id))
             .or_else(|| self.end_some_sessions(id))
             .or_else(|| self.delete_some_bindings_to(id))
+            .or_else(|| self.cut_large_stream(id))
     }
 
     pub(crate) fn delete_part_of_exchange(&mut self, id: ExchangeId) -> Option<Outcome> {
@@ -54,6 +57,32 @@ impl State {
         Some(deleted(0, PART))
     }
 
+    /// Deletes the groups of a stream, in the order of their names.
+    fn delete_some_groups(&mut self, id: QueueId) -> Option<Outcome> {
+        let mut left = PART;
+        loop {
+            let stream = self.queues.get(&id).filter(|queue| queue.is_stream())?;
+            let mut groups = self.named_groups(&stream.namespace, Some(&stream.name), None);
+            let (_, group) = groups.next()?;
+            drop(groups);
+            if left == 0 || self.delete_part_of_queue(group).is_some() {
+                return Some(deleted(0, 0));
+            }
+            left = left.saturating_sub(self.queues.get(&group)?.effort_to_remove());
+            self.remove_with_all(group);
+        }
+    }
+
+    /// Cuts all of a stream that has too many messages to free in one entry. The end of each entry frees a part.
+    fn cut_large_stream(&mut self, id: QueueId) -> Option<Outcome> {
+        let kept = self.queues.get(&id)?.kept?;
+        if self.context.messages[kept].is_freed_at_once() {
+            return None;
+        }
+        let (queue, context) = self.change(id)?;
+        Some(deleted(queue.purge_kept(context), 0))
+    }
+
     fn end_some_sessions(&mut self, id: QueueId) -> Option<Outcome> {
         let sessions = self.queues.get(&id)?.group.sessions.iter();
         for session in self.part_of(sessions.copied())? {
@@ -65,6 +94,12 @@ impl State {
     fn delete_some_leases(&mut self, id: QueueId) -> Option<Outcome> {
         if !self.has(SHORT_ENTRIES) || self.queues.get(&id)?.group.in_flight <= PART {
             return None;
+        }
+        let (queue, _) = self.change(id)?;
+        if queue.is_group() && !queue.settings.paused {
+            // Or its consumers would take the whole stream, a part for each command.
+            Arc::make_mut(&mut queue.settings).paused = true;
+            queue.revision = queue.revision.saturating_add(1);
         }
         let mut left = saturating_u32(PART);
         while left > 0 {

@@ -10,7 +10,7 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
-    /// Removes a queue with its messages, its consumers and the bindings to it: how many these were.
+    /// Removes a queue with its messages, its consumers and the bindings to it: how many these were. A stream has no groups by now.
     pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
         self.stop_waiting(id);
         let bindings = self.remove_bindings_to(id);
@@ -56,9 +56,13 @@ impl State {
 
     fn remove_queue(&mut self, queue: Queue) {
         queue.dismantle(&mut self.context);
+        if let Some(cursor) = &queue.group.cursor {
+            self.unlist_group(queue.source, queue.id, cursor.listed);
+        }
         self.labels.remove(&LabelsOf::Queue(queue.id));
         if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
             namespace.queues.remove(&*queue.name);
+            namespace.groups.remove(&*queue.name);
         }
         // Those whose parked messages were on their way here wait again.
         let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();

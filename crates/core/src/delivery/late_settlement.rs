@@ -2,13 +2,17 @@
 //! counts, and is not done again. It may have the message again itself, when its job takes longer than a lease.
 
 use crate::command::SettleKind;
+use crate::context::ApplyContext;
 use crate::data::failure::FailureKind;
 use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, QueueId, SessionId, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::outcome::SettleStatus;
+use crate::data::row::LeaseRow;
 use crate::data::trace::{Happened, ReasonAt};
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
+use crate::queue::Queue;
 use crate::queue::failures::{Cause, Delivery};
 use crate::queue::retry::LastLease;
 use crate::state::State;
@@ -82,7 +86,7 @@ impl State {
     ) -> Option<u64> {
         let (queue, context) = self.change(id)?;
         let is_parked = queue.group.parked.get(at).is_some();
-        let count = queue.group.take_out(at, max, context);
+        let count = queue.take_out(at, max, context);
         if count == 0 {
             context.halt("a message that was leased before is in no state");
             return None;
@@ -153,7 +157,39 @@ impl State {
     }
 }
 
+impl Queue {
+    /// What to say of messages `at..end` whose settlement does not count: the status of the first, and the end of those that share it.
+    pub(crate) fn status_of_stale(
+        &self,
+        at: Offset,
+        end: Offset,
+        claimed: u64,
+        context: &ApplyContext,
+    ) -> (SettleStatus, Offset) {
+        let (group, now) = (&self.group, context.lease_now);
+        // What was leased otherwise since may have neighbours that were not.
+        let end = group.leased_alike(at, end);
+        let stream_end = context.messages[self.source].next_offset;
+        if !self.is_group() || at >= stream_end {
+            return group.status_of_stale(at, end, claimed, now);
+        }
+        // A group cannot tell what it never had from what a seek or a cut took.
+        match group.status_of_stale(at, end.min(stream_end), claimed, now) {
+            (SettleStatus::NotFound, end) => (SettleStatus::LeaseLost, end),
+            other => other,
+        }
+    }
+}
+
 impl ConsumerGroup {
+    /// The range of leases that has a message under the claimed fence, and where it begins.
+    pub(crate) fn current_lease(&self, at: Offset, claimed: u64) -> Option<(Offset, &LeaseRow)> {
+        let (first, lease) = self.lease_of(at)?;
+        let is_current = lease.first_fence >= self.first_fence()
+            && fence_minus_offset(lease.first_fence, *first) == claimed;
+        is_current.then_some((*first, lease))
+    }
+
     /// Up to where neighbours from `at` on were leased last alike, or never.
     pub(crate) fn leased_alike(&self, at: Offset, end: Offset) -> Offset {
         let alike_until = match self.last_leases(at) {

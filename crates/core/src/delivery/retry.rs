@@ -26,7 +26,7 @@ impl State {
         let last = LastLease::of(first, lease);
         let count = u64::from(lease.count);
         let max = queue.settings.deliveries_max();
-        if max != 0 && last.deliveries >= max {
+        if max != 0 && last.deliveries >= max && queue.group.seeking().is_none() {
             queue.note_failure(
                 first,
                 count,

@@ -1,5 +1,7 @@
 //! How a session loses its connection, and how it ends.
 
+use core::ops::Range;
+
 use crate::context::timer::Timer;
 use crate::data::event::{Event, SessionEnd};
 use crate::data::failure::FailureKind;
@@ -71,11 +73,12 @@ impl State {
             let lease = self.queues.get(&queue);
             let lease = lease.and_then(|queue| queue.group.leases.get(&first));
             let count = lease.map_or(0, |lease| u64::from(lease.count).min(left));
-            self.take_from_ended(id, owner, queue, first, saturating_u32(count), false);
+            let ended =
+                self.take_from_ended(id, owner, queue, first..first.plus(count), left, false);
             if self.context.broken.is_some() {
                 return (taken, false);
             }
-            taken = taken.saturating_add(count as usize);
+            taken = taken.saturating_add(ended);
         }
         (taken, true)
     }
@@ -93,7 +96,7 @@ impl State {
         };
         let (owner, queue) = (session.row.owner, session.row.queue);
         if let Some(first) = self.first_held(id) {
-            self.take_from_ended(id, owner, queue, first, 1, false);
+            self.take_from_ended(id, owner, queue, first..first.plus(1), 1, false);
         }
     }
 
@@ -129,7 +132,7 @@ impl State {
             queue.set_prefetch(id, 0, row.prefetch_bytes, context);
         }
         for start in starts {
-            let Some((queue, context)) = self.change(row.queue) else {
+            let Some((queue, _)) = self.change(row.queue) else {
                 return;
             };
             let skip = u32::from(kept == Some(start));
@@ -142,13 +145,9 @@ impl State {
                 start.plus(skip.into()),
                 count.min(saturating_u32(left as u64)),
             );
-            if count > 0
-                && let Some(lease) = queue.end_leases(start, first, count, context)
-            {
-                queue.take_back(first, &lease, 0, context);
-                self.tell_lost(id, row.owner, row.queue, first, count);
-                left -= count as usize;
-            }
+            let range = first..first.plus(count.into());
+            let ended = self.take_from_ended(id, row.owner, row.queue, range, left as u64, true);
+            left = left.saturating_sub(ended);
         }
     }
 
@@ -176,11 +175,13 @@ impl State {
             self.context.timers.remove(&(until, Timer::Grace(id)));
         }
         let (owner, queue_id) = (session.row.owner, session.row.queue);
-        for first in &session.leases {
-            let lease = self.queues.get(&queue_id);
-            let lease = lease.and_then(|queue| queue.group.leases.get(first));
-            let count = lease.map_or(0, |lease| lease.count);
-            self.take_from_ended(id, owner, queue_id, *first, count, release);
+        // As they are now: a recall may split them.
+        let queue = self.queues.get(&queue_id);
+        let range = |first: &Offset| Some((*first, queue?.group.leases.get(first)?.count));
+        let ranges: alloc::vec::Vec<_> = session.leases.iter().filter_map(range).collect();
+        for (first, count) in ranges {
+            let range = first..first.plus(count.into());
+            self.take_from_ended(id, owner, queue_id, range, u64::MAX, release);
         }
         if let Some((queue, context)) = self.change(queue_id) {
             queue.note_end_of_session(context);
@@ -192,31 +193,35 @@ impl State {
         });
     }
 
+    /// Ends those of these leases that are left, and recalls what is behind them, until these are `enough`; how many they were.
     fn take_from_ended(
         &mut self,
         session: SessionId,
         owner: Owner,
         id: QueueId,
-        first: Offset,
-        count: u32,
+        range: Range<Offset>,
+        enough: u64,
         release: bool,
-    ) {
-        let Some((queue, context)) = self.change(id) else {
-            return;
-        };
-        let Some(lease) = queue.end_leases(first, first, count, context) else {
-            return;
-        };
-        if release {
-            queue.take_back(first, &lease, 0, context);
-        } else {
-            let expired = &mut queue.counters.leases_expired;
-            *expired = expired.saturating_add(u64::from(count));
+    ) -> usize {
+        let (mut at, mut ended) = (range.start, 0);
+        while (ended as u64) < enough
+            && let Some(next) = self.recall_for(id, at, range.end, Some(owner))
+            && let Some((queue, context)) = self.change(id)
+            && let Some(lease) = queue.end_leases(next.start, next.first, next.count, context)
+        {
+            if release {
+                queue.take_back(next.first, &lease, 0, context);
+            } else {
+                let expired = &mut queue.counters.leases_expired;
+                *expired = expired.saturating_add(u64::from(next.count));
+            }
+            self.tell_lost(session, owner, id, next.first, next.count);
+            if !release {
+                let cause = Cause::silent(FailureKind::ConsumerLost);
+                self.fail(id, next.first, &lease, None, cause);
+            }
+            (at, ended) = (next.end(), ended + next.with_recalled());
         }
-        self.tell_lost(session, owner, id, first, count);
-        if !release {
-            let cause = Cause::silent(FailureKind::ConsumerLost);
-            self.fail(id, first, &lease, None, cause);
-        }
+        ended
     }
 }

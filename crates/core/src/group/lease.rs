@@ -21,16 +21,10 @@ impl ConsumerGroup {
         }
     }
 
-    /// Leases the messages that are next.
-    pub(crate) fn lease_next(
-        &mut self,
-        first: Offset,
-        lease: LeaseRow,
-        alone: bool,
-        context: &mut ApplyContext,
-    ) {
+    /// Leases messages that were just taken out of the ready ones.
+    pub(crate) fn lease(&mut self, first: Offset, lease: LeaseRow, context: &mut ApplyContext) {
         let count = u64::from(lease.count);
-        self.ready.take_next(count, alone);
+        self.pass(first.plus(count));
         if lease.delivery_count > 1 {
             self.returned.remove(first, first.plus(count));
         }
@@ -151,6 +145,9 @@ impl ConsumerGroup {
             return None;
         };
         self.in_flight = self.in_flight.saturating_sub(u64::from(count));
+        if let Some(keys) = self.keys.existing_mut() {
+            keys.note_ended(ended.session, from, from.plus(count.into()));
+        }
         if let Some(id) = ended.session {
             self.note_end(id, &ended, bytes, context);
         }

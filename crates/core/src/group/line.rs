@@ -54,6 +54,9 @@ impl Place {
 impl ConsumerGroup {
     /// Puts a consumer behind its equals in line if it has credit and is not in it.
     pub(crate) fn join_line(&mut self, id: SessionId, context: &mut ApplyContext) {
+        if let Some(keys) = self.keys.existing_mut() {
+            keys.note_credit(id);
+        }
         let can = |session: &Session| session.row.turn.is_none() && session.credit() > 0;
         if !context.sessions.get(&id).is_some_and(can) {
             return;

@@ -3,10 +3,13 @@
 //!
 //! The methods here move messages; commands (`apply`) and `timers` decide why. `ready` knows which message is next.
 //! `line`, `turns` and `single_active` know whose turn it is. `lease` begins and ends leases. `settled` and `attempts`
-//! remember answers for clients that ask again. `failed` knows how often and why messages failed.
+//! remember answers for clients that ask again. `failed` knows how often and why messages failed. `cursor` knows where the
+//! group of a stream stands. `keys` knows which message of each key is next.
 
 pub(crate) mod attempts;
+pub(crate) mod cursor;
 pub(crate) mod failed;
+pub(crate) mod keys;
 pub(crate) mod lease;
 pub(crate) mod line;
 pub(crate) mod parked;
@@ -28,7 +31,9 @@ use crate::context::ApplyContext;
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId};
 use crate::data::row::{Allowance, AttemptRow, Lapse, LeaseRow, QueueRow};
+use crate::group::cursor::Cursor;
 use crate::group::failed::Failed;
+use crate::group::keys::Keys;
 use crate::group::line::Place;
 use crate::group::parked::Parked;
 use crate::group::ready::Ready;
@@ -42,6 +47,9 @@ pub(crate) struct ConsumerGroup {
     pub(crate) next_turn: u64,
     pub(crate) next_attempt: u64,
     pub(crate) ready: Ready,
+    pub(crate) keys: OnDemand<Keys>,
+    /// Where it stands, if it reads a stream.
+    pub(crate) cursor: Option<Box<Cursor>>,
     pub(crate) leases: Tracked<Offset, LeaseRow>,
     /// Messages under the leases.
     pub(crate) in_flight: u64,
@@ -107,6 +115,7 @@ impl ConsumerGroup {
             }),
             allowance: row.allowance.map(Box::new),
             active: row.active.map(Box::new),
+            cursor: row.cursor.map(|row| Box::new(Cursor::new(row))),
             ..Self::default()
         }
     }
@@ -211,6 +220,11 @@ impl ConsumerGroup {
         if self.left.len() > 0 {
             self.left.remove(first, end);
         }
+        if let Some(cursor) = &mut self.cursor {
+            while let Some(at) = cursor.histories.first_in(first..end).map(|(at, _)| *at) {
+                cursor.histories.remove(&at);
+            }
+        }
     }
 
     /// Whether there is a message at this offset, in any state.
@@ -240,6 +254,22 @@ impl ConsumerGroup {
         }
         for offset in self.parked.offsets() {
             each(offset, 1);
+        }
+    }
+
+    /// The same for those that are heads or followers if they have a key, and do not wait aside. The tail of a group is among them.
+    pub(crate) fn each_begun(&self, mut each: impl FnMut(Offset, u64)) {
+        for (first, count) in self.ready.grantable() {
+            each(first, count);
+        }
+        for (first, lease) in self.leases.iter() {
+            each(*first, u64::from(lease.count));
+        }
+        for (first, span) in self.delayed.iter() {
+            each(first, span.count);
+        }
+        for offset in self.parked.held.keys() {
+            each(*offset, 1);
         }
     }
 

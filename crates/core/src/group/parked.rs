@@ -1,4 +1,4 @@
-//! Messages that were given up and stay in their queue, granted to nobody.
+//! Messages that were given up and stay in their queue, granted to nobody. Those that are *held* keep their keys busy: see `keys`.
 
 use core::ops::RangeBounds;
 
@@ -10,7 +10,9 @@ use crate::data::row::ParkedRow;
 /// See the top of the file.
 #[derive(Default)]
 pub(crate) struct Parked {
-    pub(crate) rows: Tracked<Offset, ParkedMessage>,
+    /// Those that go on when their dead-letter target takes them.
+    pub(crate) unheld: Tracked<Offset, ParkedMessage>,
+    pub(crate) held: Tracked<Offset, ParkedMessage>,
     /// Of all of them.
     pub(crate) bytes: u128,
 }
@@ -24,49 +26,72 @@ pub(crate) struct ParkedMessage {
 
 impl Empty for Parked {
     const EMPTY: &'static Self = &Self {
-        rows: Tracked::new(),
+        unheld: Tracked::new(),
+        held: Tracked::new(),
         bytes: 0,
     };
 }
 
 impl Parked {
     pub(crate) fn len(&self) -> u64 {
-        self.rows.len() as u64
+        self.unheld.len() as u64 + self.held_len()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.rows.is_empty()
+    pub(crate) fn held_len(&self) -> u64 {
+        self.held.len() as u64
+    }
+
+    /// How many are below an offset.
+    pub(crate) fn len_below(&self, end: Offset) -> u64 {
+        match self.first_in(end..) {
+            Some(_) => (self.unheld.range(..end).count() + self.held.range(..end).count()) as u64,
+            None => self.len(),
+        }
     }
 
     pub(crate) fn get(&self, at: Offset) -> Option<ParkedRow> {
-        self.rows.get(&at).map(|parked| parked.row)
+        let parked = self.unheld.get(&at).or_else(|| self.held.get(&at));
+        parked.map(|parked| parked.row)
+    }
+
+    pub(crate) fn is_held(&self, at: Offset) -> bool {
+        self.held.get(&at).is_some()
     }
 
     /// The first one in a range of offsets.
     pub(crate) fn first_in(&self, range: impl RangeBounds<Offset>) -> Option<(Offset, ParkedRow)> {
-        let (at, parked) = self.rows.first_in(range)?;
+        let range = (range.start_bound().cloned(), range.end_bound().cloned());
+        let found = [self.unheld.first_in(range), self.held.first_in(range)];
+        let (at, parked) = found.into_iter().flatten().min_by_key(|(at, _)| **at)?;
         Some((*at, parked.row))
     }
 
-    /// All of their offsets.
+    /// All of their offsets, in any order.
     pub(crate) fn offsets(&self) -> impl Iterator<Item = Offset> {
-        self.rows.keys().copied()
+        self.unheld.keys().chain(self.held.keys()).copied()
     }
 
-    pub(crate) fn insert(&mut self, at: Offset, row: ParkedRow, bytes: u128) {
+    pub(crate) fn insert(&mut self, at: Offset, row: ParkedRow, bytes: u128, is_held: bool) {
         self.bytes = self.bytes.saturating_add(bytes);
-        self.rows.insert(at, ParkedMessage { row, bytes });
+        self.of(is_held).insert(at, ParkedMessage { row, bytes });
     }
 
     pub(crate) fn remove(&mut self, at: Offset) -> Option<ParkedRow> {
-        let parked = self.rows.remove(&at)?;
+        let parked = self.unheld.remove(&at).or_else(|| self.held.remove(&at))?;
         self.bytes = self.bytes.saturating_sub(parked.bytes);
         Some(parked.row)
     }
 
+    /// Lets a message that is held be parked as any other.
+    pub(crate) fn unhold(&mut self, at: Offset) {
+        if let Some(parked) = self.held.remove(&at) {
+            self.unheld.insert(at, parked);
+        }
+    }
+
     /// Puts in a stored row. False if the offset was taken.
-    pub(crate) fn load(&mut self, at: Offset, row: ParkedRow) -> bool {
-        self.rows.load(at, ParkedMessage { row, bytes: 0 })
+    pub(crate) fn load(&mut self, at: Offset, row: ParkedRow, is_held: bool) -> bool {
+        self.of(is_held).load(at, ParkedMessage { row, bytes: 0 })
     }
 
     /// Counts the bytes of what was loaded.
@@ -74,11 +99,18 @@ impl Parked {
         let mut at = Offset(0);
         while let Some((offset, _)) = self.first_in(at..) {
             let bytes = bytes_of(offset);
-            if let Some(parked) = self.rows.get_unmarked(&offset) {
+            if let Some(parked) = self.of(self.is_held(offset)).get_unmarked(&offset) {
                 parked.bytes = bytes;
             }
             self.bytes = self.bytes.saturating_add(bytes);
             at = offset.plus(1);
+        }
+    }
+
+    fn of(&mut self, is_held: bool) -> &mut Tracked<Offset, ParkedMessage> {
+        match is_held {
+            true => &mut self.held,
+            false => &mut self.unheld,
         }
     }
 }

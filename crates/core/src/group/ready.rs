@@ -2,12 +2,14 @@
 //! the queue.
 //!
 //! Most are granted together, as many as a consumer takes. Those that may have broken their consumers are granted
-//! *alone*: one, to a consumer that holds nothing else. Nobody else knows the order, nor how they are kept.
+//! *alone*: one, to a consumer that holds nothing else. Those that wait *aside* for their keys are not granted at all. Nobody else knows the
+//! order, nor how they are kept.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
@@ -30,7 +32,8 @@ pub(crate) struct Ready {
 #[derive(Default)]
 struct Level {
     together: Spans<()>,
-    alone: Spans<()>,
+    alone: OnDemand<Spans<()>>,
+    aside: OnDemand<Spans<()>>,
 }
 
 /// Neighbours that are granted next.
@@ -46,6 +49,30 @@ impl Ready {
     pub(crate) fn len(&self) -> u64 {
         let levels = self.levels().map(|(_, level)| level.len());
         levels.fold(0, u64::saturating_add)
+    }
+
+    /// How many of them are below an offset.
+    pub(crate) fn len_below(&self, end: Offset) -> u64 {
+        let kinds = self.levels().flat_map(|(_, level)| level.kinds());
+        kinds.map(|spans| spans.len_below(end)).sum()
+    }
+
+    /// How many of them wait aside.
+    pub(crate) fn aside_len(&self) -> u64 {
+        self.levels().map(|(_, level)| level.aside.len()).sum()
+    }
+
+    /// Those that wait aside, in any order.
+    pub(crate) fn aside(&self) -> impl Iterator<Item = (Offset, u64)> {
+        let aside = self.levels().flat_map(|(_, level)| level.aside.iter());
+        aside.map(|(first, span)| (first, span.count))
+    }
+
+    /// All others, in any order.
+    pub(crate) fn grantable(&self) -> impl Iterator<Item = (Offset, u64)> {
+        let levels = self.levels();
+        let all = levels.flat_map(|(_, level)| level.together.iter().chain(level.alone.iter()));
+        all.map(|(first, span)| (first, span.count))
     }
 
     /// The highest priority of which messages of one kind are ready.
@@ -71,6 +98,11 @@ impl Ready {
     pub(crate) fn put(&mut self, first: Offset, count: u64, priority: u8, alone: bool) {
         let level = self.level_mut(priority);
         level.of_mut(alone).insert(first, count, ());
+    }
+
+    /// The same for messages that wait aside.
+    pub(crate) fn put_aside(&mut self, first: Offset, count: u64, priority: u8) {
+        self.level_mut(priority).aside.insert(first, count, ());
     }
 
     /// The neighbours of one kind that are granted next.
@@ -118,7 +150,7 @@ impl Ready {
     /// All of them and their priorities, in any order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u8, Offset, u64)> {
         self.levels().flat_map(|(priority, level)| {
-            let all = level.together.iter().chain(level.alone.iter());
+            let all = level.kinds().into_iter().flat_map(Spans::iter);
             all.map(move |(first, span)| (priority, first, span.count))
         })
     }
@@ -153,6 +185,9 @@ impl Ready {
                 let key = |at| key(queue, priority, alone, at);
                 rows.extend(spans.map(|(at, row)| (key(at), Row::Spans(row))));
             }
+            for (at, row) in level.aside.chunks.rows() {
+                rows.push((aside_key(queue, priority, at), Row::Spans(row)));
+            }
         }
     }
 
@@ -163,6 +198,8 @@ impl Ready {
                 let stored = level.of(alone).chunks.stored_keys().into_iter();
                 keys.extend(stored.map(|at| key(queue, priority, alone, at)));
             }
+            let stored = level.aside.chunks.stored_keys().into_iter();
+            keys.extend(stored.map(|at| aside_key(queue, priority, at)));
         }
     }
 
@@ -201,6 +238,12 @@ impl Ready {
             level.of_mut(number % 2 == 1).load(at, row)
         })
     }
+
+    /// The same for messages that wait aside.
+    pub(crate) fn load_aside(&mut self, priority: u64, at: Offset, row: &[StoredSpan]) -> bool {
+        let priority = u8::try_from(priority).ok().filter(|p| *p <= PRIORITY_MAX);
+        priority.is_some_and(|priority| self.level_mut(priority).aside.load(at, row))
+    }
 }
 
 impl Level {
@@ -217,7 +260,12 @@ impl Level {
     }
 
     fn len(&self) -> u64 {
-        self.together.len().saturating_add(self.alone.len())
+        let lens = self.kinds().into_iter().map(Spans::len);
+        lens.fold(0, u64::saturating_add)
+    }
+
+    fn kinds(&self) -> [&Spans<()>; 3] {
+        [&self.together, &self.alone, &self.aside]
     }
 
     fn has(&self, alone: bool) -> bool {
@@ -229,11 +277,15 @@ impl Level {
         if self.has(true) {
             self.alone.remove(first, end);
         }
+        if self.aside.len() > 0 {
+            self.aside.remove(first, end);
+        }
     }
 
     fn at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
-        let found = [self.together.at_or_after(at), self.alone.at_or_after(at)];
-        let found = found.into_iter().flatten().min_by_key(|(first, _)| *first);
+        let kinds = self.kinds().into_iter().filter(|spans| spans.len() > 0);
+        let found = kinds.filter_map(|spans| spans.at_or_after(at));
+        let found = found.min_by_key(|(first, _)| *first);
         found.map(|(first, span)| (first, span.count))
     }
 
@@ -244,13 +296,24 @@ impl Level {
         priority: u8,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) {
-        for alone in [false, true] {
-            let chunks = &mut self.of_mut(alone).chunks;
-            chunks.drain_dirty(rows_left, |at, row| {
-                tell(key(queue, priority, alone, at), row.map(Row::Spans));
+        self.together.chunks.drain_dirty(rows_left, |at, row| {
+            tell(key(queue, priority, false, at), row.map(Row::Spans));
+        });
+        if let Some(alone) = self.alone.existing_mut() {
+            alone.chunks.drain_dirty(rows_left, |at, row| {
+                tell(key(queue, priority, true, at), row.map(Row::Spans));
+            });
+        }
+        if let Some(aside) = self.aside.existing_mut() {
+            aside.chunks.drain_dirty(rows_left, |at, row| {
+                tell(aside_key(queue, priority, at), row.map(Row::Spans));
             });
         }
     }
+}
+
+fn aside_key(queue: QueueId, priority: u8, at: Offset) -> RowKey {
+    RowKey::AsideSpans(queue, priority.into(), at)
 }
 
 /// The row of ready messages of one priority and kind.

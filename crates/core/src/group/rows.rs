@@ -13,12 +13,25 @@ impl ConsumerGroup {
         for (at, lease) in self.leases.iter() {
             rows.push((RowKey::Lease(queue, *at), Row::Lease(*lease)));
         }
-        for (at, parked) in self.parked.rows.iter() {
+        for (at, parked) in self.parked.held.iter() {
+            rows.push((RowKey::Held(queue, *at), Row::Parked(parked.row)));
+        }
+        for (at, parked) in self.parked.unheld.iter() {
             rows.push((RowKey::Parked(queue, *at), Row::Parked(parked.row)));
+        }
+        for (at, history) in self
+            .cursor
+            .iter()
+            .flat_map(|cursor| cursor.histories.iter())
+        {
+            rows.push((RowKey::Deaths(queue, *at), Row::Deaths(history.clone())));
         }
         let mut spans = |key: RowKey, row| rows.push((key, Row::Spans(row)));
         for (at, row) in self.returned.chunks.rows() {
             spans(RowKey::ReturnedSpans(queue, at), row);
+        }
+        for (at, row) in self.keys.places.chunks.rows() {
+            spans(RowKey::FollowerSpans(queue, at), row);
         }
         for (at, row) in self.left.chunks.rows() {
             spans(RowKey::LeftSpans(queue, at), row);
@@ -51,7 +64,12 @@ impl ConsumerGroup {
             keys.extend(stored.into_iter().map(|offset| key(queue, offset)));
         };
         all(self.leases.stored_keys(), RowKey::Lease);
-        all(self.parked.rows.stored_keys(), RowKey::Parked);
+        all(self.parked.unheld.stored_keys(), RowKey::Parked);
+        all(self.parked.held.stored_keys(), RowKey::Held);
+        all(self.keys.places.chunks.stored_keys(), RowKey::FollowerSpans);
+        if let Some(cursor) = &self.cursor {
+            all(cursor.histories.stored_keys(), RowKey::Deaths);
+        }
         all(self.scheduled.stored_keys(), RowKey::ScheduledSpans);
         all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
         all(self.left.chunks.stored_keys(), RowKey::LeftSpans);
@@ -81,15 +99,32 @@ impl ConsumerGroup {
             tell(RowKey::Lease(queue, *at), row);
         });
         if let Some(parked) = self.parked.existing_mut() {
-            parked.rows.drain_dirty(rows_left, |at, parked| {
+            parked.held.drain_dirty(rows_left, |at, parked| {
+                let row = parked.map(|parked| Row::Parked(parked.row));
+                tell(RowKey::Held(queue, *at), row);
+            });
+            parked.unheld.drain_dirty(rows_left, |at, parked| {
                 let row = parked.map(|parked| Row::Parked(parked.row));
                 tell(RowKey::Parked(queue, *at), row);
+            });
+        }
+        if let Some(cursor) = &mut self.cursor {
+            cursor.histories.drain_dirty(rows_left, |at, history| {
+                tell(
+                    RowKey::Deaths(queue, *at),
+                    history.cloned().map(Row::Deaths),
+                );
             });
         }
         let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));
         if let Some(returned) = self.returned.existing_mut() {
             returned.chunks.drain_dirty(rows_left, |at, row| {
                 spans(RowKey::ReturnedSpans(queue, at), row)
+            });
+        }
+        if let Some(keys) = self.keys.existing_mut() {
+            keys.places.chunks.drain_dirty(rows_left, |at, row| {
+                spans(RowKey::FollowerSpans(queue, at), row)
             });
         }
         if let Some(left) = self.left.existing_mut() {

@@ -34,6 +34,10 @@ impl ConsumerGroup {
             let forget = (forgotten_at(bucket), Cleanup::Settled(self.queue, bucket));
             context.cleanups.insert(forget);
         }
+        if self.cursor.is_some() {
+            // In a stream a message may be settled again, after a seek or a redrive.
+            settled.remove(first, first.plus(count));
+        }
         settled.insert(first, count, fence_minus_offset(first_fence, first));
     }
 

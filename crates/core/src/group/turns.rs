@@ -28,6 +28,14 @@ pub(crate) struct Turn {
     pub(crate) least_priority: u8,
 }
 
+impl Turn {
+    /// Of the messages behind those that a consumer holds of their keys.
+    pub(crate) const OF_FOLLOWERS: Self = Self {
+        alone: false,
+        least_priority: 0,
+    };
+}
+
 impl ConsumerGroup {
     /// A consumer does not hold leases any more that it held.
     pub(crate) fn note_end(
@@ -110,6 +118,13 @@ impl ConsumerGroup {
             (Some(alone), Some(others)) if alone == others => self.alone_next,
             (alone, others) => alone > others,
         }
+    }
+
+    /// Gives the next turn to the messages that are granted alone, since the others cannot be had. False if there are none.
+    pub(crate) fn let_alone_go_first(&mut self) -> bool {
+        let has_any = self.ready.highest(true).is_some();
+        self.alone_next |= has_any;
+        has_any
     }
 
     /// Takes a consumer out of the line for its turn.

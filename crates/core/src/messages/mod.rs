@@ -2,22 +2,29 @@
 //! Nothing here knows who gets them.
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
+//! `stream` has what a stream knows besides, and `freeing` removes what it has cut.
 
+pub(crate) mod freeing;
+pub(crate) mod keys;
 mod live_counts;
+mod rows;
 pub(crate) mod runs;
 pub(crate) mod store;
+pub(crate) mod stream;
 
-use alloc::vec::Vec;
+use alloc::boxed::Box;
 
 use crate::collections::deadlines::{Deadlines, QueueTimes};
+use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::collections::tracked::Tracked;
-use crate::data::history::{Death, History};
-use crate::data::id::{BodyRef, MessageId, Offset, QueueId, WallTime, saturating_u32};
+use crate::data::history::History;
+use crate::data::id::{BodyRef, KeyHash, MessageId, Offset, QueueId, WallTime, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
-use crate::data::row::{Row, RowKey, Run, RunSeries};
+use crate::data::row::{Run, RunSeries};
 use crate::messages::live_counts::LiveCounts;
 use crate::messages::runs::Runs;
+use crate::messages::stream::Stream;
 
 /// One message as its run tells it.
 #[derive(Clone, Copy)]
@@ -52,7 +59,9 @@ impl RunPart {
 #[derive(Default)]
 pub(crate) struct Messages {
     /// The queue under whose id they are stored.
-    owner: QueueId,
+    pub(crate) owner: QueueId,
+    /// The oldest message that a stream keeps; 0 for others.
+    pub(crate) first_offset: Offset,
     /// Offset that the next message gets.
     pub(crate) next_offset: Offset,
     pub(crate) runs: Runs,
@@ -60,10 +69,14 @@ pub(crate) struct Messages {
     pub(crate) deaths: Tracked<Offset, History>,
     /// The priorities of messages that have another one than the usual.
     pub(crate) priorities: Spans<u8>,
+    /// The keys of those that have one.
+    pub(crate) keys: OnDemand<Spans<KeyHash>>,
     /// When those expire that do, in whatever state they are.
     pub(crate) expiries: Deadlines,
     /// Bytes of all messages; wide, so that no claim of a publish can overflow the sum.
     pub(crate) bytes: u128,
+    /// What is known besides, if they are the kept messages of a stream.
+    pub(crate) stream: Option<Box<Stream>>,
 }
 
 impl Messages {
@@ -102,12 +115,6 @@ impl Messages {
     /// What a message went through; nothing but for dead letters.
     pub(crate) fn history(&self, at: Offset) -> History {
         self.deaths.get(&at).cloned().unwrap_or_default()
-    }
-
-    /// Only how it died.
-    pub(crate) fn deaths_of(&self, at: Offset) -> Vec<Death> {
-        let history = self.deaths.get(&at);
-        history.map_or_else(Vec::new, |history| history.deaths.clone())
     }
 
     pub(crate) fn priority(&self, at: Offset) -> u8 {
@@ -186,7 +193,13 @@ impl Messages {
         if self.priorities.len() > 0 {
             self.priorities.remove(first, end);
         }
-        self.expiries.remove(first, end, self.owner, times);
+        if self.has_keys() {
+            self.keys.remove(first, end);
+        }
+        match &mut self.stream {
+            Some(stream) => stream.expiries.remove(first, end),
+            None => self.expiries.remove(first, end, self.owner, times),
+        }
         Ok(())
     }
 
@@ -196,59 +209,5 @@ impl Messages {
             *bytes = bytes.saturating_add(u128::from(part.bytes));
             live.add(&part);
         })
-    }
-
-    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
-        let queue = self.owner;
-        for (at, chunk) in self.runs.chunks.iter() {
-            let row = Row::Runs(runs::stored(*at, chunk));
-            rows.push((RowKey::Runs(queue, *at), row));
-        }
-        for (at, deaths) in self.deaths.iter() {
-            rows.push((RowKey::Deaths(queue, *at), Row::Deaths(deaths.clone())));
-        }
-        for (at, row) in self.priorities.chunks.rows() {
-            rows.push((RowKey::PrioritySpans(queue, at), Row::Spans(row)));
-        }
-        for (at, row) in self.expiries.rows() {
-            rows.push((RowKey::ExpirySpans(queue, at), Row::Spans(row)));
-        }
-    }
-
-    /// Adds the keys of rows that were there at the last drain.
-    pub(crate) fn stored_keys(&self, keys: &mut Vec<RowKey>) {
-        let queue = self.owner;
-        let chunks = self.runs.chunks.stored_keys().into_iter();
-        keys.extend(chunks.map(|at| RowKey::Runs(queue, at)));
-        let deaths = self.deaths.stored_keys().into_iter();
-        keys.extend(deaths.map(|at| RowKey::Deaths(queue, at)));
-        let priorities = self.priorities.chunks.stored_keys().into_iter();
-        keys.extend(priorities.map(|at| RowKey::PrioritySpans(queue, at)));
-        let expiries = self.expiries.stored_keys().into_iter();
-        keys.extend(expiries.map(|at| RowKey::ExpirySpans(queue, at)));
-    }
-
-    /// Tells every row that changed since the last time, and what it is now.
-    pub(crate) fn drain_changes(
-        &mut self,
-        rows_left: &mut usize,
-        tell: &mut dyn FnMut(RowKey, Option<Row>),
-    ) {
-        let queue = self.owner;
-        self.runs.chunks.drain_dirty(rows_left, |at, chunk| {
-            let row = chunk.map(|chunk| Row::Runs(runs::stored(*at, chunk)));
-            tell(RowKey::Runs(queue, *at), row);
-        });
-        self.deaths.drain_dirty(rows_left, |at, deaths| {
-            let row = deaths.map(|deaths| Row::Deaths(deaths.clone()));
-            tell(RowKey::Deaths(queue, *at), row);
-        });
-        let priorities = &mut self.priorities.chunks;
-        priorities.drain_dirty(rows_left, |at, row| {
-            tell(RowKey::PrioritySpans(queue, at), row.map(Row::Spans))
-        });
-        self.expiries.drain_dirty(rows_left, |at, row| {
-            tell(RowKey::ExpirySpans(queue, at), row.map(Row::Spans))
-        });
     }
 }

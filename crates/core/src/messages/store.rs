@@ -4,6 +4,7 @@
 //! groups of a stream do, and each reads it by the same code as a work queue.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
@@ -20,7 +21,7 @@ use crate::data::row::{Run, StoredSpan};
 pub(crate) struct Source(u32);
 
 impl Source {
-    fn slot(self) -> usize {
+    pub(super) fn slot(self) -> usize {
         self.0 as usize
     }
 }
@@ -33,13 +34,19 @@ pub(crate) struct MessageStore {
         clippy::vec_box,
         reason = "growing must not copy the messages of a million queues"
     )]
-    slots: Vec<Box<Messages>>,
+    pub(super) slots: Vec<Box<Messages>>,
     /// Slots that were closed, and are empty.
     free: Vec<Source>,
     /// The bodies that messages refer to.
     pub(crate) live: LiveCounts,
     /// When the next message of each owner may expire.
     pub(crate) expiries: QueueTimes,
+    /// Streams that have cut messages to free.
+    pub(crate) freeing: BTreeSet<QueueId>,
+    /// Streams that have freed messages in the present entry because their last leases ended.
+    pub(crate) freed: BTreeSet<QueueId>,
+    /// When the oldest message of each stream is cut by its age; exact.
+    pub(crate) aging: BTreeSet<(WallTime, QueueId)>,
 }
 
 impl MessageStore {

@@ -54,7 +54,7 @@ impl State {
     }
 
     fn explain_default(&self, namespace: &str, key: &str) -> Result<RouteExplanation, Rejection> {
-        let queue = match self.find_queue(namespace, key) {
+        let queue = match self.find_target(namespace, key) {
             Ok(_) => String::from(key),
             Err(Rejection::QueueNotFound { .. }) => return Ok(RouteExplanation::default()),
             Err(rejection) => return Err(rejection),

@@ -1,8 +1,11 @@
 //! Reading the state without changing it. The answers are in `data/view.rs`.
 
 pub(crate) mod explain_route;
+mod groups;
 pub(crate) mod holders;
+mod keys;
 pub(crate) mod runs;
+mod streams;
 pub(crate) mod survey;
 mod workers;
 
@@ -47,11 +50,11 @@ impl State {
         self.namespaces.get(namespace)?.row.created_at
     }
 
-    /// The queue of this name.
+    /// The queue of this name, or the group of this joined name.
     #[must_use]
     pub fn queue(&self, namespace: &str, name: &str) -> Option<QueueView<'_>> {
-        let id = self.namespaces.get(namespace)?.queues.get(name)?;
-        self.queue_by_id(*id)
+        let id = self.namespaces.get(namespace)?.find(name)?;
+        self.queue_by_id(id)
     }
 
     /// The queue of this incarnation.
@@ -60,7 +63,7 @@ impl State {
         self.queues.get(&id).map(|queue| queue.view(&self.context))
     }
 
-    /// Queues of a namespace in name order, those after `after` if given.
+    /// Work queues and streams of a namespace in name order, those after `after` if given.
     pub fn queues<'a>(
         &'a self,
         namespace: &str,
@@ -91,7 +94,7 @@ impl State {
         space.flat_map(move |space| space.queues.range::<str, _>((from, Unbounded)))
     }
 
-    /// Queues of all namespaces in the order in which they were made, those after `after` if given:
+    /// Queues and groups of all namespaces in the order in which they were made, those after `after` if given:
     /// an order that nothing but a deletion changes.
     pub fn queues_in_order(&self, after: Option<QueueId>) -> impl Iterator<Item = QueueView<'_>> {
         use core::ops::Bound::{Excluded, Unbounded};
@@ -100,7 +103,7 @@ impl State {
         queues.map(|(_, queue)| queue.view(&self.context))
     }
 
-    /// How many queues there are.
+    /// How many queues there are, groups included.
     #[must_use]
     pub fn queue_count(&self) -> usize {
         self.queues.len()
@@ -195,7 +198,7 @@ impl State {
     }
 
     /// Up to `limit` messages of a queue from offset `from` on, in order; all or those of one
-    /// state. Nothing if the queue is gone.
+    /// state. Nothing if the queue is gone. Of a stream those that it keeps, and its delayed ones only for `Delayed`.
     #[must_use]
     pub fn peek(
         &self,
@@ -204,10 +207,25 @@ impl State {
         from: Offset,
         limit: usize,
     ) -> Vec<Peeked> {
-        self.queues
-            .get(&queue)
-            .map(|queue| queue.peek(only, from, limit, &self.context))
-            .unwrap_or_default()
+        let in_age = from.max(self.first_in_age(queue));
+        let (Some(queue), context) = (self.queues.get(&queue), &self.context) else {
+            return Vec::new();
+        };
+        let is_asked = |state| only.is_none_or(|only| only == state);
+        match queue.kept {
+            Some(kept) if is_asked(MessageState::Kept) => {
+                context.messages[kept].peek_kept(in_age, limit)
+            }
+            Some(_) => queue.peek(only, from, limit, context),
+            // A lease outlasts the age of its message.
+            None if from < in_age && is_asked(MessageState::InFlight) => {
+                let mut peeked = queue.peek(Some(MessageState::InFlight), from, limit, context);
+                peeked.retain(|message| message.offset < in_age);
+                peeked.extend(queue.peek(only, in_age, limit - peeked.len(), context));
+                peeked
+            }
+            None => queue.peek(only, in_age, limit, context),
+        }
     }
 
     /// The failed deliveries of a message. None if it had none, or is not there.
@@ -226,6 +244,7 @@ impl State {
         limit: usize,
         looks_max: usize,
     ) -> (Vec<Peeked>, Option<Offset>) {
+        let from = from.max(self.first_in_age(queue));
         let queue = self.queues.get(&queue);
         queue.map_or((Vec::new(), None), |queue| {
             queue.dead_letters(from, limit, looks_max, &self.context)
@@ -248,7 +267,7 @@ impl State {
             } else {
                 Offset(0)
             };
-            for (offset, history) in self.context.messages[queue.source].deaths.range(first..) {
+            for (offset, history) in queue.histories(&self.context.messages).range(first..) {
                 if left == 0 {
                     let next = JobPlace {
                         queue: *id,

@@ -20,17 +20,22 @@ pub struct MessageRun {
 }
 
 impl State {
-    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Nothing if the queue is gone.
+    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Of a stream those that it keeps. Nothing if the queue is gone.
     #[must_use]
     pub fn runs(&self, queue: QueueId, from: Offset, end: Offset, limit: usize) -> Vec<MessageRun> {
         let mut found = Vec::new();
         let Some(queue) = self.queues.get(&queue) else {
             return found;
         };
-        let runs = &self.context.messages[queue.source].runs;
-        let mut at = from;
+        let messages = &self.context.messages[queue.kept.unwrap_or(queue.source)];
+        let runs = &messages.runs;
+        let next = |at| match queue.is_stream() {
+            true => messages.kept_range(at),
+            false => queue.state_range(&self.context.messages, at),
+        };
+        let mut at = from.max(self.first_in_age(queue.id));
         while found.len() < limit
-            && let Some((first, count)) = queue.group.state_range(at)
+            && let Some((first, count)) = next(at)
             && first < end
         {
             let stop = end.min(first.plus(count.max(1)));

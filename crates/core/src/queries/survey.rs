@@ -9,6 +9,7 @@
 use crate::data::id::{BodyRef, MessageId, Offset, QueueId, saturating_u32};
 use crate::data::row::{Run, share};
 use crate::data::view::LiveBodies;
+use crate::messages::Messages;
 use crate::state::State;
 
 /// Neighbouring messages of one publish that are all live, in equally many queues: items `body.item` and on.
@@ -28,6 +29,8 @@ pub struct LiveRun {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SurveyCursor {
     queue: QueueId,
+    /// The offset is among the kept messages of a stream, and not among its delayed ones.
+    is_in_kept: bool,
     offset: Offset,
 }
 
@@ -52,29 +55,23 @@ impl State {
             if *id != at.queue {
                 at = SurveyCursor {
                     queue: *id,
-                    offset: Offset(0),
+                    ..SurveyCursor::default()
                 };
             }
-            while let Some((first, count)) = queue.group.state_range(at.offset) {
-                let end = first.plus(count);
-                at.offset = first;
-                let runs = &self.context.messages[queue.source].runs;
-                runs.each_run_in(first, end, |begins, run| {
-                    let to = end.min(begins.plus(u64::from(run.count)));
-                    at.offset = first.max(begins);
-                    while left > 0 && at.offset < to {
-                        left -= 1;
-                        let part = self.live_part(&run, begins, at.offset, to);
-                        tell(part);
-                        at.offset = at.offset.plus(u64::from(part.count));
-                    }
-                    at.offset >= to
-                });
-                if left == 0 {
-                    return Some(at);
+            // What a group has is told by its stream.
+            if !at.is_in_kept && !queue.is_group() {
+                let messages = &self.context.messages[queue.source];
+                let next = |at| queue.group.state_range(at);
+                at.offset = self.survey_ranges(messages, next, at.offset, &mut left, tell);
+            }
+            // These come last, so that a delayed message which gets its offset meanwhile is not missed.
+            if let Some(kept) = queue.kept.filter(|_| left > 0) {
+                if !at.is_in_kept {
+                    (at.is_in_kept, at.offset) = (true, Offset(0));
                 }
-                // Without a run the messages would be told again and again; a broken state ends the node.
-                at.offset = at.offset.max(end);
+                let messages = &self.context.messages[kept];
+                let next = |at| messages.unfreed_range(at);
+                at.offset = self.survey_ranges(messages, next, at.offset, &mut left, tell);
             }
             if left == 0 {
                 return Some(at);
@@ -82,6 +79,38 @@ impl State {
             left -= 1;
         }
         None
+    }
+
+    /// Tells the ranges of messages that `next` finds from an offset on, while looks are left. Answers where to go on.
+    fn survey_ranges(
+        &self,
+        messages: &Messages,
+        next: impl Fn(Offset) -> Option<(Offset, u64)>,
+        mut at: Offset,
+        left: &mut usize,
+        tell: &mut dyn FnMut(LiveRun),
+    ) -> Offset {
+        while let Some((first, count)) = next(at) {
+            let end = first.plus(count);
+            at = first;
+            messages.runs.each_run_in(first, end, |begins, run| {
+                let to = end.min(begins.plus(u64::from(run.count)));
+                at = first.max(begins);
+                while *left > 0 && at < to {
+                    *left -= 1;
+                    let part = self.live_part(&run, begins, at, to);
+                    tell(part);
+                    at = at.plus(u64::from(part.count));
+                }
+                at >= to
+            });
+            if *left == 0 {
+                break;
+            }
+            // Without a run the messages would be told again and again; a broken state ends the node.
+            at = at.max(end);
+        }
+        at
     }
 
     /// The first of the messages `from..to` of a run that begins at `begins`, as many as equally many queues have.
@@ -133,6 +162,10 @@ impl State {
     #[must_use]
     pub fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
         let queue = self.queues.get(&queue);
-        queue.is_some_and(|queue| queue.group.contains(offset))
+        if let Some(kept) = queue.and_then(|queue| queue.kept) {
+            let kept = &self.context.messages[kept];
+            return (kept.first_offset..kept.next_offset).contains(&offset);
+        }
+        queue.is_some_and(|queue| queue.has_offset(&self.context.messages, offset))
     }
 }

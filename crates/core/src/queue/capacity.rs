@@ -2,7 +2,7 @@
 
 use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;
-use crate::data::settings::{Overflow, QueueSettings};
+use crate::data::settings::{Overflow, QueueKind, QueueSettings};
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -40,6 +40,15 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    /// With a message more, which is not counted as ready.
+    pub(crate) fn with(mut self, load: Load, is_parked: bool) -> Self {
+        self.all = self.all.plus(load);
+        if is_parked {
+            self.parked = self.parked.plus(load);
+        }
+        self
+    }
+
     /// What counts where the queue gives messages up to keep its limit: parked ones have been given up before.
     fn unparked(self) -> Load {
         self.all.minus(self.parked)
@@ -47,14 +56,16 @@ impl Held {
 }
 
 impl QueueSettings {
+    /// Whether it can be full. A stream cannot: its limits are its retention.
     pub(crate) fn has_limit(&self) -> bool {
-        self.max_messages.is_some() || self.max_bytes.is_some()
+        (self.max_messages.is_some() || self.max_bytes.is_some()) && self.kind == QueueKind::Work
     }
 
     /// Whether a queue may hold so much.
     pub(crate) fn allows(&self, load: Load) -> bool {
         let max_bytes = self.max_bytes.map_or(u128::MAX, u128::from);
         load.messages <= self.max_messages.unwrap_or(u64::MAX) && load.bytes <= max_bytes
+            || self.kind == QueueKind::Stream
     }
 }
 
@@ -75,7 +86,12 @@ impl Queue {
 
     /// The same without a message that is there and not leased.
     pub(crate) fn held_without(&self, store: &MessageStore, at: Offset) -> Held {
-        let (mut held, load) = (self.held(store), self.load_of(store, at));
+        self.take_from(self.held(store), store, at)
+    }
+
+    /// What is left of `held` without a message that is there, in the state that it is in now.
+    pub(crate) fn take_from(&self, mut held: Held, store: &MessageStore, at: Offset) -> Held {
+        let load = self.load_of(store, at);
         held.all = held.all.minus(load);
         if self.group.parked.get(at).is_some() {
             held.parked = held.parked.minus(load);
@@ -135,7 +151,11 @@ impl Queue {
     /// that letter is: if it waited for more, so did all behind it, and for ever if it is larger than the limit. Parked ones take no capacity here, or two
     /// queues would wait for each other for ever.
     pub(crate) fn takes_letter(&self, store: &MessageStore, from: QueueId) -> bool {
-        let held = self.held(store);
+        self.takes_letter_with(self.held(store), from)
+    }
+
+    /// The same if it holds so much.
+    pub(crate) fn takes_letter_with(&self, held: Held, from: QueueId) -> bool {
         self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
 
@@ -162,6 +182,9 @@ impl Queue {
         store: &MessageStore,
         wanted: &QueueSettings,
     ) -> Option<Rejection> {
+        if self.is_stream() {
+            return None;
+        }
         let (holds, before) = (self.held(store).all, &self.settings);
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
         let limits = [

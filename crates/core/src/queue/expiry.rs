@@ -26,10 +26,12 @@ impl Queue {
     }
 
     /// Whether it has messages that should have expired, but this entry has done enough of that: it grants nothing until they are gone.
+    /// The same goes for a group that waits for a seek or a sweep.
     pub(crate) fn is_behind(&mut self, context: &mut ApplyContext) -> bool {
-        context.expired_left == 0
-            && context.messages[self.source].expiries.len() > 0
-            && self.first_expired(context).is_some()
+        self.waits_for_sweep(context)
+            || context.expired_left == 0
+                && context.messages[self.source].expiries.len() > 0
+                && self.first_expired(context).is_some()
     }
 
     /// A message that stays or comes here by somebody's decision lasts as long as those that come now.

@@ -12,7 +12,7 @@ use crate::data::event::Event;
 use crate::data::grant::Grant;
 use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, SessionId, saturating_u32};
 use crate::data::limits;
-use crate::data::row::{AttemptRow, LeaseRow};
+use crate::data::row::{AttemptRow, LeaseRow, SessionRow};
 use crate::data::trace::Recipient;
 use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
 use crate::messages::RunPart;
@@ -24,7 +24,9 @@ use crate::queue::credit::Credit;
 impl Queue {
     /// Hands ready messages to the consumers in line: each in its turn at most a quantum, and
     /// then to the end of the line if it has credit left. Where nobody else takes any, it has all turns.
-    pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) {
+    /// False if it is a group that would grant, but whose stream must be cut first.
+    pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) -> bool {
+        self.catch_up(&context.messages);
         let is_single = self.settings.single_active_consumer;
         if is_single {
             self.group.see_to_active(context);
@@ -33,19 +35,37 @@ impl Queue {
             || is_single && self.group.others_hold(context)
             || self.is_behind(context)
         {
-            return self.group.keep_none_free(context);
+            self.group.keep_none_free(context);
+            return true;
         }
         while context.broken.is_none()
             && self.may_grant(context)
             && self.left_to_hand_out(context) > 0
-            && let Some((id, alone)) = self.group.next_turn(context)
+            && let Some((id, alone)) = self.next_turn(context)
         {
+            if self.overdue_stream(context).is_some() {
+                return false;
+            }
+            if self.pass_over_all(context) {
+                continue;
+            }
             if self.next_fits(id, alone, context) {
                 self.take_turn(id, alone, context);
             } else {
                 self.group.leave_line(id, context);
             }
         }
+        self.hand_out_followers(context)
+    }
+
+    /// The consumer whose turn it is, and whether it gets a message that is granted alone.
+    fn next_turn(&mut self, context: &mut ApplyContext) -> Option<(SessionId, bool)> {
+        let tail_waits = self.tail_waits(context);
+        if tail_waits {
+            self.group.let_alone_go_first();
+        }
+        let turn = self.group.next_turn(context);
+        turn.filter(|(_, alone)| *alone || !tail_waits)
     }
 
     /// How many more messages its consumers may get in this entry.
@@ -66,6 +86,25 @@ impl Queue {
         };
         let mut credit = Credit::of_consumer(turn, session);
         let row = session.row;
+        let deadline = self.deadline_for(id, &row, context);
+        if !self.group.nobody_else_takes(row.priority) {
+            let quantum = u64::from(limits::ROUND_ROBIN_QUANTUM);
+            credit.messages = credit.messages.min(quantum);
+        }
+        self.limit_turn(&mut credit, context);
+        while let Some(grant) = self.grant_front(&mut credit, deadline, Some(id), context) {
+            self.deliver(id, &row, grant, &credit, context);
+        }
+        self.group.join_line(id, context);
+    }
+
+    /// When the leases end that a consumer is about to get.
+    pub(super) fn deadline_for(
+        &mut self,
+        id: SessionId,
+        row: &SessionRow,
+        context: &mut ApplyContext,
+    ) -> LeaseTime {
         let lease_ms = row.lease_ms.unwrap_or(self.settings.lease_ms);
         let deadline = context.lease_now.plus_ms(lease_ms);
         if let Some(renewal) = row.renewal
@@ -73,31 +112,40 @@ impl Queue {
         {
             self.group.end_renewal(id, renewal, context);
         }
-        if !self.group.nobody_else_takes(row.priority) {
-            let quantum = u64::from(limits::ROUND_ROBIN_QUANTUM);
-            credit.messages = credit.messages.min(quantum);
-        }
+        deadline
+    }
+
+    /// Lowers a consumer's credit to what the rate and the entry allow.
+    pub(super) fn limit_turn(&self, credit: &mut Credit, context: &ApplyContext) {
         credit.messages = credit.messages.min(self.allowed(context.lease_now));
         credit.messages = credit.messages.min(self.left_to_hand_out(context));
+    }
+
+    /// Tells a consumer what it was granted. `credit` is what it has left.
+    pub(super) fn deliver(
+        &mut self,
+        id: SessionId,
+        row: &SessionRow,
+        grant: Grant,
+        credit: &Credit,
+        context: &mut ApplyContext,
+    ) {
         let to = Recipient::Session {
             session: id,
             client: row.client,
         };
-        while let Some(grant) = self.grant_front(&mut credit, deadline, Some(id), context) {
-            context.trace_grant(&grant, to);
-            self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
-            context.events.push(Event::Delivered {
-                session: id,
-                owner: row.owner,
-                grant,
-            });
-        }
+        context.trace_grant(&grant, to);
+        self.group.handed_out = self.group.handed_out.saturating_add(grant.count);
+        context.events.push(Event::Delivered {
+            session: id,
+            owner: row.owner,
+            grant,
+        });
         if let Some(bytes) = credit.held_bytes()
             && let Some(session) = context.sessions.get_unmarked(&id)
         {
             session.held_bytes = bytes;
         }
-        self.group.join_line(id, context);
     }
 
     /// Grants those of the first ready messages that go together and that there is credit for. `None` when there are none.
@@ -109,21 +157,55 @@ impl Queue {
         context: &mut ApplyContext,
     ) -> Option<Grant> {
         let alone = credit.turn.alone;
-        let next = self.group.ready.next(alone)?;
-        if credit.messages == 0 || next.priority < credit.turn.least_priority {
+        if credit.messages == 0 {
             return None;
         }
-        let first = next.first;
+        if self.is_group() {
+            self.pass_over(alone, context);
+        }
+        let next = self.group.ready.next(alone)?;
+        if next.priority < credit.turn.least_priority {
+            return None;
+        }
+        let (first, max) = (next.first, next.count);
+        let (grant, lease) = self.next_grant(first, max, credit, deadline, session, context)?;
+        let count = u64::from(lease.count);
+        self.group.ready.take_next(count, alone);
+        self.begin_lease(first, lease, context);
+        if context.messages[self.source].has_keys() {
+            self.note_heads(first, first.plus(count), context);
+        }
+        Some(grant)
+    }
+
+    /// Takes the credit for those of `max` ready neighbours that go together, and answers their grant and its lease, which has not begun.
+    #[inline]
+    pub(super) fn next_grant(
+        &self,
+        first: Offset,
+        max: u64,
+        credit: &mut Credit,
+        deadline: LeaseTime,
+        session: Option<SessionId>,
+        context: &mut ApplyContext,
+    ) -> Option<(Grant, LeaseRow)> {
         // Whoever hands out goes on as long as something is ready: that nothing can be had of it
         // must end the entry, not the loop's hope.
         let Some(run_part) =
-            context.messages[self.source].run_part(first, next.count.min(credit.messages))
+            context.messages[self.source].run_part(first, max.min(credit.messages))
         else {
             context.halt("a ready message has no run");
             return None;
         };
         let group = &self.group;
-        let (count, delivered) = group.delivered_alike(first, run_part.count);
+        let mut count = run_part.count;
+        if self.is_group() {
+            count = self.told_together(first, count);
+            count = self.with_free_keys(&context.messages, first, count);
+            count = self.unexpired(first, count, context);
+            context.wake_left = context.wake_left.saturating_sub(1);
+        }
+        let (count, delivered) = group.delivered_alike(first, count);
         let count = credit.take(&run_part, first, count);
         if count == 0 {
             return None;
@@ -140,30 +222,43 @@ impl Queue {
             },
         };
         let grant = self.grant(&context.messages, first, &lease, &run_part);
-        self.group.lease_next(first, lease, alone, context);
-        let count = u64::from(count);
+        Some((grant, lease))
+    }
+
+    /// Leases and counts messages that were just taken out of the ready ones.
+    pub(super) fn begin_lease(
+        &mut self,
+        first: Offset,
+        lease: LeaseRow,
+        context: &mut ApplyContext,
+    ) {
+        self.group.lease(first, lease, context);
+        let count = u64::from(lease.count);
         self.spend(count, context.lease_now);
         let counters = &mut self.counters;
         counters.granted = counters.granted.saturating_add(count);
-        if delivered > 0 {
+        if lease.delivery_count > 1 {
             counters.redelivered = counters.redelivered.saturating_add(count);
         }
-        Some(grant)
     }
 
     /// Shows up to `max` of the ready messages of a priority at or after `from` that go together, as if granted
     /// with no lease.
     pub(crate) fn show(
         &self,
-        store: &MessageStore,
         priority: u8,
         from: Offset,
         max: u64,
-        now: LeaseTime,
+        context: &ApplyContext,
     ) -> Option<Grant> {
-        let (first, ready) = self.group.ready.of_priority(priority, from)?;
+        let (store, now) = (&context.messages, context.lease_now);
+        let (first, ready) = match self.is_group() {
+            true if priority == limits::PRIORITY_DEFAULT => self.first_unexpired(from, context)?,
+            _ => self.group.ready.of_priority(priority, from)?,
+        };
         let run_part = store[self.source].run_part(first, ready.min(max))?;
-        let (count, delivered) = self.group.delivered_alike(first, run_part.count);
+        let count = self.unexpired(first, self.told_together(first, run_part.count), context);
+        let (count, delivered) = self.group.delivered_alike(first, count);
         let lease = LeaseRow {
             count,
             first_fence: Fence(0),
@@ -198,7 +293,9 @@ impl Queue {
             delivery_count: lease.delivery_count,
             deadline: lease.deadline,
             published_at: run.published_at,
-            deaths: store[self.source].deaths_of(first),
+            deaths: self
+                .history(store, first)
+                .map_or_else(Vec::new, |history| history.deaths.clone()),
         }
     }
 
@@ -221,16 +318,16 @@ impl Queue {
                 return;
             };
             let part = LeaseRow {
-                count: run_part.count,
+                count: self.told_together(at, run_part.count),
                 first_fence: Fence(lease.first_fence.0.saturating_add(u64::from(told))),
                 ..*lease
             };
             grants.push(self.grant(store, at, &part, &run_part));
-            told = told.saturating_add(run_part.count);
+            told = told.saturating_add(part.count);
         }
     }
 
-    /// What a session holds, in queue order.
+    /// What a session holds, in queue order; or in the order in which it got it, if it may have several messages of a key.
     pub(crate) fn grants_held(&self, store: &MessageStore, session: &Session) -> Vec<Grant> {
         let mut grants = Vec::new();
         let mut runs = RunReader::new(&store[self.source].runs);
@@ -256,6 +353,9 @@ impl Queue {
                 }
             }
         }
+        if session.row.key_prefetch > 1 {
+            grants.sort_by_key(|grant| grant.first_fence);
+        }
         grants
     }
 
@@ -273,10 +373,14 @@ impl Queue {
     }
 
     /// Whether somebody who asks once gets messages, if any are ready.
-    pub(crate) fn is_receivable(&self, now: LeaseTime) -> bool {
+    pub(crate) fn is_receivable(&self, context: &ApplyContext) -> bool {
+        let aside = self.group.ready.aside_len();
         let is_taken = self.group.active.is_some() || self.group.in_flight > 0;
         !(self.settings.paused || self.settings.single_active_consumer && is_taken)
-            && self.allowed(now) > 0
+            && self.allowed(context.lease_now) > 0
+            && (aside == 0 || aside < self.ready_count(&context.messages))
+            && self.group.seeking().is_none()
+            && !(self.tail_waits(context) && self.group.ready.highest(true).is_none())
     }
 }
 

@@ -5,7 +5,7 @@
 
 use crate::context::ApplyContext;
 use crate::context::session::Session;
-use crate::data::id::SessionId;
+use crate::data::id::{Offset, SessionId};
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -13,15 +13,19 @@ impl Queue {
     /// Whether a consumer in line may hold the message that is next, too.
     pub(crate) fn next_fits(&self, id: SessionId, alone: bool, context: &ApplyContext) -> bool {
         let session = context.sessions.get(&id);
-        let Some(session) = session.filter(|session| session.held > 0) else {
+        let Some(session) = session.filter(|session| session.row.prefetch_bytes.is_some()) else {
             return true;
         };
-        let (Some(most), Some(next)) = (session.row.prefetch_bytes, self.group.ready.next(alone))
-        else {
-            return true;
-        };
-        session.held_bytes + context.messages[self.source].bytes_of(next.first, 1)
-            <= u128::from(most)
+        let next = self.group.ready.next(alone);
+        next.is_none_or(|next| self.fits(session, next.first, &context.messages))
+    }
+
+    /// Whether a consumer may hold this message, too.
+    pub(super) fn fits(&self, session: &Session, at: Offset, store: &MessageStore) -> bool {
+        let most = session.row.prefetch_bytes.filter(|_| session.held > 0);
+        most.is_none_or(|most| {
+            session.held_bytes + store[self.source].bytes_of(at, 1) <= u128::from(most)
+        })
     }
 
     /// Bytes of all that a consumer holds.

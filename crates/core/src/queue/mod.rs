@@ -1,25 +1,34 @@
 //! One queue: its name, settings and counters, the source of its messages, and the [`ConsumerGroup`] that gets them.
 //!
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
-//! Start here, then read `grant`, which leases messages.
+//! Start here, then read `grant`, which leases messages. `tail`, `cut` and `seek` have what is special about the group of a stream.
+//! `keys` and `followers` keep the order of each key.
 
 pub(crate) mod capacity;
 pub(crate) mod credit;
+mod cut;
 pub(crate) mod ending;
 pub(crate) mod expiry;
 pub(crate) mod failures;
+mod followers;
 pub(crate) mod grant;
 pub(crate) mod held_bytes;
+mod histories;
+pub(crate) mod keys;
 pub(crate) mod peek;
 pub(crate) mod purge;
 pub(crate) mod rate;
 pub(crate) mod retry;
 mod rows;
+mod seek;
+mod stream;
+mod tail;
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 
 use crate::context::ApplyContext;
-use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::id::{KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
 use crate::data::settings::QueueSettings;
@@ -31,7 +40,9 @@ use crate::messages::store::{MessageStore, Source};
 use crate::queue::ending::Ending;
 
 /// What is special about messages that come to a queue.
-pub(crate) struct Arrival {
+pub(crate) struct Arrival<'a> {
+    /// One for each message, or none at all.
+    pub(crate) keys: &'a [Option<KeyHash>],
     pub(crate) priority: u8,
     /// When they are ready; none: at once.
     pub(crate) ready_at: Option<WallTime>,
@@ -45,11 +56,14 @@ pub(crate) struct Queue {
     pub(crate) namespace: Box<str>,
     pub(crate) name: Box<str>,
     pub(crate) revision: u64,
-    pub(crate) settings: QueueSettings,
+    /// Often the same as those of the queue before it: see `State::insert_queue`.
+    pub(crate) settings: Arc<QueueSettings>,
     pub(crate) counters: Counters,
     pub(crate) created_at: Option<WallTime>,
-    /// The messages that it reads.
+    /// The messages that it reads. A stream has only its delayed messages here.
     pub(crate) source: Source,
+    /// The messages that it keeps, if it is a stream. They are the `source` of its groups.
+    pub(crate) kept: Option<Source>,
     pub(crate) group: ConsumerGroup,
     /// How it ends by itself, if it does.
     pub(crate) ending: Option<Box<Ending>>,
@@ -62,12 +76,13 @@ impl Queue {
         Self {
             id,
             source,
+            kept: None,
             group: ConsumerGroup::new(id, &row),
             ending: Ending::of(&row),
             namespace: row.namespace.into(),
             name: row.name.into(),
             revision: row.revision,
-            settings: row.settings,
+            settings: Arc::new(row.settings),
             counters: row.counters,
             created_at: row.created_at,
             stored: false,
@@ -76,35 +91,54 @@ impl Queue {
 
     pub(crate) fn view<'a>(&'a self, context: &'a ApplyContext) -> QueueView<'a> {
         let (messages, group) = (&context.messages[self.source], &self.group);
-        let oldest = group.ready.at_or_after(Offset(0));
+        let oldest = self.ready_at_or_after(&context.messages, Offset(0));
         let oldest = oldest.and_then(|(first, _)| messages.get(first));
-        QueueView {
+        let view = QueueView {
             id: self.id,
             revision: self.revision,
             namespace: &self.namespace,
             name: &self.name,
             settings: &self.settings,
-            counters: &self.counters,
-            ready: group.ready.len(),
+            counters: self.counters_now(&context.messages),
+            ready: self.ready_count(&context.messages),
+            waiting_for_key: group.ready.aside_len(),
+            keys: self.key_count(),
+            held_keys: group.keys.held.len() as u64,
             delayed: group.waiting(),
             in_flight: group.in_flight,
             parked: group.parked.len(),
-            bytes: u64::try_from(messages.bytes).unwrap_or(u64::MAX),
+            bytes: match self.is_group() {
+                true => 0,
+                false => u64::try_from(messages.bytes).unwrap_or(u64::MAX),
+            },
             consumers: group.sessions.len() as u64,
             active: group.active.as_deref().copied(),
             next_offset: messages.next_offset,
             created_at: self.created_at,
             oldest_ready: oldest.map(|message| message.published_at),
-            receivable: self.is_receivable(context.lease_now),
+            receivable: self.is_receivable(context),
             exclusive: self.exclusive().is_some(),
             unused_at: self.unused_at(),
+            deduplication_ids: context.deduplication.count_of(self.id),
             failing: group.failed.failing(),
             first_failing: self.first_failing(context),
+            stream: None,
+            group: self.group_view(context),
+        };
+        match self.kept {
+            Some(kept) => context.messages[kept].stream_view(view),
+            None => view,
         }
     }
 
     /// Conservation: what arrived is in the queue or left by a counted door.
     pub(crate) fn is_conserved(&self, store: &MessageStore) -> bool {
+        if let Some(kept) = self.kept {
+            return self.stream_is_conserved(&store[kept]);
+        }
+        if self.is_group() {
+            return self.is_conserved_as_group();
+        }
         let c = &self.counters;
         let doors = [
             c.acknowledged,
@@ -122,9 +156,12 @@ impl Queue {
     }
 
     /// Adds messages at the end, ready or waiting for their time.
-    pub(crate) fn append(&mut self, run: Run, arrival: &Arrival, context: &mut ApplyContext) {
+    pub(crate) fn append(&mut self, run: Run, arrival: &Arrival<'_>, context: &mut ApplyContext) {
+        if let (Some(kept), None) = (self.kept, arrival.ready_at) {
+            return self.keep(kept, run, arrival.expires_at, arrival.keys, context);
+        }
         let count = u64::from(run.count);
-        let priority = match context.has(PRIORITIES) {
+        let priority = match context.has(PRIORITIES) && !self.is_stream() {
             true => arrival.priority,
             false => PRIORITY_DEFAULT,
         };
@@ -132,6 +169,7 @@ impl Queue {
         let first = context
             .messages
             .append(self.source, run, priority, keeps_sizes);
+        context.messages[self.source].set_keys(first, arrival.keys);
         if let Some(at) = arrival.expires_at {
             context.messages.set_expiry(self.source, first, count, at);
         }
@@ -145,7 +183,7 @@ impl Queue {
     }
 
     /// Makes messages that are in no state ready at their old places, each among those of its priority. They are granted alone where
-    /// they had as many deliveries as the queue shares.
+    /// they had as many deliveries as the queue shares. Those that have a key join its line.
     pub(crate) fn make_ready(
         &mut self,
         first: Offset,
@@ -154,12 +192,12 @@ impl Queue {
         context: &mut ApplyContext,
     ) {
         let alone = deliveries >= self.deliveries_shared(context);
-        let ready = &mut self.group.ready;
-        context.messages[self.source].each_priority(first, count, |priority, first, count| {
-            ready.put(first, count, priority, alone);
-        });
-        self.group.became_ready = true;
         let (end, now) = (first.plus(count), context.wall_now);
+        match context.messages[self.source].has_keys() && self.group.seeking().is_none() {
+            true => self.join_lines(first, end, alone, context),
+            false => self.put_ready(&context.messages, first, end, alone),
+        }
+        self.group.became_ready = true;
         context
             .messages
             .recheck_expiry(self.source, first, end, now);
@@ -178,36 +216,57 @@ impl Queue {
         let bytes = |context: &ApplyContext| context.messages[source].bytes_of(from, count);
         // With a single active consumer others may have waited for just that.
         self.group.became_ready |= self.settings.single_active_consumer;
-        self.group.end_leases(start, from, count, &bytes, context)
+        let ended = self.group.end_leases(start, from, count, &bytes, context)?;
+        let end = from.plus(count.into());
+        if let Some(cursor) = self.group.cursor.as_deref() {
+            // The stream may forget what it has cut now, and the keys with it.
+            self.leave_lines(from, end.min(cursor.row.cut_below), context);
+        }
+        self.let_go(from, end, context);
+        Some(ended)
     }
 
-    /// Removes messages that are in no state any more: the group is done with them, and nobody else reads a work queue's.
+    /// Removes messages that are in no state any more: the group is done with them. Nobody else reads those of a work queue,
+    /// and a stream keeps its own.
     pub(crate) fn forget(&mut self, first: Offset, count: u64, context: &mut ApplyContext) {
         let end = first.plus(count);
-        if let Err(reason) = context.messages.forget(self.source, first, end) {
+        self.leave_lines(first, end, context);
+        if !self.is_group()
+            && let Err(reason) = context.messages.forget(self.source, first, end)
+        {
             context.halt(reason);
         }
         self.group.forget(first, end);
+        context.deduplication.free(self.id, first, end);
         self.change_failures(first, end, context, |_| None);
     }
 
     /// Takes back what others know of it, and tells them which of its rows are stored, for its deletion.
     pub(crate) fn dismantle(&self, context: &mut ApplyContext) {
         self.group.cancel(context);
+        let (ids, gone) = (&mut context.deduplication, &mut context.gone);
+        ids.remove_queue(self.id, gone);
+        if let Some(kept) = self.kept {
+            context.messages.close_stream(kept, &mut context.gone);
+        }
         if let Some(unused_at) = self.unused_at() {
             context.ends.remove(&(unused_at, self.id));
+        }
+        if self.stored {
+            context.gone.push(RowKey::Queue(self.id));
+        }
+        self.group.stored_keys(&mut context.gone);
+        if self.is_group() {
+            let held = self.leases_of_cut();
+            return held.for_each(|(first, end)| self.let_go(first, end, context));
         }
         self.group.each_live(|first, count| {
             context
                 .messages
                 .release_bodies(self.source, first, first.plus(count));
         });
-        if self.stored {
-            context.gone.push(RowKey::Queue(self.id));
-        }
         context.messages[self.source].stored_keys(&mut context.gone);
         context.messages.close(self.source);
-        self.group.stored_keys(&mut context.gone);
     }
 
     /// Traces what becomes of a message that is still here.
@@ -218,55 +277,25 @@ impl Queue {
     }
 
     /// Keeps a message that is in no state now, granted to nobody.
-    pub(crate) fn park(&mut self, store: &MessageStore, offset: Offset, row: ParkedRow) {
+    pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
+        let store = &context.messages;
+        let is_held = self.holds(store, offset, row.reason);
         let bytes = store[self.source].bytes_of(offset, 1);
-        self.group.parked.insert(offset, row, bytes);
+        self.group.parked.insert(offset, row, bytes, is_held);
+        if !is_held {
+            self.leave_lines(offset, offset.plus(1), context);
+        } else if !self.group.keys.is_follower(offset) {
+            let key = self.key_of(store, offset);
+            self.group.keys.held.extend(key);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::credit::Credit;
     use super::*;
     use crate::command::{Command, DeleteQueue};
-    use crate::data::id::{LeaseTime, MessageId};
-    use crate::data::row::{Row, RowKey};
     use crate::stories::script::*;
-
-    /// No command makes such a reader yet. Groups of streams will be some.
-    #[test]
-    fn a_second_reader_of_the_same_messages_has_its_own_leases_and_no_copies() {
-        let mut script = Script::with_queues(&["q"]);
-        script.run(publish("q", 3));
-        let id = script.queue("q").id;
-        let mut rows = script.state.rows().into_iter();
-        let Some((_, Row::Queue(row))) = rows.find(|(key, _)| *key == RowKey::Queue(id)) else {
-            panic!("the queue has no row");
-        };
-        let live = script.state.live_in(0, u64::MAX, usize::MAX);
-        let (owner, context) = script.state.change(id).unwrap();
-        let mut reader = Queue::new(QueueId(99), *row, owner.source);
-        reader.make_ready(Offset(0), 3, 0, context);
-
-        let grant = |queue: &mut Queue, max, context: &mut ApplyContext| {
-            let mut credit = Credit::of(queue.group.begin_receive(), max);
-            queue
-                .grant_front(&mut credit, LeaseTime(9), None, context)
-                .unwrap()
-        };
-        let (of_owner, of_reader) = (grant(owner, 1, context), grant(&mut reader, 3, context));
-        assert_eq!((of_owner.count, of_reader.count), (1, 3));
-        assert_eq!((of_owner.queue, of_reader.queue), (id, QueueId(99)));
-        assert_eq!(of_reader.body, of_owner.body);
-
-        // The reader is done with all three, and the owner still gets the other two.
-        reader.end_leases(Offset(0), Offset(0), 3, context).unwrap();
-        reader.group.forget(Offset(0), Offset(3));
-        assert_eq!((reader.group.messages(), owner.group.messages()), (0, 3));
-        let rest = grant(owner, 3, context);
-        assert_eq!((rest.first_message_id, rest.count), (MessageId(2), 2));
-        assert_eq!(script.state.live_in(0, u64::MAX, usize::MAX), live);
-    }
 
     #[test]
     fn a_queue_that_takes_the_slot_of_a_deleted_one_is_empty() {

@@ -6,7 +6,6 @@ use crate::context::ApplyContext;
 use crate::data::id::{Fence, LeaseTime, Offset};
 use crate::data::version::DEAD_LETTERS;
 use crate::data::view::{MessageState, Peeked};
-use crate::group::ConsumerGroup;
 use crate::queue::Queue;
 
 /// A message found: where, in what state, when that ends, and deliveries.
@@ -23,7 +22,7 @@ impl Queue {
         let mut peeked = Vec::new();
         let mut at = from;
         while peeked.len() < limit {
-            let Some(found) = self.group.next_message(only, at, context) else {
+            let Some(found) = self.next_message(only, at, context) else {
                 break;
             };
             peeked.extend(self.peeked(found, context));
@@ -45,10 +44,10 @@ impl Queue {
         context: &ApplyContext,
     ) -> (Vec<Peeked>, Option<Offset>) {
         let mut found = Vec::new();
-        let mut at = from;
+        let mut at = self.uncut(&context.messages, from);
         for _ in 0..looks_max {
-            let moved = context.messages[self.source]
-                .deaths
+            let moved = self
+                .histories(&context.messages)
                 .first_in(at..)
                 .map(|(at, _)| *at);
             let parked = self.group.parked.first_in(at..).map(|(at, _)| at);
@@ -59,10 +58,10 @@ impl Queue {
             if found.len() >= limit {
                 break;
             }
-            let history = context.messages[self.source].deaths.get(&next);
+            let history = self.histories(&context.messages).get(&next);
             let is_dead = history.is_some_and(|history| history.is_dead_in(&self.name));
             if is_dead || parked == Some(next) {
-                let message = self.group.next_message(None, next, context);
+                let message = self.next_message(None, next, context);
                 found.extend(message.and_then(|message| self.peeked(message, context)));
             }
             at = next.plus(1);
@@ -76,12 +75,12 @@ impl Queue {
         context: &ApplyContext,
     ) -> Option<Peeked> {
         let message = context.messages[self.source].get(offset)?;
-        let mut history = context.messages[self.source].history(offset);
+        let history = self.history(&context.messages, offset);
+        let mut history = history.cloned().unwrap_or_default();
         if let Some(parked) = self.group.parked.get(offset) {
             // As it will say once the message goes on.
             let in_order = context.has(DEAD_LETTERS);
-            let death = (self.id, &*self.name);
-            history.add(death, parked.reason, parked.at, in_order);
+            self.note_death(&mut history, offset, (parked.reason, parked.at), in_order);
         }
         Some(Peeked {
             offset,
@@ -93,13 +92,11 @@ impl Queue {
             redriven_by: history.redriven_by,
             failures: self.failures(offset, context),
             published_at: message.published_at,
-            expires_at: context.messages[self.source].expiries.get(offset),
+            expires_at: context.messages[self.source].expires_at(offset),
             due,
         })
     }
-}
 
-impl ConsumerGroup {
     /// The first message at or after an offset, in any state or one.
     fn next_message(
         &self,
@@ -107,27 +104,28 @@ impl ConsumerGroup {
         at: Offset,
         context: &ApplyContext,
     ) -> Option<Found> {
+        let (group, uncut) = (&self.group, self.uncut(&context.messages, at));
         let wanted = |state| only.is_none_or(|only| only == state);
-        let delivered = |at: Offset| self.returned.get(at).unwrap_or(0);
+        let delivered = |at: Offset| group.returned.get(at).unwrap_or(0);
         let ready = || {
-            let (first, _) = self.ready.at_or_after(at)?;
+            let (first, _) = self.ready_at_or_after(&context.messages, at)?;
             Some((first, MessageState::Ready, None, delivered(first)))
         };
         let delayed = || {
-            let (first, span) = self.delayed.at_or_after(at)?;
+            let (first, span) = group.delayed.at_or_after(uncut)?;
             let due = Some(span.value);
             Some((first, MessageState::Delayed, due, delivered(first)))
         };
         let scheduled = || {
-            let (first, _, at) = self.scheduled.at_or_after(at)?;
+            let (first, _, at) = group.scheduled.at_or_after(at)?;
             // As if both clocks went alike from now on.
             let left = at.0.saturating_sub(context.wall_now.0);
             let due = Some(context.lease_now.plus_ms(left));
             Some((first, MessageState::Delayed, due, 0))
         };
         let leased = || {
-            let (first, _) = self.leased_at_or_after(at)?;
-            let lease = self.leases.get(&first)?;
+            let (first, _) = group.leased_at_or_after(at)?;
+            let lease = group.leases.get(&first)?;
             let holder = lease.session.and_then(|id| context.sessions.get(&id));
             let found = first.max(at);
             let skipped = found.0.saturating_sub(first.0);
@@ -142,7 +140,7 @@ impl ConsumerGroup {
             ))
         };
         let parked = || {
-            let (first, _) = self.parked.first_in(at..)?;
+            let (first, _) = group.parked.first_in(uncut..)?;
             Some((first, MessageState::Parked, None, delivered(first)))
         };
         let found: [Option<Found>; 5] = [

@@ -41,10 +41,13 @@ impl Queue {
                 return (messages, true);
             };
             let count = count.min(max);
+            // Each line that changes is as much work as a span.
+            let keyed = context.messages[self.source].key_part(first, first.plus(count));
+            let count = keyed.map_or(count, |part| part.end.0 - first.0);
             if count == 0 {
                 break;
             }
-            if self.group.take_out(first, count, context) != count {
+            if self.take_out(first, count, context) != count {
                 context.halt("a message is not where it was seen");
                 break;
             }

@@ -66,7 +66,8 @@ impl Queue {
             return true;
         }
         let left = self.left(rate, now);
-        let is_wanted = self.group.ready.len() > 0;
+        // A publish does not look at a group that has no consumer, so the timer must be there before.
+        let is_wanted = self.group.ready.len() > 0 || self.is_group();
         if let Some(allowance) = self.group.allowance.as_deref_mut()
             && allowance.until.is_none()
             && is_wanted

@@ -41,7 +41,7 @@ impl Queue {
         Some((message.id.0, at.plus(1)))
     }
 
-    /// Puts messages that are in no state back, to be ready after a delay or now.
+    /// Puts messages that are in no state back, to be ready after a delay or now. What a stream has cut does not come back.
     pub(crate) fn put_back(
         &mut self,
         first: Offset,
@@ -50,6 +50,11 @@ impl Queue {
         delay_ms: u64,
         context: &mut ApplyContext,
     ) {
+        let cut = self.drop_cut(first, count, context);
+        let (first, count) = (first.plus(cut), count - cut);
+        if count == 0 {
+            return;
+        }
         self.remember_lease(first, count, last, context);
         if delay_ms == 0 {
             return self.make_ready(first, count, last.deliveries, context);
@@ -84,7 +89,8 @@ impl Queue {
         if last.deliveries > 0 {
             self.group.returned.insert(first, count, last.deliveries);
         }
-        if context.has(CAREFUL_DELIVERY) {
+        // The lease of a follower ends by itself, and must not count late: an earlier message of its key may be done again.
+        if context.has(CAREFUL_DELIVERY) && !self.group.keys.is_follower(first) {
             self.group
                 .left
                 .insert(first, count, last.fence_minus_offset);

@@ -16,9 +16,12 @@ impl Queue {
             namespace: self.namespace.clone().into(),
             name: self.name.clone().into(),
             revision: self.revision,
-            settings: self.settings.clone(),
+            settings: (*self.settings).clone(),
             counters: self.counters,
-            next_offset: store[self.source].next_offset,
+            next_offset: match self.is_group() {
+                true => Offset(0),
+                false => store[self.source].next_offset,
+            },
             next_fence: self.group.next_fence,
             next_turn: self.group.next_turn,
             next_attempt: self.group.next_attempt,
@@ -34,12 +37,19 @@ impl Queue {
             created_at: self.created_at,
             exclusive: self.exclusive(),
             unused_at: self.unused_at(),
+            stream: self.kept.and_then(|kept| store[kept].stream_row()),
+            cursor: self.group.cursor_row(),
         }))
     }
 
     pub(crate) fn rows(&self, store: &MessageStore, rows: &mut Vec<(RowKey, Row)>) {
         rows.push((RowKey::Queue(self.id), self.row(store)));
-        store[self.source].rows(rows);
+        if !self.is_group() {
+            store[self.source].rows(rows);
+        }
+        if let Some(kept) = self.kept {
+            store[kept].rows(rows);
+        }
         self.group.rows(rows);
     }
 
@@ -50,7 +60,12 @@ impl Queue {
         rows_left: &mut usize,
         tell: &mut dyn FnMut(RowKey, Option<Row>),
     ) -> bool {
-        store[self.source].drain_changes(rows_left, tell);
+        if !self.is_group() {
+            store[self.source].drain_changes(rows_left, tell);
+        }
+        if let Some(kept) = self.kept {
+            store[kept].drain_changes(rows_left, tell);
+        }
         self.group.drain_changes(rows_left, tell);
         if *rows_left == 0 {
             return false;
@@ -63,6 +78,9 @@ impl Queue {
 
     /// Builds what is derived from the rows of its messages. False if they contradict each other.
     pub(crate) fn derive(&mut self, store: &mut MessageStore, reasons: &mut Reasons) -> bool {
+        if !self.derive_stream(store) {
+            return false;
+        }
         let mut here: Vec<(Offset, u64)> = Vec::new();
         self.group
             .each_live(|first, count| here.push((first, count)));
@@ -76,7 +94,11 @@ impl Queue {
                 end = end.plus(count);
             }
             let overlaps = here.peek().is_some_and(|(next, _)| *next < end);
-            if overlaps || !store.revive(self.source, first, end) {
+            let is_stored = match self.group.cursor_row() {
+                Some(cursor) => end <= cursor.seen_end,
+                None => store.revive(self.source, first, end),
+            };
+            if overlaps || !is_stored {
                 return false;
             }
             failed_here += self.group.failed.count_in(first, end);
@@ -99,7 +121,10 @@ impl Queue {
             .as_deref()
             .is_none_or(|active| group.sessions.contains(active));
         has_active
-            && store[self.source].runs.all_live()
+            && match self.is_group() {
+                true => self.tail_is_ready(store),
+                false => store[self.source].runs.all_live(),
+            }
             && self.priorities_agree(store)
             && self.is_conserved(store)
     }

@@ -5,11 +5,15 @@
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
 pub(crate) mod producer;
+pub(crate) mod readers;
+pub(crate) mod request_log;
 pub(crate) mod requests;
+mod transactions;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::sync::Arc;
 use core::fmt;
 
 use crate::collections::tracked::Tracked;
@@ -18,13 +22,15 @@ use crate::data::id::{
     ExchangeId, JobId, LeaseTime, MessageId, NodeId, ProducerId, QueueId, WallTime,
 };
 use crate::data::job::JobRow;
-use crate::data::row::NodeRow;
+use crate::data::row::{NodeRow, TransactionRow};
 use crate::data::version::CREATION_TIMES;
 use crate::exchanges::{Edges, Exchange};
 use crate::queue::Queue;
 use crate::state::label_rows::LabelRows;
 use crate::state::namespace::Namespace;
 use crate::state::producer::Producer;
+use crate::state::readers::Readers;
+use crate::state::request_log::RequestLog;
 use crate::state::requests::Requests;
 
 /// The state machine: see [`State::apply`]. Made empty, or from rows by [`State::restore`].
@@ -39,7 +45,12 @@ pub struct State {
     pub(crate) next_message_id: MessageId,
     pub(crate) unroutable: u64,
     pub(crate) namespaces: Tracked<String, Namespace>,
+    /// Work queues, streams, and the groups of these.
     pub(crate) queues: BTreeMap<QueueId, Box<Queue>>,
+    /// The groups of each stream that has any.
+    pub(crate) readers: BTreeMap<QueueId, Readers>,
+    /// Groups of all streams.
+    pub(crate) group_count: usize,
     pub(crate) exchanges: Tracked<ExchangeId, Exchange>,
     /// What leads where.
     pub(crate) edges: Edges,
@@ -57,6 +68,8 @@ pub struct State {
     pub(crate) resting_producers: usize,
     /// Publishes that are known by the ids of their requests.
     pub(crate) requests: Requests,
+    /// Transactions that are known so.
+    pub(crate) transactions: RequestLog<TransactionRow>,
     /// Queues whose parked dead letters can move or be dropped now.
     pub(crate) unparking: BTreeSet<QueueId>,
     /// Queues whose parked dead letters go to an exchange.
@@ -87,8 +100,20 @@ impl State {
     /// A queue that is about to change, and what it shares with the others.
     pub(crate) fn change(&mut self, id: QueueId) -> Option<(&mut Queue, &mut ApplyContext)> {
         let queue = self.queues.get_mut(&id)?;
+        queue.catch_up(&self.context.messages);
         self.context.touch(id);
         Some((queue, &mut self.context))
+    }
+
+    /// Adds a queue. False if its id was taken. Who makes a million queues mostly makes them alike, so one shares equal settings with the
+    /// queue before it.
+    pub(crate) fn insert_queue(&mut self, mut queue: Box<Queue>) -> bool {
+        if let Some((_, before)) = self.queues.range(..queue.id).next_back()
+            && before.settings == queue.settings
+        {
+            queue.settings = Arc::clone(&before.settings);
+        }
+        self.queues.insert(queue.id, queue).is_none()
     }
 
     /// What something that is made now remembers as its time.
@@ -136,6 +161,17 @@ impl State {
     #[must_use]
     pub fn hash_seed(&self) -> u64 {
         self.context.hash_seed
+    }
+
+    /// How many deduplication ids all queues and streams remember.
+    #[must_use]
+    pub fn deduplication_ids(&self) -> u64 {
+        self.context.deduplication.count()
+    }
+
+    /// The same for each namespace that has any, by name.
+    pub fn deduplication_ids_by_namespace(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.context.deduplication.by_namespace()
     }
 
     /// Whether the cluster decides by this version already.

@@ -2,12 +2,16 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use core::ops::Bound::{Excluded, Unbounded};
 
 use crate::data::exchange::{Binding, Destination};
+use crate::data::group_name::{join_group, split_group};
 use crate::data::id::{ExchangeId, ProducerId, QueueId};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, NamespaceRow, RouteTarget};
+use crate::data::version::STREAMS;
 use crate::data::view::BindingPlace;
+use crate::messages::store::Source;
 use crate::state::State;
 
 /// A namespace: its row, and its indexes.
@@ -15,6 +19,8 @@ use crate::state::State;
 pub(crate) struct Namespace {
     pub(crate) row: NamespaceRow,
     pub(crate) queues: BTreeMap<String, QueueId>,
+    /// The groups of its streams, by their joined names. They are apart, so that nothing is routed to one.
+    pub(crate) groups: BTreeMap<String, QueueId>,
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
     pub(crate) producers: BTreeSet<ProducerId>,
     pub(crate) producer_names: BTreeMap<String, ProducerId>,
@@ -23,11 +29,76 @@ pub(crate) struct Namespace {
 }
 
 impl State {
-    /// The queue, or who is missing.
+    /// The queue, or the group of a joined name, or who is missing.
     ///
     /// # Errors
-    /// `NamespaceNotFound`; `QueueNotFound`.
+    /// `NamespaceNotFound`; `QueueNotFound`; for a group also `NotAStream` and `GroupNotFound`.
     pub fn find_queue(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
+        if let Some(id) = self
+            .namespaces
+            .get(namespace)
+            .and_then(|space| space.find(name))
+        {
+            return Ok(id);
+        }
+        match split_group(name) {
+            (stream, Some(group)) if self.has(STREAMS) => {
+                self.find_stream(namespace, stream)?;
+                Err(Rejection::GroupNotFound {
+                    namespace: namespace.into(),
+                    stream: stream.into(),
+                    group: group.into(),
+                })
+            }
+            _ => self.find_target(namespace, name),
+        }
+    }
+
+    /// The work queue or group, which have consumers and dead letters. A stream has neither.
+    pub(crate) fn find_consumed(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
+        let id = self.find_queue(namespace, name)?;
+        match self.queues.get(&id).is_some_and(|queue| queue.is_stream()) {
+            false => Ok(id),
+            true => Err(Rejection::GroupRequired {
+                namespace: namespace.into(),
+                stream: name.into(),
+            }),
+        }
+    }
+
+    /// The stream, and the messages that it keeps.
+    pub(crate) fn find_stream(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<(QueueId, Source), Rejection> {
+        let id = self.find_target(namespace, name)?;
+        let kept = self.queues.get(&id).and_then(|queue| queue.kept);
+        let kept = kept.ok_or_else(|| Rejection::NotAStream {
+            namespace: namespace.into(),
+            queue: name.into(),
+        })?;
+        Ok((id, kept))
+    }
+
+    /// The joined names and ids of the groups of one stream or of all, after a joined name if given.
+    pub(crate) fn named_groups<'a>(
+        &'a self,
+        namespace: &str,
+        stream: Option<&str>,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = (&'a str, QueueId)> + use<'a> {
+        let prefix = stream.map_or_else(String::new, |stream| join_group(stream, ""));
+        let from = (Excluded(after.unwrap_or("").max(&prefix)), Unbounded);
+        let space = self.namespaces.get(namespace);
+        let named = space.map(|space| space.groups.range::<str, _>(from));
+        let named = named.into_iter().flatten();
+        let named = named.take_while(move |(name, _)| name.starts_with(&prefix));
+        named.map(|(name, id)| (name.as_str(), *id))
+    }
+
+    /// The work queue or stream, to which messages can be sent. A group is none.
+    pub(crate) fn find_target(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
         let Some(space) = self.namespaces.get(namespace) else {
             return Err(Rejection::NamespaceNotFound {
                 namespace: namespace.into(),
@@ -77,7 +148,7 @@ impl State {
         binding: &Binding,
     ) -> Result<BindingRow, Rejection> {
         let to = match &binding.to {
-            Destination::Queue(name) => RouteTarget::Queue(self.find_queue(namespace, name)?),
+            Destination::Queue(name) => RouteTarget::Queue(self.find_target(namespace, name)?),
             Destination::Exchange(name) => {
                 RouteTarget::Exchange(self.find_exchange(namespace, name)?)
             }
@@ -95,6 +166,14 @@ impl State {
 }
 
 impl Namespace {
+    /// The queue of a name, or the group of a joined name.
+    pub(crate) fn find(&self, name: &str) -> Option<QueueId> {
+        self.queues
+            .get(name)
+            .or_else(|| self.groups.get(name))
+            .copied()
+    }
+
     /// Where the default exchange puts messages with this key: in the queue of that name, if it is there.
     pub(crate) fn route(&self, routing_key: &str) -> Option<QueueId> {
         self.queues.get(routing_key).copied()

@@ -73,6 +73,8 @@ fn publish_to(runs: Vec<PublishRun>) -> Command {
         runs,
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 

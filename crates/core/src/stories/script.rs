@@ -280,6 +280,8 @@ pub(crate) fn publish_runs(runs: &[(&str, u32)]) -> Command {
             .collect(),
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 
@@ -292,6 +294,7 @@ pub(crate) fn receive(queue: &str, max_messages: u32, attempt: &str) -> Command 
         attempt: attempt.as_bytes().to_vec(),
         client: None,
         consumer_name: "".into(),
+        key_prefetch: 1,
     })
 }
 
@@ -343,6 +346,7 @@ pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
         client: None,
         exclusive: false,
         consumer_name: "".into(),
+        key_prefetch: 1,
     })
 }
 
@@ -471,6 +475,7 @@ fn event_in_words(event: &Event) -> String {
             format!("s{session} leaves connection {}", from.connection)
         }
         Event::Ready { queue } => format!("q{queue} ready"),
+        Event::Sought { queue } => format!("q{queue} sought"),
         Event::GivenUp {
             queue,
             count,

@@ -26,12 +26,12 @@ impl State {
     /// A message that is ready is none of it, or the queue of everybody who asked and died would stay for ever.
     fn has_pending(&self, queue: &Queue) -> bool {
         let waits_for_target =
-            queue.settings.dead_letter.is_some() && !queue.group.parked.is_empty();
+            queue.settings.dead_letter.is_some() && !queue.group.parked.unheld.is_empty();
         let mut jobs = self.jobs.values();
         queue.group.waiting() > 0
             || queue.settings.paused
             || waits_for_target
-            || queue.group.messages() > 0
+            || queue.message_count(&self.context.messages) > 0
                 && jobs.any(|job| job.queue == queue.id && !job.has_ended())
     }
 
@@ -48,6 +48,11 @@ impl State {
         if !queue.group.sessions.is_empty() || queue.group.in_flight > 0 || has_pending {
             queue.note_use(context);
             return 0;
+        }
+        if queue.is_group() {
+            let effort = queue.effort_to_remove();
+            self.remove_with_all(id);
+            return effort as usize;
         }
         let (mut removed, is_empty) = queue.purge_all(context);
         if is_shared && removed > 0 {

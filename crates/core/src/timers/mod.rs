@@ -1,9 +1,10 @@
 //! What happens at a time: leases and delays end, idle queues are deleted, and old answers are forgotten.
 //!
 //! This file fires the timers of lease time. `schedule` makes delayed messages ready by wall time. Messages expire before every
-//! hand-out instead: see `dead_letters/expiry.rs`.
+//! hand-out instead: see `dead_letters/expiry.rs`. `retention` cuts streams by age, and frees what they have cut.
 
 pub(crate) mod idle_queues;
+mod retention;
 pub(crate) mod schedule;
 
 use crate::context::timer::{Cleanup, Timer};
@@ -19,7 +20,7 @@ use crate::state::{State, producer};
 
 impl State {
     /// When the next entry is due though nobody has anything to say: the earliest end of a lease,
-    /// delay, grace or time to live, or of the time that a consumer is kept free or a queue's rate allows nothing;
+    /// delay, grace, deduplication window or time to live, or of the time that a consumer is kept free or a queue's rate allows nothing;
     /// [`State::lease_now`] itself while such work is left over, queues hold too much or parked dead
     /// letters can move. What wall time decides is told as if both clocks went alike from now on, and may be told too early.
     /// Forgetting (settled messages, receive attempts, producers) is done when an entry comes by and never asks for one, so that
@@ -27,7 +28,13 @@ impl State {
     #[must_use]
     pub fn next_deadline(&self) -> Option<LeaseTime> {
         let now = self.context.lease_now;
-        let left_over = [&self.unparking, &self.overfull, &self.context.handing_out];
+        let left_over = [
+            &self.unparking,
+            &self.overfull,
+            &self.context.handing_out,
+            &self.context.changed_streams,
+            &self.context.messages.freeing,
+        ];
         if left_over.iter().any(|queues| !queues.is_empty()) {
             return Some(now);
         }
@@ -35,11 +42,13 @@ impl State {
         let end = self.context.ends.first().map(|(due, _)| *due);
         let by_wall_time = [&self.context.scheduled, &self.context.messages.expiries];
         let by_wall_time = by_wall_time.into_iter().filter_map(|times| times.first());
-        let by_wall_time = by_wall_time.map(|(due, _)| {
+        let by_wall_time = by_wall_time.map(|(due, _)| *due).chain(self.next_cut());
+        let by_wall_time = by_wall_time.map(|due| {
             let left = due.0.saturating_sub(self.context.wall_now.0);
             now.plus_ms(left)
         });
         let by_lease_time = timer.into_iter().chain(end);
+        let by_lease_time = by_lease_time.chain(self.context.deduplication.next_deadline(now));
         let next = by_lease_time.chain(by_wall_time).min()?;
         Some(next.max(now))
     }
@@ -84,7 +93,7 @@ impl State {
         match timer {
             Timer::Lease(queue, first) => {
                 if !self.renew_lease(queue, first) {
-                    self.expire_one(queue, first);
+                    return self.expire_one(queue, first);
                 }
             }
             Timer::Delay(queue, first) => self.end_one_delay(queue, first),
@@ -158,13 +167,15 @@ impl State {
         true
     }
 
-    /// Ends the first lease of a range because its time is over.
-    pub(crate) fn expire_one(&mut self, id: QueueId, first: Offset) {
-        let Some((queue, context)) = self.change(id) else {
-            return self.context.halt("a lease without its queue");
+    /// Ends the first lease of a range because its time is over. Answers how many leases ended, with those that were recalled.
+    pub(crate) fn expire_one(&mut self, id: QueueId, first: Offset) -> usize {
+        let next = self.recall_for(id, first, first.plus(1), None);
+        let (Some(next), Some((queue, context))) = (next, self.change(id)) else {
+            self.context.halt("a lease without its queue");
+            return 1;
         };
         let Some(lease) = queue.end_leases(first, first, 1, context) else {
-            return;
+            return 1;
         };
         queue.counters.leases_expired = queue.counters.leases_expired.saturating_add(1);
         if let Some(holder) = lease.session
@@ -179,6 +190,7 @@ impl State {
         }
         let cause = Cause::silent(FailureKind::LeaseExpired);
         self.fail(id, first, &lease, None, cause);
+        next.with_recalled()
     }
 
     /// Forgets what is due to be forgotten, so much at most.
@@ -209,6 +221,7 @@ impl State {
         {
             left = left.saturating_sub(forgotten);
         }
+        self.forget_transactions();
     }
 
     /// Forgets up to `max` rows by one cleanup; at least 1 is said to be done.

@@ -26,8 +26,11 @@ impl State {
                 && at == due
                 && let Some((queue, context)) = self.change(id)
             {
-                queue.group.take_out(offset, 1, context);
-                queue.make_ready(offset, 1, 0, context);
+                queue.take_out(offset, 1, context);
+                match queue.kept {
+                    Some(kept) => queue.keep_delayed(kept, offset, context),
+                    None => queue.make_ready(offset, 1, 0, context),
+                }
                 queue.note_arrival(context);
                 self.hand_out();
                 fired += 1;

@@ -126,10 +126,15 @@ impl Bench {
         ) {}
     }
 
-    /// Lets time pass, and ticks until nothing is due.
-    pub(crate) fn pass(&mut self, what: &'static str, ms: u64) {
+    /// Lets time pass before the next entry.
+    pub(crate) fn step(&mut self, ms: u64) {
         self.stamps.wall_now.0 += ms;
         self.stamps.lease_now.0 += ms;
+    }
+
+    /// Lets time pass, and ticks until nothing is due.
+    pub(crate) fn pass(&mut self, what: &'static str, ms: u64) {
+        self.step(ms);
         let now = self.stamps.lease_now;
         while self.state.lease_now() < now || self.state.next_deadline() == Some(now) {
             self.entry(what, Vec::new());
@@ -138,6 +143,11 @@ impl Bench {
 
     pub(crate) fn queue(&self, name: &str) -> QueueView<'_> {
         self.state.queue(NAMESPACE, name).unwrap()
+    }
+
+    /// How many bodies are live.
+    pub(crate) fn live(&self) -> u64 {
+        self.state.live_in(0, u64::MAX, usize::MAX).0.messages
     }
 
     /// Takes all changes, as a checkpoint does.

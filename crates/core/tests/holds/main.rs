@@ -8,5 +8,9 @@
 mod bench;
 mod bindings;
 mod commands;
+mod groups;
+mod ids;
+mod keys;
 mod leases;
 mod messages;
+mod streams;

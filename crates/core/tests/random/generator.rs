@@ -4,6 +4,8 @@ mod labels;
 mod letters;
 mod programs;
 pub(crate) mod routing;
+mod streams;
+mod transactions;
 
 use ticketrail_core::command::*;
 use ticketrail_core::limits;
@@ -42,6 +44,8 @@ pub(crate) struct Generator {
     pub(crate) random: Random,
     /// Also values at and beyond every bound, and clocks that jump.
     wild: bool,
+    /// Also streams and their groups.
+    has_streams: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -53,6 +57,7 @@ impl Generator {
         Self {
             random: Random::new(seed),
             wild,
+            has_streams: false,
             grants: Vec::new(),
             fresh: 100,
         }
@@ -116,6 +121,9 @@ impl Generator {
         if self.random.one_in(30) {
             return self.random.pick(&["none", "", "tr.x", "\u{7}"]).into();
         }
+        if self.has_streams {
+            return self.any_queue();
+        }
         self.random.pick(&QUEUES).into()
     }
 
@@ -159,7 +167,10 @@ impl Generator {
     }
 
     pub(crate) fn command(&mut self, state: &State) -> Command {
-        match self.random.below(130) {
+        if self.has_streams && self.random.one_in(3) {
+            return self.streams(state);
+        }
+        match self.random.below(140) {
             0..=24 => self.publish(state),
             25..=34 => self.receive(),
             35..=64 => self.settle(),
@@ -199,6 +210,7 @@ impl Generator {
             100..=111 => self.routing(),
             112..=114 => self.labels(),
             115..=117 => self.single_messages(state),
+            118..=127 => self.transact(state),
             _ => self.letters(state),
         }
     }
@@ -223,7 +235,11 @@ impl Generator {
             first_at_once: self.random.one_in(2),
         };
         let no_wait = self.random.one_in(6).then_some(RetryBackoff::NO_WAIT);
-        QueueSettings {
+        let until_done = self.random.one_in(3);
+        let has_window = self.random.one_in(if until_done { 20 } else { 2 });
+        let mut settings = QueueSettings {
+            kind: QueueKind::Work,
+            max_age_ms: None,
             lease_ms: self.from(1, 8_000),
             max_deliveries: (!self.random.one_in(4)).then(|| self.number32(4)),
             retry_backoff: no_wait.or_else(|| self.random.one_in(3).then_some(backoff)),
@@ -241,12 +257,26 @@ impl Generator {
             single_active_consumer: self.random.one_in(4),
             idle_expiry_ms: self.random.one_in(5).then(|| self.from(1_000, 4_000)),
             paused: self.random.one_in(10),
+            on_key_failure: self.random.pick(&[OnKeyFailure::GoOn, OnKeyFailure::Hold]),
+            deduplication: match until_done {
+                true => Deduplication::UntilDone,
+                false => Deduplication::Window,
+            },
+            deduplication_window_ms: has_window.then(|| self.from(20_000, 40_000)),
+        };
+        // By chance alone, few queues would ever make a dead letter for their limit.
+        if settings.overflow == Overflow::DeadLetterHead && self.random.one_in(2) {
+            settings.dead_letter = Some(DeadLetter::queue("dead"));
+            settings.max_messages = Some(self.from(1, 20));
         }
+        settings
     }
 
     fn update_queue(&mut self) -> Command {
         let settings = self.settings();
+        let deduplicates = self.random.one_in(4);
         let changes = QueueChanges {
+            max_age_ms: None,
             lease_ms: self.random.one_in(3).then_some(settings.lease_ms),
             max_deliveries: self.random.one_in(3).then_some(settings.max_deliveries),
             retry_backoff: self.random.one_in(3).then_some(settings.retry_backoff),
@@ -263,6 +293,9 @@ impl Generator {
                 .then_some(settings.single_active_consumer),
             idle_expiry_ms: self.random.one_in(3).then_some(settings.idle_expiry_ms),
             paused: self.random.one_in(2).then_some(settings.paused),
+            on_key_failure: self.random.one_in(3).then_some(settings.on_key_failure),
+            deduplication: deduplicates.then_some(settings.deduplication),
+            deduplication_window_ms: deduplicates.then_some(settings.deduplication_window_ms),
         };
         Command::UpdateQueue(UpdateQueue {
             namespace: self.namespace(),
@@ -295,14 +328,17 @@ impl Generator {
         let producer = is_claimed.then(|| self.claim(state, count.min(2_000)));
         let atomic = self.random.one_in(2);
         let may_ask = atomic && producer.is_none();
-        Command::Publish(Publish {
+        let publish = Publish {
             namespace: self.namespace(),
             producer,
             atomic,
             runs,
             takes: None,
             request: may_ask.then(|| self.request()).flatten(),
-        })
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
+        };
+        Command::Publish(self.marked(publish))
     }
 
     fn priority(&mut self) -> u8 {
@@ -359,6 +395,7 @@ impl Generator {
             attempt: vec![0; self.number(20).min(200) as usize],
             client: self.client(),
             consumer_name: String::new(),
+            key_prefetch: self.key_prefetch(),
         })
     }
 
@@ -368,6 +405,7 @@ impl Generator {
         let exclusive = self.random.one_in(6);
         let queue = match exclusive {
             true => self.exclusive_queue(),
+            false if self.has_streams => self.group(),
             false => self.random.pick(&["a", "b"]).into(),
         };
         Command::AttachConsumer(AttachConsumer {
@@ -382,6 +420,7 @@ impl Generator {
             client: self.client(),
             exclusive,
             consumer_name: String::new(),
+            key_prefetch: self.key_prefetch(),
         })
     }
 

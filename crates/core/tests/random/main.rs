@@ -4,6 +4,8 @@
 //! Every failure prints its seed; `SEED=n` runs that one alone, `SEEDS=n` so many.
 
 mod generator;
+mod groups;
+mod keys_and_ids;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +44,13 @@ fn bootstrapped(seed: u64) -> State {
     state
 }
 
+fn generator(seed: u64, wild: bool, has_streams: bool) -> Generator {
+    match has_streams {
+        true => Generator::with_streams(seed, wild),
+        false => Generator::new(seed, wild),
+    }
+}
+
 /// What a run must have reached for it to count: the first word of every answer, rejection and
 /// event.
 #[derive(Default)]
@@ -64,6 +73,9 @@ impl Reached {
                         self.word("settle", &exception.status);
                     }
                 }
+                Outcome::Transacted {
+                    duplicate: true, ..
+                } => drop(self.0.insert("transaction repeated".into())),
                 _ => self.word("outcome", outcome),
             }
         }
@@ -90,6 +102,7 @@ impl Reached {
                 ("moved", c.moved),
                 ("redriven", c.redriven_in),
                 ("acknowledged", c.acknowledged),
+                ("deduplicated", c.deduplicated),
             ];
             for (name, _) in counts.iter().filter(|(_, count)| *count > 0) {
                 self.0.insert(format!("count {name}"));
@@ -163,6 +176,8 @@ const WANTED: &str = "
     count purged, count moved, count redriven, count acknowledged,
     row PrioritySpans, row LevelSpans, row AloneSpans, row ScheduledSpans, row ExpirySpans, row Job, row Requests,
     row FailureSpans, row Reason, outcome Removed, rejected MessageNotFound,
+    outcome Transacted, outcome TransactionRefused, transaction repeated, row Transactions, count deduplicated, row WindowIds,
+    row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";
@@ -170,12 +185,31 @@ const WANTED: &str = "
 /// All bodies that messages refer to, as the queues tell them.
 fn live_bodies(state: &State) -> Vec<BodyRef> {
     let queues = (1..200).map(QueueId);
-    let mut live: Vec<BodyRef> = queues
-        .flat_map(|id| state.peek(id, None, Offset(0), usize::MAX))
+    let owners = queues.filter(|id| {
+        state
+            .queue_by_id(*id)
+            .is_some_and(|view| view.group.is_none())
+    });
+    let mut live: Vec<BodyRef> = owners
+        .flat_map(|id| all_messages(state, id))
         .map(|message| message.body)
+        .chain(groups::held_bodies(state))
         .collect();
     live.sort_unstable();
     live
+}
+
+/// All messages of a queue. A stream's delayed ones follow those that it keeps.
+fn all_messages(state: &State, id: QueueId) -> Vec<Peeked> {
+    let peek = |only| state.peek(id, only, Offset(0), usize::MAX);
+    let mut messages = peek(None);
+    if state
+        .queue_by_id(id)
+        .is_some_and(|view| view.stream.is_some())
+    {
+        messages.extend(peek(Some(MessageState::Delayed)));
+    }
+    messages
 }
 
 fn bodies_of(run: LiveRun) -> impl Iterator<Item = BodyRef> {
@@ -186,13 +220,15 @@ fn bodies_of(run: LiveRun) -> impl Iterator<Item = BodyRef> {
 }
 
 /// A survey of a state that stands still tells exactly what is live.
-fn check_survey(state: &mut State, seed: u64) {
+fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
     let mut told = Vec::new();
     let mut messages = 0;
+    let mut by_copies: BTreeMap<u32, u64> = BTreeMap::new();
     let mut at = Some(state.begin_survey());
     while let Some(from) = at {
         at = state.survey(from, 1 + (seed % 5) as usize, &mut |run| {
             messages += u64::from(run.count);
+            *by_copies.entry(run.copies).or_default() += u64::from(run.count);
             told.extend(bodies_of(run));
         });
     }
@@ -203,8 +239,12 @@ fn check_survey(state: &mut State, seed: u64) {
     // What several queues have is one body.
     told.dedup();
     let (live, left) = state.live_in(0, u64::MAX, usize::MAX);
-    let bodies = told.len() as u64;
-    assert_eq!((live.messages, left), (bodies, None), "seed {seed}");
+    let counted = by_copies.iter().map(|(copies, n)| n / u64::from(*copies));
+    assert_eq!((live.messages, left), (counted.sum(), None), "seed {seed}");
+    // But the dead letter of a group may count beside its original.
+    if !has_streams {
+        assert_eq!(live.messages, told.len() as u64, "seed {seed}");
+    }
 }
 
 /// A restored state explains each route as the other one does, hop by hop.
@@ -226,7 +266,7 @@ fn check_routes(state: &State, twin: &State, seed: u64) {
 fn a_survey_misses_nothing_while_messages_come_move_and_go() {
     let (mut surveys, mut only_moved) = (0, 0);
     for seed in seeds(40) {
-        let mut generator = Generator::new(seed + 5_000, false);
+        let mut generator = generator(seed + 5_000, false, seed % 4 == 2);
         let mut state = bootstrapped(seed);
         let mut told = BTreeSet::new();
         let mut began = 1;
@@ -268,26 +308,40 @@ fn check_views(state: &State, seed: u64) {
         };
         let mut seen: BTreeMap<MessageState, u64> = BTreeMap::new();
         let messages = state.peek(id, None, Offset(0), usize::MAX);
-        for message in &messages {
+        groups::check_lag(&queue, &messages, seed);
+        let all = all_messages(state, id);
+        for message in &all {
             *seen.entry(message.state).or_insert(0) += 1;
             let index = message.body.position.index;
             assert!(state.body_is_live(index, index), "seed {seed}");
-            assert!(state.is_live(id, message.offset), "seed {seed}");
         }
+        let is_live = |message: &Peeked| state.is_live(id, message.offset);
+        assert!(messages.iter().all(is_live), "seed {seed}");
+        let runs = state.runs(id, Offset(0), Offset(u64::MAX), usize::MAX);
+        let in_runs: usize = runs.iter().map(|run| run.count as usize).sum();
+        assert_eq!(in_runs, messages.len(), "seed {seed}, queue {id}");
         let of = |state| seen.get(&state).copied().unwrap_or(0);
         let peeked = [
             of(MessageState::Ready),
             of(MessageState::Delayed),
             of(MessageState::InFlight),
             of(MessageState::Parked),
+            of(MessageState::Kept),
         ];
-        let counted = [queue.ready, queue.delayed, queue.in_flight, queue.parked];
+        let kept = queue.stream.map_or(0, |stream| stream.kept());
+        let counted = [
+            queue.ready,
+            queue.delayed,
+            queue.in_flight,
+            queue.parked,
+            kept,
+        ];
         assert_eq!(peeked, counted, "seed {seed}, queue {id}");
         let offsets = messages
             .windows(2)
             .all(|pair| pair[0].offset < pair[1].offset);
         assert!(offsets, "seed {seed}, queue {id}");
-        if messages.is_empty() {
+        if all.is_empty() {
             assert_eq!(queue.bytes, 0, "seed {seed}, queue {id}");
         }
     }
@@ -302,7 +356,8 @@ fn check_views(state: &State, seed: u64) {
 fn check_nobody_waits(state: &State, seed: u64) {
     for queue in state.queues_in_order(None) {
         let is_slow = queue.settings.rate.is_some();
-        if queue.settings.paused || is_slow || queue.in_flight > 0 || queue.ready == 0 {
+        let has_none = queue.ready == queue.waiting_for_key;
+        if queue.settings.paused || is_slow || queue.in_flight > 0 || has_none {
             continue;
         }
         let mut sessions = state.sessions().filter(|session| session.queue == queue.id);
@@ -341,10 +396,20 @@ impl Stored {
 
 #[test]
 fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
+    restore_at_random_points(false, WANTED);
+}
+
+#[test]
+fn the_counts_of_each_group_add_up_at_every_index_and_after_a_restore() {
+    restore_at_random_points(true, groups::WANTED);
+}
+
+fn restore_at_random_points(has_streams: bool, wanted: &str) {
     let mut reached = Reached::default();
-    for seed in seeds(30) {
-        let mut generator = Generator::new(seed, seed % 3 == 0);
-        let mut state = bootstrapped(seed);
+    for seed in seeds(60) {
+        let mut generator = generator(seed, seed % 3 == 0, has_streams);
+        let mut state = bootstrapped(if has_streams { 0 } else { seed });
+        let mut ledger = groups::Ledger::default();
         let mut stored = Stored::default();
         let mut twin: Option<State> = None;
         let mut index = 1;
@@ -362,6 +427,11 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
                 assert_eq!(twin.digest(), state.digest(), "seed {seed}, round {round}");
             }
             check_nobody_waits(&state, seed);
+            let went_through =
+                ledger.check(&state, &applied, &format!("seed {seed}, round {round}"));
+            reached
+                .0
+                .extend(went_through.iter().map(|name| format!("group {name}")));
             generator.learn(&applied);
             reached.note(&applied);
             reached.note_counts(&state);
@@ -370,35 +440,36 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
                 let rows: Vec<_> = stored.0.clone().into_iter().collect();
                 assert_eq!(rows, state.rows(), "seed {seed}, round {round}");
                 reached.note_rows(&rows);
+                keys_and_ids::check(&state, &rows, &format!("seed {seed}, round {round}"));
                 if let Some(twin) = &mut twin {
                     assert_eq!(twin.rows(), rows, "seed {seed}, round {round}");
-                    check_survey(twin, seed);
+                    check_survey(twin, seed, has_streams);
                 }
                 let restored = State::restore(rows).expect("rows of a state");
                 check_routes(&state, &restored, seed);
                 twin = Some(restored);
                 check_views(&state, seed);
-                check_survey(&mut state, seed);
+                check_survey(&mut state, seed, has_streams);
             }
         }
         // A restored backup begins so.
         state.take_over(2).expect("a cluster's state");
-        check_survey(&mut state, seed);
+        check_survey(&mut state, seed, has_streams);
         let mut restored = State::restore(state.rows()).expect("rows of a state");
-        check_survey(&mut restored, seed);
+        check_survey(&mut restored, seed, has_streams);
         // By wall time it may look too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&state), "seed {seed}");
     }
     if std::env::var("SEED").is_err() {
-        reached.demand(WANTED);
+        reached.demand(wanted);
     }
 }
 
 #[test]
 fn wild_commands_never_panic_nor_break_an_invariant() {
     for seed in seeds(30) {
-        let mut generator = Generator::new(seed + 1_000_000, true);
+        let mut generator = generator(seed + 1_000_000, true, seed % 3 == 2);
         let mut state = if seed % 10 == 0 {
             State::new()
         } else {

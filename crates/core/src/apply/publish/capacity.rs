@@ -7,7 +7,7 @@ use crate::data::id::QueueId;
 use crate::data::outcome::Rejection;
 use crate::data::row::share;
 use crate::data::settings::Overflow;
-use crate::queue::capacity::Load;
+use crate::queue::capacity::{Held, Load};
 use crate::state::State;
 
 /// What must find capacity at once, for somebody to be told that it never will.
@@ -27,6 +27,8 @@ pub(crate) struct Coming {
     loads: BTreeMap<QueueId, Load>,
     /// The message whose place they take.
     taken: Option<Taken>,
+    /// What queues hold after the settlements of their transaction, where these change it.
+    settled: BTreeMap<QueueId, Held>,
 }
 
 impl Coming {
@@ -34,6 +36,14 @@ impl Coming {
     pub(crate) fn in_place_of(taken: Option<Taken>) -> Self {
         Self {
             taken,
+            ..Self::default()
+        }
+    }
+
+    /// After settlements that leave so much in queues.
+    pub(crate) fn after(settled: BTreeMap<QueueId, Held>) -> Self {
+        Self {
+            settled,
             ..Self::default()
         }
     }
@@ -62,6 +72,7 @@ impl Coming {
                 || queue.held(&state.context.messages),
                 |taken| queue.held_without(&state.context.messages, taken.at().offset),
             );
+            let held = self.settled.get(&queue.id).copied().unwrap_or(held);
             let load = |messages: u32| Load {
                 messages: u64::from(messages),
                 bytes: u128::from(share(bytes, messages, count)),

@@ -2,11 +2,13 @@
 
 use alloc::vec::Vec;
 
-use super::check;
+use super::outlook::Outlook;
 use super::router::Queues;
+use super::{Prospect, check};
 use crate::apply::publish::capacity::{Coming, Together};
 use crate::command::{ProducerSequence, Publish, PublishRun};
-use crate::data::id::MessageId;
+use crate::data::id::{DeduplicationHash, KeyHash, MessageId};
+use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::{RefusedItem, Rejection};
 use crate::data::row::share;
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
@@ -24,13 +26,39 @@ pub(super) enum Verdict {
     },
     /// Stored before under this id, or 0.
     Duplicate { item: u32, id: MessageId },
+    /// New for its producer, but all its queues remember its deduplication id: the first of them for this message.
+    Deduplicated { item: u32, id: MessageId },
     /// Refused.
     Refused(RefusedItem),
 }
 
+/// What becomes of all messages of a publish.
+pub(crate) struct Judged {
+    /// In the order of the messages.
+    pub(super) verdicts: Vec<Verdict>,
+    /// For each accepted message whose id some queues remember: the place of its run, and these queues.
+    pub(super) left_out: Vec<(usize, Queues)>,
+}
+
+impl Judged {
+    pub(crate) fn has_refusal(&self) -> bool {
+        let mut verdicts = self.verdicts.iter();
+        verdicts.any(|verdict| matches!(verdict, Verdict::Refused(_)))
+    }
+
+    /// The messages that are wrong in themselves.
+    pub(crate) fn into_refused(self) -> impl Iterator<Item = RefusedItem> {
+        let refused = |verdict| match verdict {
+            Verdict::Refused(item) => Some(item),
+            _ => None,
+        };
+        self.verdicts.into_iter().filter_map(refused)
+    }
+}
+
 /// Judges message by message, each as if those before it were stored.
 pub(super) struct Judge<'a> {
-    state: &'a State,
+    pub(super) state: &'a State,
     /// What those that were accepted bring to queues with limits.
     coming: Coming,
     /// As version 1 did: what reaches no queue is dropped unless it is mandatory.
@@ -40,23 +68,44 @@ pub(super) struct Judge<'a> {
     /// The next sequence, if what was accepted so far is stored.
     expected: u64,
     atomic: bool,
+    /// The keys and the deduplication ids of the messages, as far as they count.
+    pub(super) keys: &'a [Option<KeyHash>],
+    pub(super) ids: &'a [Option<DeduplicationHash>],
+    pub(super) bounds_keys: bool,
+    pub(super) outlook: Outlook,
+    /// Queues that messages of runs with keys or ids may still be routed to.
+    pub(super) copies_left: usize,
+    /// How many of those that were accepted take a new id.
+    pub(super) new_messages: u64,
+    /// The present run has keys or ids.
+    pub(super) is_marked: bool,
+    /// See [`Judged`].
+    pub(super) left_out: Vec<(usize, Queues)>,
     pub(super) verdicts: Vec<Verdict>,
 }
 
 impl<'a> Judge<'a> {
-    pub(super) fn new(state: &'a State, command: &'a Publish) -> Self {
+    pub(super) fn new(state: &'a State, command: &'a Publish, prospect: Prospect) -> Self {
         let claim = command.producer.as_ref();
         let producer = claim
             .and_then(|claim| state.producers.get(&claim.id))
             .filter(|producer| producer.row.namespace == command.namespace);
         Self {
             state,
-            coming: Coming::in_place_of(command.takes),
+            coming: prospect.coming,
             drops_any_key: !state.has(CAREFUL_DELIVERY),
             claim,
             producer,
             expected: producer.map_or(1, |known| known.row.last_sequence.saturating_add(1)),
             atomic: command.atomic,
+            keys: state.keys_of(command),
+            ids: state.deduplication_ids_of(command),
+            bounds_keys: command.takes.is_none(),
+            outlook: prospect.outlook,
+            copies_left: ROUTE_HOPS_MAX,
+            new_messages: 0,
+            is_marked: false,
+            left_out: Vec::new(),
             verdicts: Vec::new(),
         }
     }
@@ -83,6 +132,10 @@ impl<'a> Judge<'a> {
         routed: Result<Queues, Rejection>,
     ) {
         let routed = routed.and_then(|queues| self.accept(run, queues));
+        if self.is_marked {
+            let items = first_item..first_item.saturating_add(count);
+            return self.marked(place, items, run, &routed);
+        }
         let (mut fitting, mut routed) = (0, routed);
         if let Ok(queues) = &routed
             && self.is_next(first_item)
@@ -90,6 +143,7 @@ impl<'a> Judge<'a> {
             let refusal;
             (fitting, refusal) = self.add_to_queues(run, queues, count);
             if fitting > 0 {
+                self.new_messages += u64::from(fitting);
                 self.expected = self.expected.saturating_add(u64::from(fitting));
                 self.verdicts.push(Verdict::New {
                     run: place,
@@ -109,6 +163,7 @@ impl<'a> Judge<'a> {
             {
                 verdict = self.refuse(item, rejection);
             }
+            self.new_messages += u64::from(matches!(verdict, Verdict::New { .. }));
             self.verdicts.push(verdict);
         }
     }
@@ -120,11 +175,21 @@ impl<'a> Judge<'a> {
         queues: &Queues,
         count: u32,
     ) -> (u32, Option<Rejection>) {
+        self.add_load(run, queues, count, share(run.bytes, count, run.count))
+    }
+
+    /// The same where they have so many bytes.
+    pub(super) fn add_load(
+        &mut self,
+        run: &PublishRun,
+        queues: &Queues,
+        count: u32,
+        bytes: u64,
+    ) -> (u32, Option<Rejection>) {
         // Most have no limit, and then nothing is to be counted.
         if !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
             return (count, None);
         }
-        let bytes = share(run.bytes, count, run.count);
         let is_delayed = run.timing.ready_at(self.state.wall_now()).is_some();
         let (coming, state) = (&mut self.coming, self.state);
         let together = match (self.atomic, run.count) {
@@ -136,7 +201,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Refuses a message that was next in sequence.
-    fn refuse(&mut self, item: u32, rejection: Rejection) -> Verdict {
+    pub(super) fn refuse(&mut self, item: u32, rejection: Rejection) -> Verdict {
         if self.claim.is_some() && !self.atomic {
             self.expected = self.expected.saturating_sub(1);
         }
@@ -157,7 +222,13 @@ impl<'a> Judge<'a> {
         })
     }
 
-    fn one(&mut self, place: usize, item: u32, routed: &Result<Queues, Rejection>) -> Verdict {
+    /// Judges one message as far as its sequence and its route decide.
+    pub(super) fn one(
+        &mut self,
+        place: usize,
+        item: u32,
+        routed: &Result<Queues, Rejection>,
+    ) -> Verdict {
         match self.sequence(item) {
             Err(rejection) => return Verdict::Refused(RefusedItem { item, rejection }),
             Ok(Some(id)) => return Verdict::Duplicate { item, id },

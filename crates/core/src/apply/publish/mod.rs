@@ -7,24 +7,33 @@
 
 mod capacity;
 mod judge;
+mod marked;
+mod outlook;
 mod router;
+mod store;
 
 use alloc::vec::Vec;
 
-use self::judge::{Judge, Verdict};
+pub(super) use self::capacity::Coming;
+use self::judge::{Judge, Judged};
+pub(super) use self::outlook::Outlook;
 use self::router::{Queues, Router};
 use super::{Answer, check};
-use crate::command::{Publish, PublishRequest, PublishRun};
+use crate::command::{Publish, PublishRequest};
 use crate::data::exchange::MessageHeaders;
-use crate::data::id::{BodyRef, MessageId, Position, QueueId, saturating_u32};
+use crate::data::id::{DeduplicationHash, KeyHash, Position, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
-use crate::data::row::{Run, share};
-use crate::data::version::{DEAD_LETTERS, LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
-use crate::queue::Arrival;
+use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
-use crate::state::producer::window;
+
+/// What changes between the verdicts of a publish and its messages: the message whose place they take is gone, or the settlements of
+/// their transaction are done.
+pub(super) struct Prospect {
+    pub(super) coming: Coming,
+    pub(super) outlook: Outlook,
+}
 
 impl State {
     pub(super) fn publish(
@@ -50,23 +59,22 @@ impl State {
         if let Some(taken) = takes {
             self.check_taken(&command.namespace, taken)?;
         }
-        let verdicts = self.judge(namespace, at, command, headers);
-        let refused = verdicts
-            .iter()
-            .any(|verdict| matches!(verdict, Verdict::Refused(_)));
-        if command.atomic && refused {
-            return Ok(refuse_all(verdicts, count));
+        let prospect = Prospect {
+            coming: Coming::in_place_of(command.takes),
+            outlook: Outlook::default(),
+        };
+        let judged = self.judge(namespace, at, command, headers, prospect);
+        if command.atomic && judged.has_refusal() {
+            return Ok(refuse_all(judged, count));
         }
-        if let Some(taken) = takes {
-            self.delete_message(taken.at());
-            self.look_at_parking(taken.at().queue);
-        }
-        let outcome = self.store(at, command, verdicts);
-        if let (Some(request), Outcome::Published { accepted, .. }) = (request, &outcome) {
+        let place = takes.and_then(|taken| self.delete_taken(taken.at()));
+        let (accepted, refused) = self.store(at, command, judged);
+        self.fill_place(place);
+        if let Some(request) = request {
             let now = self.context.wall_now;
-            self.requests.remember(request, accepted, now);
+            self.requests.remember(request, &accepted, now);
         }
-        Ok(outcome)
+        Ok(Outcome::Published { accepted, refused })
     }
 
     fn known_request(
@@ -79,14 +87,15 @@ impl State {
             .answer(request, created_at, self.context.wall_now)
     }
 
-    fn judge(
+    pub(super) fn judge(
         &self,
         namespace: &Namespace,
         at: Position,
         command: &Publish,
         headers: &dyn MessageHeaders,
-    ) -> Vec<Verdict> {
-        let mut judge = Judge::new(self, command);
+        prospect: Prospect,
+    ) -> Judged {
+        let mut judge = Judge::new(self, command, prospect);
         let mut router = Router {
             state: self,
             name: &command.namespace,
@@ -97,6 +106,7 @@ impl State {
         };
         let mut first_item = 0;
         for (place, run) in command.runs.iter().enumerate() {
+            judge.is_marked = judge.has_marks(first_item, run);
             if run.exchange.is_empty() {
                 let queues = Queues::from(namespace.route(&run.routing_key));
                 judge.run(place, first_item, run.count, run, Ok(queues));
@@ -115,151 +125,31 @@ impl State {
             }
             first_item = first_item.saturating_add(run.count);
         }
-        judge.verdicts
-    }
-
-    fn store(&mut self, at: Position, command: &Publish, verdicts: Vec<Verdict>) -> Outcome {
-        let mut accepted: Vec<AcceptedRange> = Vec::new();
-        let mut refused = Vec::new();
-        for verdict in verdicts {
-            let range = match verdict {
-                Verdict::New {
-                    run,
-                    first_item,
-                    count,
-                    queues,
-                } => {
-                    let id = self.take_ids(count);
-                    self.note_stored(command, first_item, count, id);
-                    let body = BodyRef {
-                        position: at,
-                        item: first_item,
-                    };
-                    if let Some(run) = command.runs.get(run) {
-                        self.put(&queues, run, body, count, id);
-                        if queues == Queues::None {
-                            self.count_unroutable(&command.namespace, &run.exchange, count);
-                        }
-                    }
-                    AcceptedRange {
-                        first_item,
-                        count,
-                        first_message_id: id,
-                        queues: saturating_u32(queues.len() as u64),
-                        duplicate: false,
-                    }
-                }
-                Verdict::Duplicate { item, id } => AcceptedRange {
-                    first_item: item,
-                    count: 1,
-                    first_message_id: id,
-                    queues: 0,
-                    duplicate: true,
-                },
-                Verdict::Refused(item) => {
-                    refused.push(item);
-                    continue;
-                }
-            };
-            add_accepted(&mut accepted, range);
-        }
-        if let (Some(claim), false) = (&command.producer, accepted.is_empty()) {
-            let window = window(self.working_producers());
-            if let Some(producer) = self.producers.get_mut(&claim.id) {
-                producer.trim(window);
-            }
-            self.use_producer(claim.id);
-        }
-        Outcome::Published { accepted, refused }
-    }
-
-    fn take_ids(&mut self, count: u32) -> MessageId {
-        let id = self.next_message_id;
-        match id.0.checked_add(u64::from(count)) {
-            Some(next) => self.next_message_id = MessageId(next),
-            None => self.context.halt("message ids are used up"),
-        }
-        id
-    }
-
-    fn note_stored(&mut self, command: &Publish, first_item: u32, count: u32, id: MessageId) {
-        let Some(claim) = &command.producer else {
-            return;
-        };
-        let first = first_item as usize;
-        let digests = claim
-            .digests
-            .get(first..first.saturating_add(count as usize));
-        let keeps_landmarks = self.has(LASTING_NAMES);
-        if let (Some(digests), Some(producer)) = (digests, self.producers.get_mut(&claim.id)) {
-            if keeps_landmarks && producer.row.name.is_some() {
-                producer.set_landmarks(digests);
-            }
-            producer.store(digests, id);
+        Judged {
+            verdicts: judge.verdicts,
+            left_out: judge.left_out,
         }
     }
 
-    fn put(&mut self, queues: &Queues, run: &PublishRun, body: BodyRef, count: u32, id: MessageId) {
-        let mut row = Run {
-            count,
-            first_message_id: id,
-            body,
-            published_at: self.context.wall_now,
-            bytes: share(run.bytes, count, run.count),
-            shared: false,
-        };
-        match queues {
-            Queues::None => {}
-            Queues::One(queue) => self.put_in(*queue, row, run),
-            Queues::Many(queues) => {
-                row.shared = true;
-                for queue in queues.iter() {
-                    self.put_in(*queue, row, run);
-                }
-            }
+    /// The keys of its messages, as far as they count.
+    fn keys_of<'a>(&self, command: &'a Publish) -> &'a [Option<KeyHash>] {
+        match self.has(KEYS) {
+            true => &command.keys,
+            false => &[],
         }
     }
 
-    /// Counts messages that are accepted and kept nowhere, also at the exchange that they were published to.
-    fn count_unroutable(&mut self, namespace: &str, exchange: &str, count: u32) {
-        let count = u64::from(count);
-        self.unroutable = self.unroutable.saturating_add(count);
-        let namespace = self.namespaces.get(namespace);
-        let id = namespace.and_then(|namespace| namespace.exchanges.get(exchange).copied());
-        if self.has(UNROUTABLE_BY_EXCHANGE)
-            && let Some(exchange) = id.and_then(|id| self.exchanges.get_mut(&id))
-        {
-            exchange.row.unroutable = exchange.row.unroutable.saturating_add(count);
-        }
-    }
-
-    fn put_in(&mut self, queue: QueueId, row: Run, run: &PublishRun) {
-        let Some((queue, context)) = self.change(queue) else {
-            return self.context.halt("a message was routed to no queue");
-        };
-        let counters = &mut queue.counters;
-        counters.published = counters.published.saturating_add(u64::from(row.count));
-        counters.published_bytes = counters.published_bytes.saturating_add(row.bytes);
-        let mut arrival = Arrival {
-            priority: run.priority,
-            ready_at: None,
-            expires_at: None,
-        };
-        if context.has(TIMES_AND_LIMITS) {
-            let now = context.wall_now;
-            arrival.ready_at = run.timing.ready_at(now);
-            let from = arrival.ready_at.unwrap_or(now);
-            arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
-        }
-        queue.append(row, &arrival, context);
-        if run.exchange.is_empty() {
-            queue.note_use(context);
+    /// The same for their deduplication ids.
+    fn deduplication_ids_of<'a>(&self, command: &'a Publish) -> &'a [Option<DeduplicationHash>] {
+        match self.has(DEDUPLICATION) && command.takes.is_none() {
+            true => &command.deduplication_ids,
+            false => &[],
         }
     }
 }
 
 /// Messages of a publish, or what is wrong with its shape.
-fn count_messages(command: &Publish) -> Result<u32, Rejection> {
+pub(super) fn count_messages(command: &Publish) -> Result<u32, Rejection> {
     let total: u64 = command.runs.iter().map(|run| u64::from(run.count)).sum();
     check(
         (1..=limits::PUBLISH_MESSAGES_MAX as u64).contains(&total),
@@ -320,19 +210,21 @@ fn count_messages(command: &Publish) -> Result<u32, Rejection> {
             "be as many as messages, or none",
         )?;
     }
+    let lists = [
+        ("keys", command.keys.len()),
+        ("deduplication_ids", command.deduplication_ids.len()),
+    ];
+    for (field, length) in lists {
+        let must = "be as many as messages, or none";
+        check(length == 0 || length as u64 == total, field, must)?;
+    }
     Ok(saturating_u32(total))
 }
 
 /// The answer to an atomic publish that was refused: every message, each with its reason.
-fn refuse_all(verdicts: Vec<Verdict>, count: u32) -> Outcome {
+fn refuse_all(judged: Judged, count: u32) -> Outcome {
     let mut refused: Vec<RefusedItem> = Vec::with_capacity(count as usize);
-    let mut named = verdicts
-        .into_iter()
-        .filter_map(|verdict| match verdict {
-            Verdict::Refused(item) => Some(item),
-            _ => None,
-        })
-        .peekable();
+    let mut named = judged.into_refused().peekable();
     for item in 0..count {
         let rejection = named
             .next_if(|refused| refused.item == item)
@@ -343,26 +235,6 @@ fn refuse_all(verdicts: Vec<Verdict>, count: u32) -> Outcome {
         accepted: Vec::new(),
         refused,
     }
-}
-
-/// Adds accepted items, together with neighbours that were accepted alike.
-fn add_accepted(accepted: &mut Vec<AcceptedRange>, next: AcceptedRange) {
-    if let Some(last) = accepted.last_mut() {
-        let unknown = MessageId(0);
-        let follows = last.first_message_id.0.checked_add(u64::from(last.count));
-        let id_follows = match (last.first_message_id, next.first_message_id) {
-            (last, next) if last == unknown || next == unknown => last == next,
-            (_, next) => follows == Some(next.0),
-        };
-        if id_follows
-            && last.first_item.checked_add(last.count) == Some(next.first_item)
-            && (last.queues, last.duplicate) == (next.queues, next.duplicate)
-        {
-            last.count = last.count.saturating_add(next.count);
-            return;
-        }
-    }
-    accepted.push(next);
 }
 
 #[cfg(test)]

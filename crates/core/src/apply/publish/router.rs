@@ -29,6 +29,12 @@ impl Queues {
         }
     }
 
+    /// Those of which something holds, and the others.
+    pub(super) fn partition(&self, holds: impl Fn(&QueueId) -> bool) -> (Self, Self) {
+        let (these, others): (Vec<_>, Vec<_>) = self.ids().iter().copied().partition(holds);
+        (these.into(), others.into())
+    }
+
     pub(super) fn len(&self) -> usize {
         match self {
             Self::None => 0,

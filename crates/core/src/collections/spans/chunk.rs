@@ -7,7 +7,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::collections::tracked::Tracked;
-use crate::data::id::{LeaseTime, Offset, WallTime};
+use crate::data::id::{KeyHash, LeaseTime, Offset, WallTime};
 use crate::data::limits;
 use crate::data::row::StoredSpan;
 
@@ -56,6 +56,16 @@ impl Value for u64 {
 
     fn of(word: u64) -> Option<Self> {
         Some(word)
+    }
+}
+
+impl Value for KeyHash {
+    fn word(self) -> u64 {
+        self.get()
+    }
+
+    fn of(word: u64) -> Option<Self> {
+        core::num::NonZeroU64::new(word).map(Self)
     }
 }
 

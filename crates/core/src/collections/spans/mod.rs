@@ -39,6 +39,13 @@ impl<V: Value> Spans<V> {
         self.len
     }
 
+    /// How many offsets below `end`. It looks at no span beyond.
+    pub(crate) fn len_below(&self, end: Offset) -> u64 {
+        let below = self.iter().take_while(|(first, _)| *first < end);
+        let counts = below.map(|(first, span)| span.count.min(end.0 - first.0));
+        counts.sum()
+    }
+
     /// All spans, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Offset, Span<V>)> {
         self.chunks.iter()

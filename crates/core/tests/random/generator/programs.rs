@@ -20,20 +20,23 @@ impl Generator {
             _ if self.random.one_in(2) => (Some(known.to_string()), u128::from(known)),
             _ => (Some(known.to_string()), self.fresh),
         };
-        let pasts = [ProducerPast::New, ProducerPast::Known];
+        let pasts = [ProducerPast::New, ProducerPast::New, ProducerPast::Known];
         Command::OpenProducer(OpenProducer {
             namespace: self.namespace(),
             name,
             fresh_id: ProducerId(fresh_id),
-            expected: self.random.one_in(4).then(|| self.random.pick(&pasts)),
+            expected: self
+                .random
+                .one_in(if known < 2 { 4 } else { 2 })
+                .then(|| self.random.pick(&pasts)),
         })
     }
 
     /// Often one that was there before, now and then with other messages.
     pub(super) fn request(&mut self) -> Option<PublishRequest> {
-        self.random.one_in(3).then(|| PublishRequest {
-            id: self.number(60).into(),
-            digest: self.random.below(5) / 4,
+        self.random.one_in(2).then(|| PublishRequest {
+            id: self.number(12).into(),
+            digest: self.random.below(3) / 2,
         })
     }
 

@@ -1,0 +1,106 @@
+//! Judges the messages of a run in which any is *marked*: it has a key or a deduplication id.
+
+use super::judge::{Judge, Verdict};
+use super::router::Queues;
+use crate::command::PublishRun;
+use crate::data::id::MessageId;
+use crate::data::limits::ROUTE_HOPS_MAX;
+use crate::data::outcome::Rejection;
+use crate::data::row::share;
+
+impl Judge<'_> {
+    /// Whether any message of the run that begins at this item is marked.
+    pub(super) fn has_marks(&self, first_item: u32, run: &PublishRun) -> bool {
+        let items = first_item as usize..first_item as usize + run.count as usize;
+        let (keys, ids) = (self.keys.get(items.clone()), self.ids.get(items));
+        keys.is_some_and(|keys| keys.iter().any(Option::is_some))
+            || ids.is_some_and(|ids| ids.iter().any(Option::is_some))
+    }
+
+    /// Judges neighbours that go the same way one by one. Those that are stored alike stay together.
+    pub(super) fn marked(
+        &mut self,
+        place: usize,
+        items: core::ops::Range<u32>,
+        run: &PublishRun,
+        routed: &Result<Queues, Rejection>,
+    ) {
+        let earlier = self.verdicts.len();
+        for item in items {
+            let verdict = self.one(place, item, routed);
+            let Verdict::New { queues, .. } = verdict else {
+                self.verdicts.push(verdict);
+                continue;
+            };
+            if let Err(rejection) = self.place(place, item, run, queues, earlier) {
+                let verdict = self.refuse(item, rejection);
+                self.verdicts.push(verdict);
+            }
+        }
+    }
+
+    /// Accepts a message that is next in sequence and was routed to these queues. It may join a verdict behind the `earlier` ones.
+    fn place(
+        &mut self,
+        place: usize,
+        item: u32,
+        run: &PublishRun,
+        mut queues: Queues,
+        earlier: usize,
+    ) -> Result<(), Rejection> {
+        let limit = ROUTE_HOPS_MAX as u64;
+        let copies_left = self.copies_left.checked_sub(queues.len());
+        self.copies_left = copies_left.ok_or(Rejection::TooManyCopies { limit })?;
+        let (state, mut left_out) = (self.state, None);
+        let hash = self.ids.get(item as usize).copied().flatten();
+        let divided = hash.and_then(|hash| self.outlook.divide(state, &queues, hash));
+        if let Some((storing, knowing, id)) = divided {
+            if storing == Queues::None {
+                self.verdicts.push(Verdict::Deduplicated { item, id });
+                self.left_out.push((place, knowing));
+                return Ok(());
+            }
+            (queues, left_out) = (storing, Some((place, knowing)));
+        }
+        if hash.is_some() {
+            self.outlook.check_id(state, queues.ids())?;
+        }
+        let key = self.keys.get(item as usize).copied().flatten();
+        let key = key.filter(|_| self.bounds_keys);
+        if let Some(key) = key {
+            self.outlook.check_key(state, queues.ids(), key)?;
+        }
+        let piece = self.piece_of(&queues, earlier).map_or(0, |count| *count);
+        let bytes = share(run.bytes, piece + 1, run.count) - share(run.bytes, piece, run.count);
+        if let (_, Some(rejection)) = self.add_load(run, &queues, 1, bytes) {
+            return Err(rejection);
+        }
+        if let Some(hash) = hash {
+            let id = state.next_message_id.0.saturating_add(self.new_messages);
+            self.outlook.add_id(queues.ids(), hash, MessageId(id));
+        }
+        if let Some(key) = key.filter(|_| run.timing.ready_at(state.wall_now()).is_none()) {
+            self.outlook.add_key(state, queues.ids(), key);
+        }
+        self.left_out.extend(left_out);
+        self.new_messages += 1;
+        match self.piece_of(&queues, earlier) {
+            Some(count) => *count += 1,
+            None => self.verdicts.push(Verdict::New {
+                run: place,
+                first_item: item,
+                count: 1,
+                queues,
+            }),
+        }
+        Ok(())
+    }
+
+    /// The count of the piece that the next message joins if it is stored in these queues.
+    fn piece_of(&mut self, stored_in: &Queues, earlier: usize) -> Option<&mut u32> {
+        match self.verdicts.get_mut(earlier..)?.last_mut()? {
+            Verdict::New { count, queues, .. } if queues == stored_in => Some(count),
+            _ => None,
+        }
+    }
+}

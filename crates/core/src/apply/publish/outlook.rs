@@ -1,0 +1,150 @@
+//! The keys and deduplication ids that queues will have when all is done that was judged so far.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use super::router::Queues;
+use crate::data::id::{DeduplicationHash, KeyHash, MessageId, QueueId};
+use crate::data::limits::{
+    DEDUPLICATION_IDS_MAX, KEYS_MAX, NAMESPACE_DEDUPLICATION_IDS_MAX, PUBLISH_MESSAGES_MAX,
+};
+use crate::data::outcome::Rejection;
+use crate::delivery::foresee::Foresight;
+use crate::queue::Queue;
+use crate::state::State;
+
+/// How these differ from the state's. All queues are of one namespace.
+#[derive(Default)]
+pub(crate) struct Outlook {
+    /// None for an id that is freed.
+    ids: BTreeMap<(QueueId, DeduplicationHash), Option<MessageId>>,
+    /// How many more ids there are, or fewer.
+    more_ids: i64,
+    /// Only of queues that are near their bound.
+    keys: BTreeMap<QueueId, KeyChanges>,
+}
+
+#[derive(Default)]
+struct KeyChanges {
+    /// Keys that the queue has now.
+    freed: BTreeSet<KeyHash>,
+    /// Keys that it has not, or that are freed.
+    added: BTreeSet<KeyHash>,
+}
+
+impl Outlook {
+    /// After these settlements.
+    pub(crate) fn after(state: &State, settled: &Foresight) -> Self {
+        let mut outlook = Self::default();
+        for freed in &settled.freed_ids {
+            outlook.ids.insert(*freed, None);
+            outlook.more_ids -= 1;
+        }
+        for ((id, key), gone) in &settled.out_of_line {
+            let mut queue = near_their_bound(state, core::slice::from_ref(id));
+            if queue.any(|queue| queue.messages_of_key(*key) == *gone) {
+                outlook.keys.entry(*id).or_default().freed.insert(*key);
+            }
+        }
+        outlook
+    }
+
+    /// Divides the queues of a message into those that store it and those that remember its id; and the first message of these.
+    pub(super) fn divide(
+        &self,
+        state: &State,
+        queues: &Queues,
+        hash: DeduplicationHash,
+    ) -> Option<(Queues, Queues, MessageId)> {
+        let known = |queue: &QueueId| match self.ids.get(&(*queue, hash)) {
+            Some(changed) => *changed,
+            None => state.context.deduplication.get(*queue, hash),
+        };
+        let first = queues.ids().iter().filter_map(known).min()?;
+        let (storing, knowing) = queues.partition(|queue| known(queue).is_none());
+        Some((storing, knowing, first))
+    }
+
+    /// Whether each of these queues may remember one more id.
+    pub(super) fn check_id(&self, state: &State, queues: &[QueueId]) -> Result<(), Rejection> {
+        let Some(first) = queues.first().and_then(|id| state.queues.get(id)) else {
+            return Ok(());
+        };
+        let ids = &state.context.deduplication;
+        let exceeds = |count: u64, limit: u64| {
+            let count = count.saturating_add_signed(self.more_ids);
+            count.saturating_add(queues.len() as u64) > limit
+        };
+        let in_namespace = ids.count_in(&first.namespace);
+        let of_namespace = exceeds(in_namespace, NAMESPACE_DEDUPLICATION_IDS_MAX);
+        let limit = match of_namespace {
+            true => NAMESPACE_DEDUPLICATION_IDS_MAX,
+            false if exceeds(ids.count(), DEDUPLICATION_IDS_MAX) => DEDUPLICATION_IDS_MAX,
+            false => return Ok(()),
+        };
+        Err(Rejection::TooManyDeduplicationIds {
+            queue: (*first.name).into(),
+            window_ms: first.settings.window_ms(),
+            limit,
+            of_namespace,
+        })
+    }
+
+    pub(super) fn add_id(&mut self, queues: &[QueueId], hash: DeduplicationHash, id: MessageId) {
+        for queue in queues {
+            self.ids.insert((*queue, hash), Some(id));
+            self.more_ids += 1;
+        }
+    }
+
+    /// Whether each of these queues has the key, or may have one more.
+    pub(super) fn check_key(
+        &self,
+        state: &State,
+        queues: &[QueueId],
+        key: KeyHash,
+    ) -> Result<(), Rejection> {
+        let none = KeyChanges::default();
+        let refuses = |queue: &&Queue| {
+            let changes = self.keys.get(&queue.id).unwrap_or(&none);
+            changes.count(queue) >= KEYS_MAX && !changes.has(queue, key)
+        };
+        match near_their_bound(state, queues).find(refuses) {
+            None => Ok(()),
+            Some(queue) => Err(Rejection::TooManyKeys {
+                queue: (*queue.name).into(),
+                limit: KEYS_MAX,
+            }),
+        }
+    }
+
+    pub(super) fn add_key(&mut self, state: &State, queues: &[QueueId], key: KeyHash) {
+        for queue in near_their_bound(state, queues) {
+            let changes = self.keys.entry(queue.id).or_default();
+            if !changes.has(queue, key) {
+                changes.added.insert(key);
+            }
+        }
+    }
+}
+
+impl KeyChanges {
+    fn count(&self, queue: &Queue) -> u64 {
+        (queue.key_count() + self.added.len() as u64).saturating_sub(self.freed.len() as u64)
+    }
+
+    fn has(&self, queue: &Queue, key: KeyHash) -> bool {
+        self.added.contains(&key) || queue.has_key(key) && !self.freed.contains(&key)
+    }
+}
+
+/// The work queues among these that one publish can bring to the bound of keys.
+fn near_their_bound<'a>(
+    state: &'a State,
+    queues: &'a [QueueId],
+) -> impl Iterator<Item = &'a Queue> {
+    let queues = queues.iter().filter_map(|id| state.queues.get(id));
+    queues
+        .map(|queue| &**queue)
+        .filter(|queue| queue.is_work_queue())
+        .filter(|queue| queue.key_count() + PUBLISH_MESSAGES_MAX as u64 > KEYS_MAX)
+}

@@ -1,0 +1,265 @@
+//! Stores the messages of a publish that were accepted.
+
+use alloc::vec::Vec;
+
+use super::judge::{Judged, Verdict};
+use super::router::Queues;
+use crate::command::{Publish, PublishRun};
+use crate::context::ApplyContext;
+use crate::data::id::{
+    BodyRef, DeduplicationHash, KeyHash, MessageId, Position, QueueId, saturating_u32,
+};
+use crate::data::outcome::{AcceptedRange, RefusedItem};
+use crate::data::row::{Run, UntilDoneId, WindowId, share};
+use crate::data::version::{LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
+use crate::queue::{Arrival, Queue};
+use crate::state::State;
+use crate::state::producer::window;
+
+/// Neighbours of a run that are stored together.
+#[derive(Clone, Copy)]
+struct Piece<'a> {
+    run: &'a PublishRun,
+    row: Run,
+    /// One for each message, or none.
+    keys: &'a [Option<KeyHash>],
+    /// The same.
+    ids: &'a [Option<DeduplicationHash>],
+}
+
+impl State {
+    pub(crate) fn store(
+        &mut self,
+        at: Position,
+        command: &Publish,
+        judged: Judged,
+    ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
+        let mut accepted: Vec<AcceptedRange> = Vec::new();
+        let mut refused = Vec::new();
+        for verdict in judged.verdicts {
+            let range = match verdict {
+                Verdict::New {
+                    run,
+                    first_item,
+                    count,
+                    queues,
+                } => {
+                    let id = self.take_ids(count);
+                    self.note_stored(command, first_item, count, id);
+                    let body = BodyRef {
+                        position: at,
+                        item: first_item,
+                    };
+                    if let Some(run) = command.runs.get(run) {
+                        let piece = self.piece(command, run, body, count, id);
+                        self.put(&queues, piece);
+                        if queues == Queues::None {
+                            self.count_unroutable(&command.namespace, &run.exchange, count);
+                        }
+                    }
+                    AcceptedRange {
+                        first_item,
+                        count,
+                        first_message_id: id,
+                        queues: saturating_u32(queues.len() as u64),
+                        duplicate: false,
+                    }
+                }
+                Verdict::Duplicate { item, id } => duplicate(item, id),
+                Verdict::Deduplicated { item, id } => {
+                    self.note_stored(command, item, 1, id);
+                    duplicate(item, id)
+                }
+                Verdict::Refused(item) => {
+                    refused.push(item);
+                    continue;
+                }
+            };
+            add_accepted(&mut accepted, range);
+        }
+        for (run, queues) in &judged.left_out {
+            self.count_deduplicated(queues, command.runs.get(*run));
+        }
+        if let (Some(claim), false) = (&command.producer, accepted.is_empty()) {
+            let window = window(self.working_producers());
+            if let Some(producer) = self.producers.get_mut(&claim.id) {
+                producer.trim(window);
+            }
+            self.use_producer(claim.id);
+        }
+        (accepted, refused)
+    }
+
+    fn take_ids(&mut self, count: u32) -> MessageId {
+        let id = self.next_message_id;
+        match id.0.checked_add(u64::from(count)) {
+            Some(next) => self.next_message_id = MessageId(next),
+            None => self.context.halt("message ids are used up"),
+        }
+        id
+    }
+
+    fn note_stored(&mut self, command: &Publish, first_item: u32, count: u32, id: MessageId) {
+        let Some(claim) = &command.producer else {
+            return;
+        };
+        let first = first_item as usize;
+        let digests = claim
+            .digests
+            .get(first..first.saturating_add(count as usize));
+        let keeps_landmarks = self.has(LASTING_NAMES);
+        if let (Some(digests), Some(producer)) = (digests, self.producers.get_mut(&claim.id)) {
+            if keeps_landmarks && producer.row.name.is_some() {
+                producer.set_landmarks(digests);
+            }
+            producer.store(digests, id);
+        }
+    }
+
+    fn piece<'a>(
+        &self,
+        command: &'a Publish,
+        run: &'a PublishRun,
+        body: BodyRef,
+        count: u32,
+        id: MessageId,
+    ) -> Piece<'a> {
+        let row = Run {
+            count,
+            first_message_id: id,
+            body,
+            published_at: self.context.wall_now,
+            bytes: share(run.bytes, count, run.count),
+            shared: false,
+        };
+        let items = body.item as usize..body.item as usize + count as usize;
+        let keys = self.keys_of(command).get(items.clone());
+        let ids = self.deduplication_ids_of(command).get(items);
+        Piece {
+            run,
+            row,
+            keys: keys.unwrap_or_default(),
+            ids: ids.unwrap_or_default(),
+        }
+    }
+
+    fn put(&mut self, queues: &Queues, mut piece: Piece<'_>) {
+        piece.row.shared = queues.len() > 1;
+        for queue in queues.ids() {
+            self.put_in(*queue, &piece);
+        }
+    }
+
+    /// Counts a message in the queues that do not store it, since they remember its id.
+    fn count_deduplicated(&mut self, queues: &Queues, run: Option<&PublishRun>) {
+        for id in queues.ids() {
+            if let Some((queue, context)) = self.change(*id) {
+                queue.counters.deduplicated = queue.counters.deduplicated.saturating_add(1);
+                if run.is_some_and(|run| run.exchange.is_empty()) {
+                    queue.note_use(context);
+                }
+            }
+        }
+    }
+
+    /// Counts messages that are accepted and kept nowhere, also at the exchange that they were published to.
+    fn count_unroutable(&mut self, namespace: &str, exchange: &str, count: u32) {
+        let count = u64::from(count);
+        self.unroutable = self.unroutable.saturating_add(count);
+        let namespace = self.namespaces.get(namespace);
+        let id = namespace.and_then(|namespace| namespace.exchanges.get(exchange).copied());
+        if self.has(UNROUTABLE_BY_EXCHANGE)
+            && let Some(exchange) = id.and_then(|id| self.exchanges.get_mut(&id))
+        {
+            exchange.row.unroutable = exchange.row.unroutable.saturating_add(count);
+        }
+    }
+
+    fn put_in(&mut self, queue: QueueId, piece: &Piece<'_>) {
+        let Piece { run, row, keys, .. } = *piece;
+        let Some((queue, context)) = self.change(queue) else {
+            return self.context.halt("a message was routed to no queue");
+        };
+        let counters = &mut queue.counters;
+        counters.published = counters.published.saturating_add(u64::from(row.count));
+        counters.published_bytes = counters.published_bytes.saturating_add(row.bytes);
+        let mut arrival = Arrival {
+            priority: run.priority,
+            ready_at: None,
+            expires_at: None,
+            keys,
+        };
+        if context.has(TIMES_AND_LIMITS) {
+            let now = context.wall_now;
+            arrival.ready_at = run.timing.ready_at(now);
+            let from = arrival.ready_at.unwrap_or(now);
+            arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
+        }
+        queue.remember_ids(piece, context);
+        queue.append(row, &arrival, context);
+        if run.exchange.is_empty() {
+            queue.note_use(context);
+        }
+    }
+}
+
+impl Queue {
+    /// Remembers the deduplication ids of messages that are about to be appended.
+    fn remember_ids(&self, piece: &Piece<'_>, context: &mut ApplyContext) {
+        for (hash, k) in piece.ids.iter().zip(0..) {
+            let Some(hash) = *hash else {
+                continue;
+            };
+            let message_id = MessageId(piece.row.first_message_id.0.saturating_add(k));
+            let ids = &mut context.deduplication;
+            match self.settings.window_ms() {
+                Some(window_ms) => {
+                    let id = WindowId {
+                        hash,
+                        message_id,
+                        until: context.lease_now.plus_ms(window_ms),
+                    };
+                    ids.add_for_window(self.id, &self.namespace, id);
+                }
+                None => {
+                    let id = UntilDoneId {
+                        hash,
+                        message_id,
+                        offset: context.messages[self.source].next_offset.plus(k),
+                    };
+                    ids.add_until_done(self.id, &self.namespace, id);
+                }
+            }
+        }
+    }
+}
+
+fn duplicate(item: u32, id: MessageId) -> AcceptedRange {
+    AcceptedRange {
+        first_item: item,
+        count: 1,
+        first_message_id: id,
+        queues: 0,
+        duplicate: true,
+    }
+}
+
+/// Adds accepted items, together with neighbours that were accepted alike.
+fn add_accepted(accepted: &mut Vec<AcceptedRange>, next: AcceptedRange) {
+    if let Some(last) = accepted.last_mut() {
+        let unknown = MessageId(0);
+        let follows = last.first_message_id.0.checked_add(u64::from(last.count));
+        let id_follows = match (last.first_message_id, next.first_message_id) {
+            (last, next) if last == unknown || next == unknown => last == next,
+            (_, next) => follows == Some(next.0),
+        };
+        if id_follows
+            && last.first_item.checked_add(last.count) == Some(next.first_item)
+            && (last.queues, last.duplicate) == (next.queues, next.duplicate)
+        {
+            last.count = last.count.saturating_add(next.count);
+            return;
+        }
+    }
+    accepted.push(next);
+}

@@ -1,0 +1,21 @@
+//! `SeekGroup`. The hand-out after the command does the work: see `queue/seek.rs`.
+
+use super::Answer;
+use crate::command::SeekGroup;
+use crate::data::outcome::Outcome;
+use crate::state::State;
+
+impl State {
+    pub(super) fn seek_group(&mut self, command: &SeekGroup) -> Answer {
+        let outcome = self.preview_seek(&command.namespace, &command.name, command.to)?;
+        let id = self.find_queue(&command.namespace, &command.name)?;
+        if let Outcome::Sought { offset, .. } = outcome
+            && let Some((queue, context)) = self.change(id)
+        {
+            queue.begin_seek(offset);
+            queue.note_use(context);
+        }
+        self.list_group(id);
+        Ok(outcome)
+    }
+}

@@ -1,0 +1,135 @@
+//! `Transact`.
+//!
+//! The state has no undo. So the settlements are foreseen (`delivery/foresee.rs`), the messages are judged against what these will leave,
+//! and only then anything is done.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::publish::{Coming, Outlook, Prospect, count_messages};
+use super::settle::is_in_bounds;
+use super::{Answer, check};
+use crate::command::{Settle, SettleKind, SettleRange, Transact};
+use crate::data::exchange::MessageHeaders;
+use crate::data::id::Position;
+use crate::data::limits::TRANSACTION_SETTLEMENTS_MAX;
+use crate::data::outcome::{Outcome, Rejection, SettleException};
+use crate::data::version::TRANSACTIONS;
+use crate::delivery::foresee::Foresight;
+use crate::state::State;
+
+impl State {
+    pub(super) fn transact(
+        &mut self,
+        at: Position,
+        command: &Transact,
+        headers: &dyn MessageHeaders,
+    ) -> Answer {
+        let must = "wait until the cluster is upgraded";
+        check(self.has(TRANSACTIONS), "transaction", must)?;
+        check_shape(command)?;
+        let Some(namespace) = self.namespaces.get(&command.namespace) else {
+            return Err(Rejection::NamespaceNotFound {
+                namespace: command.namespace.clone(),
+            });
+        };
+        if let Some(request) = command.request
+            && let Some(accepted) = self.known_transaction(request, namespace.row.created_at)?
+        {
+            return Ok(Outcome::Transacted {
+                accepted,
+                duplicate: true,
+            });
+        }
+        let ranges = command.settle.ranges.iter();
+        let mut queues = ranges.filter_map(|range| self.queues.get(&range.queue));
+        let are_here = queues.all(|queue| *queue.namespace == *command.namespace);
+        let must = "name only queues of the namespace";
+        check(are_here, "settle.ranges", must)?;
+        let (prospect, settlements) = self.judge_settlements(&command.settle);
+        let judged = self.judge(namespace, at, &command.publish, headers, prospect);
+        if !settlements.is_empty() || judged.has_refusal() {
+            let items = judged.into_refused().collect();
+            return Ok(Outcome::TransactionRefused { settlements, items });
+        }
+        self.settle_as_foreseen(at.place, &command.settle);
+        let (accepted, _) = self.store(at, &command.publish, judged);
+        if let Some(request) = command.request {
+            self.remember_transaction(request, &accepted);
+        }
+        Ok(Outcome::Transacted {
+            accepted,
+            duplicate: false,
+        })
+    }
+
+    /// What the settlements that are right will leave, and those that are wrong.
+    fn judge_settlements(&self, settle: &Settle) -> (Prospect, Vec<SettleException>) {
+        let (mut foresight, mut wrong) = (Foresight::default(), Vec::new());
+        for (range, place) in settle.ranges.iter().zip(0..) {
+            if let Err(status) = foresight.add(self, range) {
+                wrong.push(SettleException {
+                    range: place,
+                    first_offset: range.first_offset,
+                    count: 1,
+                    status,
+                });
+            }
+        }
+        let prospect = Prospect {
+            outlook: Outlook::after(self, &foresight),
+            coming: Coming::after(foresight.held),
+        };
+        (prospect, wrong)
+    }
+
+    fn settle_as_foreseen(&mut self, place: u32, settle: &Settle) {
+        if settle.ranges.is_empty() {
+            return;
+        }
+        // A nack or a release of what an earlier one has recalled finds no lease, and needs none.
+        let is_harmless = |exception: &SettleException| {
+            let range = settle.ranges.get(exception.range as usize);
+            !range.is_some_and(|range| matches!(range.kind, SettleKind::Ack | SettleKind::Reject))
+        };
+        match self.settle(place, settle) {
+            Ok(Outcome::Settled { exceptions }) if exceptions.iter().all(is_harmless) => {}
+            _ => self.context.halt("a transaction was done in part"),
+        }
+    }
+}
+
+fn check_shape(command: &Transact) -> Result<(), Rejection> {
+    let (ranges, publish) = (&command.settle.ranges, &command.publish);
+    let session = command.settle.session;
+    check(session.is_none(), "settle.session", "not be set")?;
+    let field = "settle.ranges";
+    let count = ranges.len();
+    check(
+        count <= TRANSACTION_SETTLEMENTS_MAX,
+        field,
+        "be up to 1,000",
+    )?;
+    let must = "not be empty where nothing is published";
+    check(count > 0 || !publish.runs.is_empty(), field, must)?;
+    let ends_one = |range: &SettleRange| {
+        range.count == 1 && is_in_bounds(range) && !matches!(range.kind, SettleKind::Extend { .. })
+    };
+    check(ranges.iter().all(ends_one), field, "each end one lease")?;
+    let mut named = BTreeSet::new();
+    let is_first = |range: &SettleRange| named.insert((range.queue, range.first_offset));
+    let must = "name each message only once";
+    check(ranges.iter().all(is_first), field, must)?;
+    let is_plain = publish.namespace == command.namespace
+        && publish.atomic
+        && publish.producer.is_none()
+        && publish.request.is_none()
+        && publish.takes.is_none();
+    let has_marks = !(publish.keys.is_empty() && publish.deduplication_ids.is_empty());
+    let must = "be a plain atomic publish in the same namespace";
+    if publish.runs.is_empty() {
+        return check(is_plain && !has_marks, "publish", must);
+    }
+    check(is_plain, "publish", must)?;
+    count_messages(publish).map(drop)
+}

@@ -1,0 +1,344 @@
+//! The deduplication ids that queues remember. The rules are at [`crate::command::Publish`].
+//!
+//! An id is in its queue's index, and in a chunk that says when it goes. A chunk of window ids is in the order of their times, and has a
+//! place of its own among those that fall due. So no id waits behind one with a longer window, of this queue or another.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, btree_map};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::collections::tracked::Tracked;
+use crate::data::id::{DeduplicationHash, LeaseTime, MessageId, Offset, QueueId};
+use crate::data::limits::{
+    DEDUPLICATION_CHUNK, DEDUPLICATION_TICK_MS, FORGOTTEN_IDS_PER_ENTRY_MAX,
+};
+use crate::data::row::{Row, RowKey, UntilDoneId, WindowId};
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct RememberedIds {
+    /// Those that have ids, or rows to tell.
+    queues: BTreeMap<QueueId, Box<QueueIds>>,
+    /// Each chunk of window ids, by the time of its first one.
+    due: BTreeSet<(LeaseTime, QueueId, u64)>,
+    counts: Counts,
+    /// Queues whose chunks changed since rows were last drained.
+    dirty: BTreeSet<QueueId>,
+    /// Large indexes of deleted queues. They mean nothing any more, and their memory is freed in steps.
+    deleted: Vec<btree_map::IntoIter<DeduplicationHash, MessageId>>,
+}
+
+struct QueueIds {
+    namespace: Arc<str>,
+    index: BTreeMap<DeduplicationHash, MessageId>,
+    windows: Tracked<u64, Vec<WindowId>>,
+    until_done: Tracked<Offset, Vec<UntilDoneId>>,
+}
+
+#[derive(Default)]
+struct Counts {
+    all: u64,
+    /// Those that have any.
+    by_namespace: BTreeMap<Arc<str>, u64>,
+}
+
+impl RememberedIds {
+    /// The message that a queue remembers for an id.
+    pub(crate) fn get(&self, queue: QueueId, hash: DeduplicationHash) -> Option<MessageId> {
+        self.queues.get(&queue)?.index.get(&hash).copied()
+    }
+
+    /// The id that is remembered until this message is done.
+    pub(crate) fn until_done(&self, queue: QueueId, at: Offset) -> Option<DeduplicationHash> {
+        let chunk = self.queues.get(&queue)?.until_done.get(&chunk_of(at))?;
+        let found = chunk.binary_search_by_key(&at, |id| id.offset).ok()?;
+        chunk.get(found).map(|id| id.hash)
+    }
+
+    /// Of the cluster.
+    pub(crate) fn count(&self) -> u64 {
+        self.counts.all
+    }
+
+    pub(crate) fn count_of(&self, queue: QueueId) -> u64 {
+        let ids = self.queues.get(&queue);
+        ids.map_or(0, |ids| ids.index.len() as u64)
+    }
+
+    pub(crate) fn count_in(&self, namespace: &str) -> u64 {
+        let count = self.counts.by_namespace.get(namespace);
+        count.copied().unwrap_or(0)
+    }
+
+    pub(crate) fn by_namespace(&self) -> impl Iterator<Item = (&str, u64)> {
+        let counts = self.counts.by_namespace.iter();
+        counts.map(|(namespace, count)| (&**namespace, *count))
+    }
+
+    /// When an entry is due to forget ids.
+    pub(crate) fn next_deadline(&self, now: LeaseTime) -> Option<LeaseTime> {
+        let (until, ..) = *self.due.first()?;
+        let rounded = until.0.checked_next_multiple_of(DEDUPLICATION_TICK_MS);
+        Some(rounded.filter(|_| until > now).map_or(until, LeaseTime))
+    }
+
+    /// Remembers an id that the queue does not have, for a window.
+    pub(crate) fn add_for_window(&mut self, queue: QueueId, namespace: &str, id: WindowId) {
+        self.dirty.insert(queue);
+        let ids = self.index(queue, namespace, id.hash, id.message_id);
+        let last = ids.windows.last_in(..).map(|(number, chunk)| {
+            let is_in_order = chunk.last().is_none_or(|last| last.until <= id.until);
+            let has_room = (chunk.len() as u64) < DEDUPLICATION_CHUNK;
+            (*number, is_in_order && has_room)
+        });
+        if let Some((number, true)) = last
+            && let Some(chunk) = ids.windows.get_mut(&number)
+        {
+            return chunk.push(id);
+        }
+        let number = last.map_or(0, |(number, _)| number.saturating_add(1));
+        ids.windows.insert(number, alloc::vec![id]);
+        self.due.insert((id.until, queue, number));
+    }
+
+    /// The same until its message, which is behind all others that have one, is done.
+    pub(crate) fn add_until_done(&mut self, queue: QueueId, namespace: &str, id: UntilDoneId) {
+        self.dirty.insert(queue);
+        let ids = self.index(queue, namespace, id.hash, id.message_id);
+        let first = chunk_of(id.offset);
+        match ids.until_done.get_mut(&first) {
+            Some(chunk) => chunk.push(id),
+            None => drop(ids.until_done.insert(first, alloc::vec![id])),
+        }
+    }
+
+    /// The messages `first..end` of a queue are done: they left it, or are parked.
+    pub(crate) fn free(&mut self, queue: QueueId, first: Offset, end: Offset) {
+        let Some(ids) = self.queues.get_mut(&queue) else {
+            return;
+        };
+        let before = ids.index.len();
+        let mut from = chunk_of(first);
+        while from < end
+            && let Some((at, chunk)) = ids.until_done.first_in(from..end)
+        {
+            let (at, count) = (*at, chunk.len());
+            let place = |offset: Offset| chunk.partition_point(|id| id.offset < offset);
+            let done = place(first)..place(end);
+            for id in chunk.get(done.clone()).unwrap_or_default() {
+                ids.index.remove(&id.hash);
+            }
+            if done.len() == count {
+                ids.until_done.remove(&at);
+            } else if !done.is_empty()
+                && let Some(chunk) = ids.until_done.get_mut(&at)
+            {
+                chunk.drain(done);
+                // One that stays for long must not keep the memory of all its neighbours.
+                if chunk.len() <= chunk.capacity() / 4 {
+                    chunk.shrink_to_fit();
+                }
+            }
+            from = at.plus(DEDUPLICATION_CHUNK);
+        }
+        if ids.index.len() < before {
+            self.counts.take(&ids.namespace, before - ids.index.len());
+            self.dirty.insert(queue);
+        }
+    }
+
+    /// Forgets as many of the ids whose window is over as one entry may.
+    pub(crate) fn forget_due(&mut self, now: LeaseTime) {
+        let mut left = FORGOTTEN_IDS_PER_ENTRY_MAX;
+        while left > 0
+            && let Some((until, queue, number)) = self.due.first().copied()
+            && until <= now
+        {
+            self.due.pop_first();
+            left = left.saturating_sub(self.forget(queue, number, until, left).max(1));
+        }
+        if let Some(index) = self.deleted.last_mut()
+            && index.nth(FORGOTTEN_IDS_PER_ENTRY_MAX).is_none()
+        {
+            self.deleted.pop();
+        }
+    }
+
+    /// Forgets all ids of a queue that is deleted, and tells which of their rows are stored.
+    pub(crate) fn remove_queue(&mut self, queue: QueueId, gone: &mut Vec<RowKey>) {
+        let Some(ids) = self.queues.remove(&queue) else {
+            return;
+        };
+        self.dirty.remove(&queue);
+        self.counts.take(&ids.namespace, ids.index.len());
+        for (number, chunk) in ids.windows.iter() {
+            if let Some(first) = chunk.first() {
+                self.due.remove(&(first.until, queue, *number));
+            }
+        }
+        let windows = ids.windows.stored_keys().into_iter();
+        gone.extend(windows.map(|number| RowKey::WindowIds(queue, number)));
+        let until_done = ids.until_done.stored_keys().into_iter();
+        gone.extend(until_done.map(|first| RowKey::UntilDoneIds(queue, first)));
+        if ids.index.len() > FORGOTTEN_IDS_PER_ENTRY_MAX {
+            self.deleted.push(ids.index.into_iter());
+        }
+    }
+
+    pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
+        for (queue, ids) in &self.queues {
+            for (number, chunk) in ids.windows.iter() {
+                let key = RowKey::WindowIds(*queue, *number);
+                rows.push((key, Row::WindowIds(chunk.clone())));
+            }
+            for (first, chunk) in ids.until_done.iter() {
+                let key = RowKey::UntilDoneIds(*queue, *first);
+                rows.push((key, Row::UntilDoneIds(chunk.clone())));
+            }
+        }
+    }
+
+    /// Tells the rows that changed, as [`Tracked::drain_dirty`] does.
+    pub(crate) fn drain_changes(
+        &mut self,
+        rows_left: &mut usize,
+        tell: &mut dyn FnMut(RowKey, Option<Row>),
+    ) {
+        while let Some(queue) = self.dirty.first().copied() {
+            if let Some(ids) = self.queues.get_mut(&queue) {
+                ids.windows.drain_dirty(rows_left, |number, chunk| {
+                    let row = chunk.cloned().map(Row::WindowIds);
+                    tell(RowKey::WindowIds(queue, *number), row);
+                });
+                ids.until_done.drain_dirty(rows_left, |first, chunk| {
+                    let row = chunk.cloned().map(Row::UntilDoneIds);
+                    tell(RowKey::UntilDoneIds(queue, *first), row);
+                });
+            }
+            if *rows_left == 0 {
+                return;
+            }
+            if self.count_of(queue) == 0 {
+                self.queues.remove(&queue);
+            }
+            self.dirty.pop_first();
+        }
+    }
+
+    /// Puts in a chunk of window ids that is stored already. False if it cannot be one.
+    pub(crate) fn load_window(
+        &mut self,
+        queue: QueueId,
+        namespace: &str,
+        number: u64,
+        chunk: Vec<WindowId>,
+    ) -> bool {
+        let Some(first) = chunk.first() else {
+            return false;
+        };
+        self.due.insert((first.until, queue, number));
+        let ids = chunk.iter().map(|id| (id.hash, id.message_id));
+        let ids = self.index_all(queue, namespace, ids);
+        chunk.is_sorted_by_key(|id| id.until)
+            && ids.is_some_and(|ids| ids.windows.load(number, chunk))
+    }
+
+    /// The same for ids that are remembered until done.
+    pub(crate) fn load_until_done(
+        &mut self,
+        queue: QueueId,
+        namespace: &str,
+        first: Offset,
+        chunk: Vec<UntilDoneId>,
+    ) -> bool {
+        let ids = chunk.iter().map(|id| (id.hash, id.message_id));
+        let ids = self.index_all(queue, namespace, ids);
+        !chunk.is_empty()
+            && chunk.is_sorted_by(|a, b| a.offset < b.offset)
+            && chunk.iter().all(|id| chunk_of(id.offset) == first)
+            && ids.is_some_and(|ids| ids.until_done.load(first, chunk))
+    }
+
+    /// Counts an id and makes it known. The caller puts it into a chunk.
+    fn index(
+        &mut self,
+        queue: QueueId,
+        namespace: &str,
+        hash: DeduplicationHash,
+        message_id: MessageId,
+    ) -> &mut QueueIds {
+        let ids = self.queues.entry(queue).or_insert_with(|| {
+            Box::new(QueueIds {
+                namespace: namespace.into(),
+                index: BTreeMap::new(),
+                windows: Tracked::new(),
+                until_done: Tracked::new(),
+            })
+        });
+        if ids.index.insert(hash, message_id).is_none() {
+            self.counts.add_one(&ids.namespace);
+        }
+        ids
+    }
+
+    /// The same for many. None if one of them was known.
+    fn index_all(
+        &mut self,
+        queue: QueueId,
+        namespace: &str,
+        ids: impl ExactSizeIterator<Item = (DeduplicationHash, MessageId)>,
+    ) -> Option<&mut QueueIds> {
+        let expected = self.counts.all.saturating_add(ids.len() as u64);
+        for (hash, message_id) in ids {
+            self.index(queue, namespace, hash, message_id);
+        }
+        let ids = self.queues.get_mut(&queue)?;
+        (self.counts.all == expected).then_some(ids)
+    }
+
+    /// Forgets up to `max` of the ids of a chunk that have this time, which is that of its first one: how many.
+    fn forget(&mut self, queue: QueueId, number: u64, until: LeaseTime, max: usize) -> usize {
+        let Some(ids) = self.queues.get_mut(&queue) else {
+            return 0;
+        };
+        let Some(chunk) = ids.windows.get_mut(&number) else {
+            return 0;
+        };
+        let count = chunk.partition_point(|id| id.until <= until).min(max);
+        for id in chunk.drain(..count) {
+            ids.index.remove(&id.hash);
+        }
+        match chunk.first() {
+            Some(next) => drop(self.due.insert((next.until, queue, number))),
+            None => drop(ids.windows.remove(&number)),
+        }
+        self.counts.take(&ids.namespace, count);
+        self.dirty.insert(queue);
+        count
+    }
+}
+
+impl Counts {
+    fn add_one(&mut self, namespace: &Arc<str>) {
+        self.all = self.all.saturating_add(1);
+        match self.by_namespace.get_mut(&**namespace) {
+            Some(count) => *count = count.saturating_add(1),
+            None => drop(self.by_namespace.insert(Arc::clone(namespace), 1)),
+        }
+    }
+
+    fn take(&mut self, namespace: &str, ids: usize) {
+        self.all = self.all.saturating_sub(ids as u64);
+        if let Some(count) = self.by_namespace.get_mut(namespace) {
+            *count = count.saturating_sub(ids as u64);
+            if *count == 0 {
+                self.by_namespace.remove(namespace);
+            }
+        }
+    }
+}
+
+fn chunk_of(at: Offset) -> Offset {
+    Offset(at.0 - at.0 % DEDUPLICATION_CHUNK)
+}

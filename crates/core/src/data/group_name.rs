@@ -1,0 +1,37 @@
+//! How a consumer group is named inside a node: the name of its stream, U+001F, and its own name.
+//!
+//! No name of a user has a control character, so a command that names a queue can name a group in the same field. The joined name is
+//! stored, and must never reach a user.
+
+use alloc::format;
+use alloc::string::String;
+
+const SEPARATOR: char = '\u{1f}';
+
+/// The name of a group of a stream. Such names sort by stream, then by group. An empty `group` gives what all of them begin with.
+#[must_use]
+pub fn join_group(stream: &str, group: &str) -> String {
+    format!("{stream}{SEPARATOR}{group}")
+}
+
+/// The queue or stream that a name stands for, and the group if it names one.
+#[must_use]
+pub fn split_group(name: &str) -> (&str, Option<&str>) {
+    match name.split_once(SEPARATOR) {
+        Some((stream, group)) => (stream, Some(group)),
+        None => (name, None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn joined_names_split_again_and_sort_by_their_stream() {
+        let joined = join_group("events", "billing");
+        assert_eq!(split_group(&joined), ("events", Some("billing")));
+        assert_eq!(split_group("events"), ("events", None));
+        assert!(join_group("a", "z") < join_group("a b", "a"));
+    }
+}

@@ -1,0 +1,130 @@
+//! What the settlements of a transaction will do, found without changing anything.
+//!
+//! This is the twin of `apply/settle.rs`, for single leases and by the stricter rules of [`crate::command::Transact`]. What it calls right
+//! must be right there.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use crate::command::{SettleKind, SettleRange};
+use crate::data::history::DeathReason;
+use crate::data::id::{DeduplicationHash, KeyHash, Offset, QueueId};
+use crate::data::outcome::SettleStatus;
+use crate::dead_letters::give_up::Fate;
+use crate::group::settled::fence_minus_offset;
+use crate::queue::Queue;
+use crate::queue::capacity::Held;
+use crate::state::State;
+
+/// How the state will differ after the settlements that were foreseen so far. Each is of another message.
+#[derive(Default)]
+pub(crate) struct Foresight {
+    /// What queues with limits will hold, where that changes.
+    pub(crate) held: BTreeMap<QueueId, Held>,
+    /// Ids that are remembered until done, and will be free.
+    pub(crate) freed_ids: Vec<(QueueId, DeduplicationHash)>,
+    /// How many messages will have left the line of a key.
+    pub(crate) out_of_line: BTreeMap<(QueueId, KeyHash), u64>,
+    /// Leases that a failure ends: its own, and those behind it in its key.
+    recalled: BTreeSet<(QueueId, Offset)>,
+}
+
+impl Foresight {
+    /// Adds the settlement of one lease, unless it is wrong.
+    pub(crate) fn add(&mut self, state: &State, range: &SettleRange) -> Result<(), SettleStatus> {
+        let (id, at, kind) = (range.queue, range.first_offset, range.kind);
+        let queue = state.queues.get(&id).ok_or(SettleStatus::NotFound)?;
+        let is_final = matches!(kind, SettleKind::Ack | SettleKind::Reject);
+        let claimed = fence_minus_offset(range.first_fence, at);
+        let deliveries = match queue.group.current_lease(at, claimed) {
+            Some(_) if self.recalled.contains(&(id, at)) => {
+                return (!is_final).then_some(()).ok_or(SettleStatus::LeaseLost);
+            }
+            Some((_, lease)) => {
+                if kind != SettleKind::Ack {
+                    self.recall_behind(state, queue, at);
+                }
+                lease.delivery_count
+            }
+            None => {
+                let (status, _) = queue.status_of_stale(at, at.plus(1), claimed, &state.context);
+                if !is_final || status == SettleStatus::AlreadySettled || !counts_late(queue, range)
+                {
+                    return Err(status);
+                }
+                0
+            }
+        };
+        let is_last = (1..=deliveries).contains(&queue.settings.deliveries_max());
+        match kind {
+            SettleKind::Ack => self.end(state, queue, at, Fate::Drop, false),
+            SettleKind::Reject => self.give_up(state, queue, at, DeathReason::Rejected),
+            SettleKind::Nack { .. } if is_last => {
+                self.give_up(state, queue, at, DeathReason::MaxDeliveries);
+            }
+            SettleKind::Nack { .. } | SettleKind::Release { .. } | SettleKind::Extend { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn recall_behind(&mut self, state: &State, queue: &Queue, at: Offset) {
+        self.recalled.insert((queue.id, at));
+        for behind in queue.leased_behind(&state.context.messages, at) {
+            // All behind that one are recalled already.
+            if !self.recalled.insert((queue.id, behind)) {
+                break;
+            }
+        }
+    }
+
+    fn give_up(&mut self, state: &State, queue: &Queue, at: Offset, reason: DeathReason) {
+        let store = &state.context.messages;
+        if queue.uncut(store, at) > at {
+            return self.end(state, queue, at, Fate::Drop, false);
+        }
+        let held = |target: &Queue| self.held.get(&target.id).copied();
+        let fate = state.fate_with(queue, at, reason, held);
+        self.end(state, queue, at, fate, queue.holds(store, at, reason));
+    }
+
+    /// A message leaves its queue, or is parked.
+    fn end(&mut self, state: &State, queue: &Queue, at: Offset, fate: Fate, holds_key: bool) {
+        let (store, id) = (&state.context.messages, queue.id);
+        let hash = state.context.deduplication.until_done(id, at);
+        self.freed_ids.extend(hash.map(|hash| (id, hash)));
+        let is_in_line = || queue.group.parked.get(at).is_none() || queue.group.parked.is_held(at);
+        let key = queue.key_of(store, at);
+        if let Some(key) = key.filter(|_| !holds_key && is_in_line()) {
+            *self.out_of_line.entry((id, key)).or_default() += 1;
+        }
+        if let Some(held) = self.held_by(state, id) {
+            *held = queue.take_from(*held, store, at);
+        }
+        let (to, is_parked) = match fate {
+            Fate::Drop => return,
+            Fate::Park => (id, true),
+            Fate::Move(target) => (target, false),
+        };
+        if let Some(held) = self.held_by(state, to) {
+            *held = held.with(queue.load_of(store, at), is_parked);
+        }
+    }
+
+    /// None for a queue without a limit.
+    fn held_by(&mut self, state: &State, id: QueueId) -> Option<&mut Held> {
+        let queue = state.queues.get(&id).filter(|_| state.has_limit(id))?;
+        let now = || queue.held(&state.context.messages);
+        Some(self.held.entry(id).or_insert_with(now))
+    }
+}
+
+/// Whether an ack or a reject counts though its lease is over.
+fn counts_late(queue: &Queue, range: &SettleRange) -> bool {
+    let (group, at) = (&queue.group, range.first_offset);
+    let was_last = range.first_fence >= group.first_fence()
+        && group.lease_of(at).is_none()
+        && group.left.get(at) == Some(fence_minus_offset(range.first_fence, at));
+    let parked = group.parked.get(at);
+    let is_ack = range.kind == SettleKind::Ack;
+    was_last && parked.is_none_or(|parked| is_ack && parked.reason != DeathReason::Rejected)
+}

@@ -1,0 +1,106 @@
+//! What streams do for their groups before a hand-out: finish seeks, sweep what is cut, and wake those that wait for new messages.
+//!
+//! An entry does a bounded part of it. `state/readers.rs` knows which groups need it, and the next entry goes on with them.
+
+use alloc::vec::Vec;
+
+use crate::data::event::Event;
+use crate::data::id::{QueueId, saturating_u32};
+use crate::data::limits::WOKEN_TOGETHER_MAX;
+use crate::state::State;
+
+impl State {
+    /// Serves each stream that has changed once. True if groups were touched, which hand out next.
+    pub(crate) fn serve_readers(&mut self) -> bool {
+        if self.context.changed_streams.is_empty() {
+            return false;
+        }
+        let mut has_touched = false;
+        let mut from = QueueId(0);
+        while self.context.sweep_left + self.context.wake_left > 0
+            && let Some(stream) = self.context.changed_streams.range(from..).next().copied()
+        {
+            from = QueueId(stream.0.saturating_add(1));
+            has_touched |= self.sweep_groups(stream) | self.wake_groups(stream);
+            if !self.has_work_for_readers(stream) {
+                self.context.changed_streams.remove(&stream);
+            }
+        }
+        has_touched
+    }
+
+    /// Leaves to the next entry exactly the streams that have work.
+    pub(crate) fn keep_work_for_readers(&mut self) {
+        if !self.context.changed_streams.is_empty() {
+            let mut streams = core::mem::take(&mut self.context.changed_streams);
+            streams.retain(|stream| self.has_work_for_readers(*stream));
+            self.context.changed_streams = streams;
+        }
+    }
+
+    fn has_work_for_readers(&self, stream: QueueId) -> bool {
+        let readers = self.readers_of(stream);
+        readers.is_some_and(|(readers, kept)| readers.has_work(kept))
+    }
+
+    /// Touches a few of the groups that wait. Their grants count as work, too, before more are woken.
+    fn wake_groups(&mut self, stream: QueueId) -> bool {
+        let most = self.context.wake_left.min(WOKEN_TOGETHER_MAX);
+        let readers = self.readers_of(stream).into_iter();
+        let waiting = readers.flat_map(|(readers, kept)| readers.to_wake(kept));
+        let woken: Vec<QueueId> = waiting.take(most as usize).collect();
+        self.context.wake_left -= woken.len() as u64;
+        woken.iter().for_each(|id| self.context.touch(*id));
+        !woken.is_empty()
+    }
+
+    /// Lets groups finish their seeks and sweep what is cut, as far as the entry has work left. False if none did.
+    pub(crate) fn sweep_groups(&mut self, stream: QueueId) -> bool {
+        let mut has_swept = false;
+        while self.context.sweep_left > 0
+            && self.context.broken.is_none()
+            && let Some((readers, kept)) = self.readers_of(stream)
+            && let Some(id) = readers.to_sweep(kept)
+        {
+            self.sweep_group(id);
+            self.list_group(id);
+            has_swept = true;
+        }
+        has_swept
+    }
+
+    fn sweep_group(&mut self, id: QueueId) {
+        let Some(queue) = self.queues.get(&id) else {
+            return self.context.halt("a stream lists a group that is gone");
+        };
+        let parked = (queue.group.parked.len(), queue.group.parked.held_len());
+        if queue.group.seeking().is_some() {
+            self.context.events.push(Event::Sought { queue: id });
+            while self.context.sweep_left > 0 && self.end_void_leases(id).is_some() {}
+        }
+        let Some((queue, context)) = self.change(id) else {
+            return;
+        };
+        queue.go_on_seeking(context);
+        queue.sweep(context);
+        if (queue.group.parked.len(), queue.group.parked.held_len()) != parked {
+            self.look_at_parking(id);
+        }
+    }
+
+    /// Ends the first lease range of a group that seeks. None if it has none.
+    fn end_void_leases(&mut self, id: QueueId) -> Option<()> {
+        let (queue, context) = self.change(id)?;
+        let (first, lease) = queue.group.leases.first()?;
+        let (first, count) = (*first, lease.count.min(saturating_u32(context.sweep_left)));
+        context.sweep_left -= u64::from(count);
+        let lease = queue.end_leases(first, first, count, context)?;
+        queue.put_back_for_seek(first, count.into(), context);
+        if let Some(holder) = lease.session
+            && let Some(owner) = context.sessions.get(&holder).map(|s| s.row.owner)
+        {
+            self.tell_lost(holder, owner, id, first, count);
+        }
+        Some(())
+    }
+}

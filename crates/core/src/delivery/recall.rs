@@ -1,0 +1,78 @@
+//! When a message of a key comes back, those that its holder got behind it come back, too: rule 10 of `group/keys.rs`.
+
+use crate::data::id::{Offset, Owner, QueueId, saturating_u32};
+use crate::state::State;
+
+/// Neighbouring leases of one range that can end together, otherwise than by an ack.
+#[derive(Clone, Copy)]
+pub(crate) struct Unfollowed {
+    /// Where their range begins.
+    pub(crate) start: Offset,
+    pub(crate) first: Offset,
+    pub(crate) count: u32,
+    /// How many leases were recalled for them.
+    pub(crate) recalled: usize,
+}
+
+impl Unfollowed {
+    pub(crate) fn end(self) -> Offset {
+        self.first.plus(self.count.into())
+    }
+
+    /// How many leases are over once these are.
+    pub(crate) fn with_recalled(self) -> usize {
+        self.count as usize + self.recalled
+    }
+}
+
+impl State {
+    /// Prepares the end of the first leases among `from..end` by recalling those behind them. None if nothing is leased there. `owner` is
+    /// that of a holder whose session is gone already.
+    pub(crate) fn recall_for(
+        &mut self,
+        id: QueueId,
+        from: Offset,
+        end: Offset,
+        owner: Option<Owner>,
+    ) -> Option<Unfollowed> {
+        let queue = self.queues.get(&id).filter(|_| from < end)?;
+        let leased = queue.group.leased_at_or_after(from);
+        let (start, count) = leased.filter(|(start, _)| *start < end)?;
+        let (first, end) = (start.max(from), end.min(start.plus(count)));
+        let store = &self.context.messages;
+        let keyed = match queue.group.keys.followers() {
+            0 => None,
+            _ => store[queue.source].key_part(first, end),
+        };
+        let (end, behind) = match keyed {
+            Some(part) if part.first == first => (first.plus(1), queue.leased_behind(store, first)),
+            Some(part) => (part.first, alloc::vec::Vec::new()),
+            None => (end, alloc::vec::Vec::new()),
+        };
+        for at in &behind {
+            self.recall(id, *at, owner);
+        }
+        Some(Unfollowed {
+            start,
+            first,
+            count: saturating_u32(end.0 - first.0),
+            recalled: behind.len(),
+        })
+    }
+
+    fn recall(&mut self, id: QueueId, at: Offset, owner: Option<Owner>) {
+        let Some((queue, context)) = self.change(id) else {
+            return;
+        };
+        let start = queue.group.lease_of(at).map_or(at, |(start, _)| *start);
+        let Some(lease) = queue.end_leases(start, at, 1, context) else {
+            return;
+        };
+        queue.take_back(at, &lease, 0, context);
+        if let Some(holder) = lease.session
+            && let Some(owner) = owner.or(context.sessions.get(&holder).map(|s| s.row.owner))
+        {
+            self.tell_lost(holder, owner, id, at, 1);
+        }
+    }
+}

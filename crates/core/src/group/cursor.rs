@@ -1,0 +1,106 @@
+//! Where a consumer group of a stream stands.
+//!
+//! All messages from its position to the stream's end are ready by definition: they are its *tail*. Behind the position it knows only
+//! its *exceptions*: messages that are leased, wait for a retry, are ready again, wait for their keys, or are parked. It is done with all others.
+
+use crate::collections::tracked::Tracked;
+use crate::data::history::History;
+use crate::data::id::{Fence, Offset};
+use crate::data::row::CursorRow;
+use crate::group::ConsumerGroup;
+
+/// See the top of the file.
+pub(crate) struct Cursor {
+    pub(crate) row: CursorRow,
+    /// The histories of messages that were sent back to this group. They hide those that the stream has of them.
+    pub(crate) histories: Tracked<Offset, History>,
+    /// Under which keys the indexes of its stream have it.
+    pub(crate) listed: Listed,
+}
+
+/// What a stream must do for a group. It follows from the rows.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Listed {
+    /// A consumer has credit: wake the group when the stream's end is beyond this offset.
+    pub(crate) waits_at: Option<Offset>,
+    /// Its first exception that no cut has come to: sweep the group when this offset is cut.
+    pub(crate) exception: Option<Offset>,
+    /// A seek is not finished.
+    pub(crate) seeks: bool,
+}
+
+impl Cursor {
+    pub(crate) fn new(row: CursorRow) -> Self {
+        Self {
+            row,
+            histories: Tracked::new(),
+            listed: Listed::default(),
+        }
+    }
+}
+
+impl ConsumerGroup {
+    /// Where it stands; none for the group of a work queue.
+    pub(crate) fn cursor_row(&self) -> Option<CursorRow> {
+        self.cursor.as_ref().map(|cursor| cursor.row)
+    }
+
+    /// Where a seek that is not finished goes to.
+    pub(crate) fn seeking(&self) -> Option<Offset> {
+        self.cursor.as_ref()?.row.seeking
+    }
+
+    /// Leases under lower fences were granted before the last seek, and count for nothing.
+    pub(crate) fn first_fence(&self) -> Fence {
+        let cursor = self.cursor.as_ref();
+        cursor.map_or(Fence(0), |cursor| cursor.row.first_fence)
+    }
+
+    /// Messages before `end` have left the ready ones: those of the tail move the position.
+    pub(crate) fn pass(&mut self, end: Offset) {
+        if let Some(cursor) = &mut self.cursor {
+            cursor.row.position = cursor.row.position.max(end);
+        }
+    }
+
+    /// Its first exceptions at or after an offset: neighbours in the same state.
+    pub(crate) fn exception_at_or_after(&self, at: Offset) -> Option<(Offset, u64)> {
+        let position = self.cursor.as_ref()?.row.position;
+        let (first, count) = self.state_range(at)?;
+        (first < position).then(|| (first, count.min(position.0 - first.0)))
+    }
+
+    /// The first message at or after an offset of whose earlier deliveries it knows something.
+    pub(crate) fn first_known(&self, at: Offset) -> Option<Offset> {
+        let cursor = self.cursor.as_ref();
+        let history = cursor.and_then(|cursor| cursor.histories.first_in(at..));
+        let found = [
+            self.returned.at_or_after(at).map(|(first, _)| first),
+            self.left.at_or_after(at).map(|(first, _)| first),
+            self.failed.records.at_or_after(at).map(|(first, _)| first),
+            history.map(|(first, _)| *first),
+        ];
+        found.into_iter().flatten().min()
+    }
+
+    /// How far `first..end` can be forgotten with the work that is `left`, which is above 0 and is lowered. Messages that were never
+    /// delivered go in one step, however many they are.
+    pub(crate) fn afford(&self, first: Offset, end: Offset, left: &mut u64) -> Offset {
+        let known = self.first_known(first).filter(|known| *known < end);
+        let stop = known.map_or(end, |known| end.min(known.plus(*left)));
+        *left = left.saturating_sub(known.map_or(1, |known| stop.0 - known.0));
+        stop
+    }
+
+    /// How many messages below an offset are ready, leased or wait for a retry. From the position on that follows from kept counts.
+    /// Before it, the ranges below the offset are added up.
+    pub(crate) fn pending_below(&self, end: Offset) -> u64 {
+        if let Some(cursor) = self.cursor_row().filter(|cursor| cursor.position <= end) {
+            let rest_of_tail = cursor.seen_end.0.saturating_sub(end.0);
+            return self.messages() - self.parked.len() - rest_of_tail;
+        }
+        let leased = self.leases.range(..end);
+        let leased = leased.map(|(first, lease)| u64::from(lease.count).min(end.0 - first.0));
+        leased.sum::<u64>() + self.ready.len_below(end) + self.delayed.len_below(end)
+    }
+}

@@ -1,0 +1,291 @@
+//! Order by key, in a work queue and in each group of a stream. This file has the rules and the lines; `queue/keys.rs` moves the messages.
+//!
+//! # Lines
+//!
+//! 1. Each *busy* key has a *line* of messages. The first one is its *head*. Then come its *followers*, in the order in which they
+//!    became followers (rule 9). Then come all others, by offset.
+//! 2. A message *joins* its line when it becomes ready and is not in it: by a publish, at the end of its publish delay, as a dead letter,
+//!    or by a move or a redrive. It is the head if the key was free. It never displaces a head or a follower.
+//! 3. A message *leaves* its line when it leaves the queue, or is parked and not held. The next one in the line is the head then. So a key
+//!    stays busy while its head is ready, leased, held, or waits for a retry.
+//! 4. A ready message that is in a line and not its head waits *aside*. No turn and no `Receive` sees it, so a key ranks by its head. In all
+//!    else it is ready: it is counted and shown, also by a `Receive` without a lease, and it expires, is purged, moved, deleted and given up
+//!    for a limit. A queue that has ready messages, all of them aside, is not receivable: no `Receive` gets or is shown anything. A step
+//!    of a purge ends with the first neighbours that have a key.
+//! 5. A ready message that becomes the head counts as having become ready. It is granted alone if its deliveries say so now.
+//!
+//! # Holding
+//!
+//! 6. With [`crate::OnKeyFailure::Hold`], a head or follower that is given up for a reject or for its last delivery is parked and *held*,
+//!    whatever the dead-letter target and `on_reject` say. So is one that an undo parks again for such a reason. It stays in its line. It
+//!    never goes to the dead-letter target by itself, and other parked messages go as if it were not there. It does not keep an idle queue.
+//! 7. A held message that is redriven in its queue is ready, in its place in the line. If a publish takes it out of a work queue, the first
+//!    message of that publish that is ready there with the same key gets its place in the line.
+//!
+//! # Several of a key at once
+//!
+//! 8. The leased messages of a line are always its first ones, and have one holder. A line is *open* for a holder with a `key_prefetch` of
+//!    N if it has 1 to N - 1 of them, and the next message of the line is ready, would not be granted alone, and has not expired. No line
+//!    is open while the queue has [`crate::data::limits::LEASED_FOLLOWERS_MAX`] leased followers.
+//! 9. That message is granted only with credit that is left when all else was handed out, and is a follower from then on.
+//!    - When a queue has handed out, and is not paused or otherwise stopped: the consumers that are in line and not kept free, by their
+//!      ids. Each gets all that it can of its open lines, by the offsets of their heads. The first message for which its credit, its bytes
+//!      or the rate do not suffice ends its share. It keeps its place in line, unless it has no credit left.
+//!    - When a `Receive` has got all else: the same, for the lines whose heads it has got, in the order in which it got them.
+//!
+//!    A session keeps the `key_prefetch` of its first attach. With one above 1, a later attach tells what it holds by fence.
+//! 10. Just before a lease ends otherwise than by an ack, a seek or the queue's deletion, the leases behind it in its line are *recalled*, in
+//!     the order of the line: released without a delay, not counted, and told as lost. Commands and timers end leases one by one, so what was
+//!     recalled is not leased any more when its turn comes. Recalled leases count as ended by that command or timer, but are no lapses.
+//! 11. The last lease of a message that stays a follower is not remembered: a late settlement of any kind says `LeaseLost`. For a message
+//!     with a key, the older lease of a consumer that has got it again counts only if that consumer's `key_prefetch` is 1.
+//!
+//! # In a group of a stream
+//!
+//! 12. A message of the tail is in no line. It joins when it is granted, as the head of a free key. If it is next and its key is busy, it
+//!     joins aside and the position passes it. That happens at the moments at which the group passes over expired messages, which is tested
+//!     first. What waits aside in a group expires only when it is the head, and next. While the lines are *full*
+//!     ([`crate::data::limits::WAITING_IN_GROUP_MAX`]) the position waits at such a message instead, and nothing behind it is granted.
+//! 13. A cut message leaves its line when it is swept, or when its lease ends. A seek frees all keys at once, and held messages before its
+//!     goal stay as ordinary parked ones.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use core::ops::Bound;
+
+use crate::collections::on_demand::Empty;
+use crate::collections::spans::Spans;
+use crate::data::id::{KeyHash, Offset, SessionId};
+use crate::data::limits::WAITING_IN_GROUP_MAX;
+
+/// The lines of a queue's keys. Only `places` is stored; all else follows from it, the keys of the messages, and their states.
+#[derive(Default)]
+pub(crate) struct Keys {
+    /// The followers of all lines. Offset plus value, modulo 2^64, ascends within a line: it is the fence of the first grant.
+    pub(crate) places: Spans<u64>,
+    lines: BTreeMap<KeyHash, Line>,
+    /// Of the lines that have any.
+    followers: BTreeMap<KeyHash, VecDeque<Offset>>,
+    /// How many followers are leased.
+    pub(crate) leased_followers: u64,
+    /// The messages that wait aside, followers included: how many neighbours of one key begin where. No two of them touch.
+    aside: BTreeMap<(KeyHash, Offset), u64>,
+    /// The keys whose heads are held.
+    pub(crate) held: BTreeSet<KeyHash>,
+    /// The leased heads of all lines that are open for a consumer, and perhaps of others.
+    pub(crate) open: BTreeSet<(SessionId, Offset)>,
+    /// All consumers in line that have such lines, and perhaps others.
+    pub(crate) to_serve: BTreeSet<SessionId>,
+}
+
+/// What every busy key has.
+#[derive(Clone, Copy)]
+pub(crate) struct Line {
+    pub(crate) head: Offset,
+    /// How many of its messages wait aside.
+    pub(crate) waiting: u64,
+}
+
+impl Empty for Keys {
+    const EMPTY: &'static Self = &Self::new();
+}
+
+impl Keys {
+    const fn new() -> Self {
+        Self {
+            places: Spans::new(),
+            lines: BTreeMap::new(),
+            followers: BTreeMap::new(),
+            leased_followers: 0,
+            aside: BTreeMap::new(),
+            held: BTreeSet::new(),
+            open: BTreeSet::new(),
+            to_serve: BTreeSet::new(),
+        }
+    }
+
+    /// How many keys are busy.
+    pub(crate) fn len(&self) -> u64 {
+        self.lines.len() as u64
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lines.is_empty()
+    }
+
+    /// Whether so much waits aside that a group's position passes no more.
+    pub(crate) fn is_full(&self) -> bool {
+        self.aside.len() as u64 >= WAITING_IN_GROUP_MAX
+    }
+
+    pub(crate) fn line(&self, key: KeyHash) -> Option<Line> {
+        self.lines.get(&key).copied()
+    }
+
+    /// The head of a key, which is this message if the key was free.
+    pub(crate) fn head_or(&mut self, key: KeyHash, head: Offset) -> Offset {
+        let line = Line { head, waiting: 0 };
+        self.lines.entry(key).or_insert(line).head
+    }
+
+    /// The head of a key has left. Answers the next one, which may still be noted as aside; none if the key is free now.
+    pub(crate) fn advance(&mut self, key: KeyHash) -> Option<Offset> {
+        self.held.remove(&key);
+        let follower = self.followers_of(key).front().copied();
+        let next = follower.or_else(|| Some(self.first_aside(key, Offset(0))?.0));
+        if let Some(follower) = follower {
+            self.remove_follower(key, follower);
+        }
+        match (next, self.lines.get_mut(&key)) {
+            (Some(next), Some(line)) => line.head = next,
+            _ => drop(self.lines.remove(&key)),
+        }
+        next
+    }
+
+    /// Frees all keys. The caller empties `places`, in steps.
+    pub(crate) fn free_all(&mut self) {
+        *self = Self {
+            places: core::mem::take(&mut self.places),
+            ..Self::new()
+        };
+    }
+
+    /// The leases of `first..end` have ended.
+    pub(crate) fn note_ended(&mut self, holder: Option<SessionId>, first: Offset, end: Offset) {
+        let mut from = first;
+        while let Some((at, span)) = self.places.at_or_after(from).filter(|(at, _)| *at < end) {
+            from = at.plus(span.count);
+            let count = from.min(end).0 - at.0;
+            self.leased_followers = self.leased_followers.saturating_sub(count);
+        }
+        if let Some(id) = holder {
+            self.close(id, first, end);
+        }
+    }
+
+    /// How many followers all lines have.
+    pub(crate) fn followers(&self) -> u64 {
+        self.places.len()
+    }
+
+    pub(crate) fn followers_of(&self, key: KeyHash) -> &VecDeque<Offset> {
+        const NONE: &VecDeque<Offset> = &VecDeque::new();
+        self.followers.get(&key).unwrap_or(NONE)
+    }
+
+    pub(crate) fn is_follower(&self, at: Offset) -> bool {
+        self.places.get(at).is_some()
+    }
+
+    /// Puts a message behind the followers of its line. The caller sees to its place.
+    pub(crate) fn push_follower(&mut self, key: KeyHash, at: Offset) {
+        self.followers.entry(key).or_default().push_back(at);
+    }
+
+    /// Makes a message the follower right behind a head or follower that is about to leave.
+    pub(crate) fn succeed(&mut self, key: KeyHash, leaving: Offset, at: Offset) {
+        let followers = self.followers.entry(key).or_default();
+        let found = followers.iter().position(|follower| *follower == leaving);
+        followers.insert(found.map_or(0, |k| k + 1), at);
+        let value = self.places.get(leaving).unwrap_or(0);
+        let place = value.wrapping_add(leaving.0);
+        self.places.insert(at, 1, place.wrapping_sub(at.0));
+    }
+
+    pub(crate) fn remove_follower(&mut self, key: KeyHash, at: Offset) {
+        self.places.remove(at, at.plus(1));
+        if let Some(followers) = self.followers.get_mut(&key)
+            && let Some(k) = followers.iter().position(|follower| *follower == at)
+        {
+            followers.remove(k);
+            if followers.is_empty() {
+                self.followers.remove(&key);
+            }
+        }
+    }
+
+    /// The first neighbours of a key that wait aside, at or after an offset.
+    pub(crate) fn first_aside(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
+        if let Some((first, count)) = self.aside_upto(key, at)
+            && first.plus(count) > at
+        {
+            return Some((at, first.plus(count).0 - at.0));
+        }
+        let ((found, first), count) = self.aside.range((key, at)..).next()?;
+        (*found == key).then_some((*first, *count))
+    }
+
+    pub(crate) fn is_aside(&self, key: KeyHash, at: Offset) -> bool {
+        let found = self.aside_upto(key, at);
+        found.is_some_and(|(first, count)| first.plus(count) > at)
+    }
+
+    /// The last neighbours of a key that wait aside and begin at this offset or before.
+    fn aside_upto(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
+        let ((found, first), count) = self.aside.range(..=(key, at)).next_back()?;
+        (*found == key).then_some((*first, *count))
+    }
+
+    /// Notes that `first..end` wait aside. False if their key is free.
+    pub(crate) fn add_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
+        let Some(line) = self.lines.get_mut(&key) else {
+            return false;
+        };
+        line.waiting += end.0 - first.0;
+        let end = end.plus(self.aside.remove(&(key, end)).unwrap_or(0));
+        let before = self.aside_upto(key, first);
+        let before = before.filter(|(start, count)| start.plus(*count) == first);
+        let start = before.map_or(first, |(start, _)| start);
+        self.aside.insert((key, start), end.0 - start.0);
+        true
+    }
+
+    /// Notes that `first..end` wait aside no more. False if they did not; what is true of the first one is true of all.
+    pub(crate) fn remove_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
+        let found = self.aside_upto(key, first);
+        let Some((start, count)) = found.filter(|(start, count)| start.plus(*count) > first) else {
+            return false;
+        };
+        match first.0 - start.0 {
+            0 => self.aside.remove(&(key, start)),
+            before => self.aside.insert((key, start), before),
+        };
+        if let rest @ 1.. = start.plus(count).0.saturating_sub(end.0) {
+            self.aside.insert((key, end), rest);
+        }
+        if let Some(line) = self.lines.get_mut(&key) {
+            line.waiting = line.waiting.saturating_sub(end.0 - first.0);
+        }
+        true
+    }
+
+    /// The next key that has messages aside or a held head.
+    pub(crate) fn next_waiting(&self, after: Option<KeyHash>) -> Option<KeyHash> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let last_of = |key| (key, Offset(u64::MAX));
+        let mut aside = self.aside.range((from.map(last_of), Bound::Unbounded));
+        let aside = aside.next().map(|((key, _), _)| *key);
+        let held = self.held.range((from, Bound::Unbounded)).next().copied();
+        aside.into_iter().chain(held).min()
+    }
+
+    /// The first head at or after an offset whose line may be open for a consumer.
+    pub(crate) fn first_open(&self, id: SessionId, from: Offset) -> Option<Offset> {
+        let (holder, head) = self.open.range((id, from)..).next()?;
+        (*holder == id).then_some(*head)
+    }
+
+    /// The lines of the heads among `first..end` are not open for a consumer.
+    pub(crate) fn close(&mut self, id: SessionId, first: Offset, end: Offset) {
+        while let Some(head) = self.first_open(id, first).filter(|head| *head < end) {
+            self.open.remove(&(id, head));
+        }
+    }
+
+    /// A consumer may have credit again.
+    pub(crate) fn note_credit(&mut self, id: SessionId) {
+        if self.first_open(id, Offset(0)).is_some() {
+            self.to_serve.insert(id);
+        }
+    }
+}

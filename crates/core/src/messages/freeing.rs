@@ -1,0 +1,190 @@
+//! Removes the messages that a stream has cut, a bounded number at a time. One that a group has leased is *held*, and goes with that lease.
+
+use alloc::vec::Vec;
+
+use super::Messages;
+use super::store::{MessageStore, Source};
+use crate::collections::spans::Spans;
+use crate::data::id::Offset;
+use crate::data::limits;
+use crate::data::row::RowKey;
+
+/// How much more one entry may free.
+pub(crate) struct FreeBudget {
+    messages: u64,
+    runs: usize,
+}
+
+impl FreeBudget {
+    pub(crate) const ENTRY: Self = Self {
+        messages: limits::FREED_MESSAGES_MAX,
+        runs: limits::FREED_RUNS_MAX,
+    };
+
+    pub(crate) fn is_spent(&self) -> bool {
+        self.messages == 0 || self.runs == 0
+    }
+
+    /// Takes what the first of the messages `first..end` cost, as many as it can; where these end.
+    fn take(&mut self, messages: &Messages, first: Offset, end: Offset) -> Offset {
+        let (end, mut stop) = (end.min(first.plus(self.messages)), first);
+        // Neighbours with one key cost as much as a run.
+        let too_many = messages.key_parts(first, end).nth(self.runs);
+        let end = too_many.map_or(end, |part| part.first);
+        messages.runs.each_run_in(first, end, |start, run| {
+            stop = end.min(start.plus(run.count.into()));
+            self.runs = self.runs.saturating_sub(1);
+            self.runs > 0
+        });
+        let keyed = messages.key_parts(first, stop).count();
+        self.runs = self.runs.saturating_sub(keyed);
+        self.messages -= stop.0 - first.0;
+        stop
+    }
+}
+
+impl Messages {
+    /// The first messages of a stream at or after an offset whose bodies are still needed: neighbours that are held, or not freed yet.
+    pub(crate) fn unfreed_range(&self, at: Offset) -> Option<(Offset, u64)> {
+        let stream = self.stream.as_deref()?;
+        let held = stream.held.at_or_after(at);
+        let (first, end) = match held.filter(|(first, _)| *first < stream.freed_below) {
+            Some((first, span)) => (first, first.plus(span.count).min(stream.freed_below)),
+            None => (at.max(stream.freed_below), self.next_offset),
+        };
+        (first < end).then(|| (first, end.0 - first.0))
+    }
+
+    /// Whether one entry can free all messages of a stream, as far as they are not held.
+    pub(crate) fn is_freed_at_once(&self) -> bool {
+        let stream = self.stream.as_deref();
+        let first = stream.map_or(self.next_offset, |stream| stream.freed_below);
+        let mut budget = FreeBudget::ENTRY;
+        budget.take(self, first, self.next_offset) == self.next_offset
+    }
+}
+
+impl MessageStore {
+    /// A group has leased the cut messages `first..end`, which are not freed yet.
+    pub(crate) fn hold(&mut self, source: Source, first: Offset, end: Offset) {
+        let Some(stream) = self[source].stream.as_deref_mut() else {
+            return;
+        };
+        let mut at = first;
+        while at < end {
+            let (holders, stop) = held_alike(&stream.held, at, end);
+            stream.held.remove(at, stop);
+            let more = holders.saturating_add(1);
+            stream.held.insert(at, stop.0 - at.0, more);
+            at = stop;
+        }
+    }
+
+    /// That lease has ended, and the group does not read these messages again.
+    ///
+    /// # Errors
+    /// A broken invariant: they are not held.
+    pub(crate) fn let_go(
+        &mut self,
+        source: Source,
+        first: Offset,
+        end: Offset,
+    ) -> Result<(), &'static str> {
+        let mut at = first;
+        while at < end {
+            let stream = self[source].stream.as_deref_mut();
+            let stream = stream.ok_or("a message is let go without its stream")?;
+            let (holders, stop) = held_alike(&stream.held, at, end);
+            let fewer = holders.checked_sub(1);
+            let fewer = fewer.ok_or("a message is let go that nobody held")?;
+            stream.held.remove(at, stop);
+            let passed = stop.min(stream.freed_below);
+            if fewer > 0 {
+                stream.held.insert(at, stop.0 - at.0, fewer);
+            } else if at < passed {
+                self.forget(source, at, passed)?;
+                self.freed.insert(self[source].owner);
+            }
+            at = stop;
+        }
+        Ok(())
+    }
+
+    /// Frees cut messages below `needed_from`, as far as the budget goes. True if none is left to free.
+    ///
+    /// # Errors
+    /// A broken invariant: they are not there.
+    pub(crate) fn free(
+        &mut self,
+        source: Source,
+        needed_from: Option<Offset>,
+        budget: &mut FreeBudget,
+    ) -> Result<bool, &'static str> {
+        let first_kept = self[source].first_offset;
+        let end = needed_from.map_or(first_kept, |needed| needed.min(first_kept));
+        loop {
+            let messages = &self[source];
+            let stream = messages.stream.as_deref();
+            let stream = stream.ok_or("a message is freed without its stream")?;
+            let at = stream.freed_below;
+            if at >= end || budget.is_spent() {
+                return Ok(at == first_kept);
+            }
+            let (holders, stop) = held_alike(&stream.held, at, end);
+            let stop = budget.take(messages, at, stop);
+            if stop == at {
+                return Err("a cut message has no run");
+            }
+            if holders == 0 {
+                self.forget(source, at, stop)?;
+            }
+            if let Some(stream) = self[source].stream.as_deref_mut() {
+                stream.freed_below = stop;
+            }
+        }
+    }
+
+    /// Counts the stored messages of a stream as there, after a restore and after its groups hold theirs. False if its rows contradict each other.
+    pub(crate) fn revive_stream(&mut self, source: Source) -> bool {
+        let Some(row) = self[source].stream_row() else {
+            return false;
+        };
+        if row.freed_below > row.first_offset || row.first_offset > row.end_offset {
+            return false;
+        }
+        if row.freed_below < row.first_offset {
+            self.freeing.insert(self[source].owner);
+        }
+        let mut at = Offset(0);
+        while let Some((first, count)) = self[source].unfreed_range(at) {
+            at = first.plus(count);
+            if !self.revive(source, first, at) {
+                return false;
+            }
+        }
+        self[source].runs.all_live() && self[source].weigh()
+    }
+
+    /// Ends the messages of a stream that has no groups any more, and adds the keys of their stored rows to `gone`.
+    pub(crate) fn close_stream(&mut self, source: Source, gone: &mut Vec<RowKey>) {
+        let mut at = Offset(0);
+        while let Some((first, count)) = self[source].unfreed_range(at) {
+            at = first.plus(count);
+            self.release_bodies(source, first, at);
+        }
+        self.watch_age(source, None);
+        let owner = self[source].owner;
+        self.freeing.remove(&owner);
+        self[source].stored_keys(gone);
+        self.close(source);
+    }
+}
+
+/// How many groups hold the message at `at`, and up to where those before `end` are held by as many.
+fn held_alike(held: &Spans<u32>, at: Offset, end: Offset) -> (u32, Offset) {
+    match held.at_or_after(at) {
+        Some((first, span)) if first == at => (span.value, end.min(at.plus(span.count))),
+        Some((first, _)) => (0, end.min(first)),
+        None => (0, end),
+    }
+}

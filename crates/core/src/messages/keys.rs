@@ -1,0 +1,48 @@
+//! The keys of messages. Neighbours with the same key are one span, and messages without one cost nothing.
+
+use super::Messages;
+use crate::data::id::{KeyHash, Offset};
+
+/// Neighbours with the same key.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyPart {
+    pub(crate) key: KeyHash,
+    pub(crate) first: Offset,
+    pub(crate) end: Offset,
+}
+
+impl Messages {
+    pub(crate) fn has_keys(&self) -> bool {
+        self.keys.len() > 0
+    }
+
+    /// The first neighbours with a key among `first..end`.
+    pub(crate) fn key_part(&self, first: Offset, end: Offset) -> Option<KeyPart> {
+        if first >= end {
+            return None;
+        }
+        let (first, span) = self.keys.at_or_after(first)?;
+        (first < end).then(|| KeyPart {
+            key: span.value,
+            first,
+            end: end.min(first.plus(span.count)),
+        })
+    }
+
+    /// All of them.
+    pub(crate) fn key_parts(&self, first: Offset, end: Offset) -> impl Iterator<Item = KeyPart> {
+        let start = self.key_part(first, end);
+        core::iter::successors(start, move |part| self.key_part(part.end, end))
+    }
+
+    /// Gives the messages from `first` on their keys, one each. They have none yet.
+    pub(crate) fn set_keys(&mut self, first: Offset, keys: &[Option<KeyHash>]) {
+        let mut at = first;
+        for alike in keys.chunk_by(|one, next| one == next) {
+            if let Some(Some(key)) = alike.first() {
+                self.keys.insert(at, alike.len() as u64, *key);
+            }
+            at = at.plus(alike.len() as u64);
+        }
+    }
+}

@@ -1,0 +1,319 @@
+//! The kept messages of a stream: where they begin, what they weigh, and which one has a time.
+//!
+//! A cut only moves `first_offset`, so it takes no longer for a million messages than for a thousand. `freeing` removes them afterwards.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+
+use super::store::{MessageStore, Source};
+use super::{Messages, RunPart};
+use crate::collections::on_demand::Empty;
+use crate::collections::spans::Spans;
+use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
+use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::row::{Run, StreamRow};
+use crate::data::settings::QueueSettings;
+use crate::data::view::{QueueView, StreamView};
+
+/// A stream has a [`Mark`] for every so many runs. A search unpacks no more than these.
+const RUNS_PER_MARK: u32 = 256;
+
+/// What the [`Messages`] of a stream know besides.
+#[derive(Default)]
+pub(crate) struct Stream {
+    /// See [`StreamRow::freed_below`].
+    pub(super) freed_below: Offset,
+    /// See [`StreamRow::last_cut_time`].
+    last_cut_time: Option<WallTime>,
+    /// When those expire that have a time to live of their own. Nothing happens at that time: a group passes them over.
+    pub(crate) expiries: Spans<WallTime>,
+    /// How many groups it has.
+    pub(crate) groups: u64,
+    /// How many groups have leased each cut message.
+    pub(super) held: Spans<u32>,
+    /// The time of the oldest kept message, if there is any.
+    first_time: WallTime,
+    /// The time of the newest one.
+    last_time: WallTime,
+    /// Its place in [`MessageStore::aging`].
+    ages_at: Option<WallTime>,
+    /// Bytes before the oldest kept message. Such sums begin anew with a restore, so only their differences mean anything.
+    bytes_before_first: u128,
+    /// Bytes before the end.
+    bytes_before_end: u128,
+    /// Some kept messages, ascending. They differ between nodes, and no answer depends on them.
+    marks: VecDeque<Mark>,
+    runs_since_mark: u32,
+}
+
+/// A kept message from which a search goes on.
+#[derive(Clone, Copy)]
+struct Mark {
+    offset: Offset,
+    time: WallTime,
+    bytes_before: u128,
+}
+
+impl Stream {
+    /// Counts messages of one run that follow the last ones.
+    fn note_run(&mut self, offset: Offset, time: WallTime, bytes: u64) {
+        if self.runs_since_mark == RUNS_PER_MARK {
+            self.runs_since_mark = 0;
+            self.marks.push_back(Mark {
+                offset,
+                time,
+                bytes_before: self.bytes_before_end,
+            });
+        }
+        self.runs_since_mark += 1;
+        self.last_time = time;
+        self.bytes_before_end = self.bytes_before_end.saturating_add(bytes.into());
+    }
+
+    fn kept_bytes(&self) -> u128 {
+        self.bytes_before_end - self.bytes_before_first
+    }
+
+    /// The last mark that is not beyond what is sought, or else the oldest kept message, which is at `first`.
+    fn last_mark(&self, first: Offset, is_before: impl Fn(&Mark) -> bool) -> Mark {
+        // Most cuts take a few messages.
+        let passed = match self.marks.front().is_some_and(&is_before) {
+            true => self.marks.partition_point(is_before),
+            false => 0,
+        };
+        let mark = passed.checked_sub(1).and_then(|k| self.marks.get(k));
+        mark.copied().unwrap_or(Mark {
+            offset: first,
+            time: self.first_time,
+            bytes_before: self.bytes_before_first,
+        })
+    }
+}
+
+impl Messages {
+    /// How many messages a stream keeps.
+    pub(crate) fn kept(&self) -> u64 {
+        self.next_offset.0.saturating_sub(self.first_offset.0)
+    }
+
+    /// See [`Stream::expiries`]; empty for a work queue.
+    pub(crate) fn stream_expiries(&self) -> &Spans<WallTime> {
+        let stream = self.stream.as_deref();
+        stream.map_or(Spans::EMPTY, |stream| &stream.expiries)
+    }
+
+    /// When a message expires, if it does.
+    pub(crate) fn expires_at(&self, at: Offset) -> Option<WallTime> {
+        match &self.stream {
+            Some(stream) => stream.expiries.get(at),
+            None => self.expiries.get(at),
+        }
+    }
+
+    /// Whether a message of this time or a later one was cut.
+    pub(crate) fn has_cut(&self, time: WallTime) -> bool {
+        let stream = self.stream.as_deref();
+        stream.is_some_and(|stream| stream.last_cut_time >= Some(time))
+    }
+
+    /// The first kept message of this time or a later one, or else the end.
+    pub(crate) fn offset_at(&self, time: WallTime) -> Offset {
+        let mut found = self.next_offset;
+        if let Some(stream) = self.stream.as_deref()
+            && time <= stream.last_time
+        {
+            let from = stream.last_mark(self.first_offset, |mark| mark.time < time);
+            self.runs.each_run_in(from.offset, found, |start, run| {
+                if run.published_at >= time {
+                    found = start.max(from.offset);
+                }
+                run.published_at < time
+            });
+        }
+        found
+    }
+
+    /// The first message that a stream keeps with these settings.
+    pub(crate) fn first_to_keep(&self, settings: &QueueSettings, now: WallTime) -> Offset {
+        let Some(stream) = self.stream.as_deref().filter(|_| self.kept() > 0) else {
+            return self.first_offset;
+        };
+        let by_count = settings
+            .max_messages
+            .map(|max| Offset(self.next_offset.0.saturating_sub(max)));
+        let by_age = settings
+            .max_age_ms
+            .and_then(|age| now.0.checked_sub(age).map(WallTime))
+            .filter(|too_old| stream.first_time <= *too_old)
+            .map(|too_old| self.offset_at(too_old.plus_ms(1)));
+        let by_bytes = settings
+            .max_bytes
+            .filter(|max| stream.kept_bytes() > u128::from(*max))
+            .map(|max| self.offset_after(stream, stream.bytes_before_end - u128::from(max)));
+        let limits = [by_count, by_age, by_bytes].into_iter().flatten();
+        limits.fold(self.first_offset, Offset::max)
+    }
+
+    /// The first message that has at least so many bytes before it, or else the newest one. The oldest kept one has fewer.
+    fn offset_after(&self, stream: &Stream, bytes: u128) -> Offset {
+        let from = stream.last_mark(self.first_offset, |mark| mark.bytes_before < bytes);
+        let mut missing = bytes - from.bytes_before;
+        let mut found = Offset(self.next_offset.0.saturating_sub(1));
+        self.runs.each_run_in(from.offset, found, |start, run| {
+            let (count, whole) = (run.count, u128::from(run.bytes));
+            // Only the first run may begin before the mark.
+            let passed = saturating_u32(from.offset.0.saturating_sub(start.0));
+            missing += u128::from(RunPart { start, run, count }.bytes(start, passed));
+            if missing > whole {
+                missing -= whole;
+                return true;
+            }
+            let messages = (missing * u128::from(count)).div_ceil(whole.max(1));
+            found = found.min(start.plus(u64::try_from(messages).unwrap_or(u64::MAX)));
+            false
+        });
+        found
+    }
+
+    /// Cuts the kept messages below an offset, which is not beyond the end.
+    fn cut(&mut self, below: Offset) {
+        let Some(stream) = self.stream.as_deref() else {
+            return;
+        };
+        let from = stream.last_mark(self.first_offset, |mark| mark.offset < below);
+        let mut bytes_before = from.bytes_before;
+        let (mut last_cut_time, mut first_time) = (from.time, from.time);
+        let end = below.plus(1).min(self.next_offset);
+        self.runs.each_run_in(from.offset, end, |start, run| {
+            let (first, count) = (start.max(from.offset), run.count);
+            if first < below {
+                let cut = saturating_u32(below.min(start.plus(count.into())).0 - first.0);
+                bytes_before += u128::from(RunPart { start, run, count }.bytes(first, cut));
+                last_cut_time = run.published_at;
+            }
+            first_time = run.published_at;
+            true
+        });
+        self.first_offset = below;
+        if let Some(stream) = self.stream.as_deref_mut() {
+            stream.bytes_before_first = bytes_before;
+            (stream.last_cut_time, stream.first_time) = (Some(last_cut_time), first_time);
+            let passed = stream.marks.iter().take_while(|mark| mark.offset <= below);
+            stream.marks.drain(..passed.count());
+        }
+    }
+
+    /// Adds what a stream keeps to its view, which tells of its delayed messages so far.
+    pub(crate) fn stream_view<'a>(&self, view: QueueView<'a>) -> QueueView<'a> {
+        let stream = self.stream.as_deref().filter(|_| self.kept() > 0);
+        let bytes = u64::try_from(stream.map_or(0, Stream::kept_bytes)).unwrap_or(u64::MAX);
+        QueueView {
+            bytes: view.bytes.saturating_add(bytes),
+            next_offset: self.next_offset,
+            stream: Some(StreamView {
+                first_offset: self.first_offset,
+                end_offset: self.next_offset,
+                first_time: stream.map(|stream| stream.first_time),
+                last_time: stream.map(|stream| stream.last_time),
+                bytes,
+                groups: self.stream.as_deref().map_or(0, |stream| stream.groups),
+            }),
+            ..view
+        }
+    }
+
+    pub(crate) fn stream_row(&self) -> Option<StreamRow> {
+        self.stream.as_deref().map(|stream| StreamRow {
+            first_offset: self.first_offset,
+            end_offset: self.next_offset,
+            freed_below: stream.freed_below,
+            last_cut_time: stream.last_cut_time,
+        })
+    }
+
+    /// Finds the times and bytes of the kept messages, after a restore. False if their times go back.
+    pub(super) fn weigh(&mut self) -> bool {
+        let Some(stream) = self.stream.as_deref_mut() else {
+            return false;
+        };
+        let (from, mut is_in_order) = (self.first_offset, true);
+        self.runs.each_run_in(from, self.next_offset, |start, run| {
+            let (first, count) = (start.max(from), run.count);
+            if first == from {
+                stream.first_time = run.published_at;
+            }
+            is_in_order = stream.last_time <= run.published_at;
+            let kept = count - saturating_u32(first.0 - start.0);
+            let bytes = RunPart { start, run, count }.bytes(first, kept);
+            stream.note_run(first, run.published_at, bytes);
+            is_in_order
+        });
+        is_in_order
+    }
+}
+
+impl MessageStore {
+    /// Begins the kept messages of a stream. [`MessageStore::close_stream`] ends them.
+    pub(crate) fn open_stream(&mut self, owner: QueueId, row: &StreamRow) -> Source {
+        let source = self.open(owner, row.end_offset);
+        self[source].first_offset = row.first_offset;
+        self[source].stream = Some(Box::new(Stream {
+            freed_below: row.freed_below,
+            last_cut_time: row.last_cut_time,
+            ..Stream::default()
+        }));
+        source
+    }
+
+    /// Adds messages at the end of a stream. Their time is not before that of the last one.
+    pub(crate) fn keep(&mut self, source: Source, run: Run, expires_at: Option<WallTime>) {
+        let first = self.append(source, run, PRIORITY_DEFAULT, true);
+        let messages = &mut self[source];
+        let Some(stream) = messages.stream.as_deref_mut() else {
+            return;
+        };
+        if first == messages.first_offset {
+            stream.first_time = run.published_at;
+        }
+        stream.note_run(first, run.published_at, run.bytes);
+        if let Some(at) = expires_at {
+            stream.expiries.insert(first, run.count.into(), at);
+        }
+    }
+
+    /// Cuts the kept messages below an offset; how many.
+    pub(crate) fn cut(&mut self, source: Source, below: Offset) -> u64 {
+        let messages = &mut self.slots[source.slot()];
+        let count = below.0.saturating_sub(messages.first_offset.0);
+        if count > 0 {
+            messages.cut(below);
+            self.freeing.insert(messages.owner);
+        }
+        count
+    }
+
+    /// The place in `aging` of a stream that still keeps a message past its age.
+    #[inline]
+    pub(crate) fn overdue(&self, source: Source, now: WallTime) -> Option<(WallTime, QueueId)> {
+        let messages = &self[source];
+        let place = (messages.stream.as_deref()?.ages_at?, messages.owner);
+        (place.0 <= now && self.aging.contains(&place)).then_some(place)
+    }
+
+    /// Notes in `aging` when the oldest kept message has this age.
+    pub(crate) fn watch_age(&mut self, source: Source, max_age_ms: Option<u64>) {
+        let messages = &mut *self.slots[source.slot()];
+        let age = max_age_ms.filter(|_| messages.kept() > 0);
+        let Some(stream) = messages.stream.as_deref_mut() else {
+            return;
+        };
+        let due = age.map(|age| stream.first_time.plus_ms(age));
+        if due == stream.ages_at {
+            return;
+        }
+        if let Some(before) = core::mem::replace(&mut stream.ages_at, due) {
+            self.aging.remove(&(before, messages.owner));
+        }
+        self.aging.extend(due.map(|due| (due, messages.owner)));
+    }
+}

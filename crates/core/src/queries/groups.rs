@@ -1,0 +1,76 @@
+//! The consumer groups of streams: their lists, and what a seek would do.
+
+use crate::command::StreamPosition;
+use crate::data::group_name::split_group;
+use crate::data::id::Offset;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::view::QueueView;
+use crate::messages::store::Source;
+use crate::state::State;
+
+impl State {
+    /// The groups of one stream or of a whole namespace, by stream and name; those after the joined name `after` if given.
+    pub fn groups<'a>(
+        &'a self,
+        namespace: &str,
+        stream: Option<&str>,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = QueueView<'a>> + use<'a> {
+        let named = self.named_groups(namespace, stream, after);
+        named.filter_map(|(_, id)| self.queue_by_id(id))
+    }
+
+    /// The own names of a stream's groups, ascending, which costs much less.
+    pub fn group_names<'a>(
+        &'a self,
+        namespace: &str,
+        stream: &str,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let named = self.named_groups(namespace, Some(stream), None);
+        named.filter_map(|(name, _)| split_group(name).1)
+    }
+
+    /// How many groups all streams have. They are among the [`State::queue_count`].
+    #[must_use]
+    pub fn group_count(&self) -> usize {
+        self.group_count
+    }
+
+    /// What [`crate::command::SeekGroup`] would answer now for the group of this joined name. It counts the group's exceptions before
+    /// the new position, and looks at no other message.
+    ///
+    /// # Errors
+    /// Those of the command.
+    pub fn preview_seek(
+        &self,
+        namespace: &str,
+        name: &str,
+        to: StreamPosition,
+    ) -> Result<Outcome, Rejection> {
+        let not_a_group = Rejection::InvalidField {
+            field: "name",
+            must: "be that of a group",
+        };
+        let queue = self.queues.get(&self.find_queue(namespace, name)?);
+        let Some(queue) = queue.filter(|queue| queue.is_group()) else {
+            return Err(not_a_group);
+        };
+        let to = self.offset_of(queue.source, to)?;
+        queue.preview_seek(to, &self.context).ok_or(not_a_group)
+    }
+
+    /// The offset of a position in what a stream keeps.
+    pub(crate) fn offset_of(&self, kept: Source, at: StreamPosition) -> Result<Offset, Rejection> {
+        let kept = &self.context.messages[kept];
+        let (first_offset, end_offset) = (kept.first_offset, kept.next_offset);
+        match at {
+            StreamPosition::Earliest => Ok(first_offset),
+            StreamPosition::Latest => Ok(end_offset),
+            StreamPosition::Offset(at) if (first_offset..=end_offset).contains(&at) => Ok(at),
+            StreamPosition::Offset(_) => Err(Rejection::PositionOutOfRange {
+                first_offset,
+                end_offset,
+            }),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Reading a stream without a group: by offset, and by time.
+
+use alloc::vec::Vec;
+
+use crate::data::id::{BodyRef, MessageId, Offset, WallTime, saturating_u32};
+use crate::data::outcome::Rejection;
+use crate::data::view::{MessageState, Peeked};
+use crate::messages::Messages;
+use crate::state::State;
+
+impl State {
+    /// The offset of the first message that came to a stream at this time or later, or its end if there is none. It unpacks a few hundred
+    /// runs at most, however many the stream keeps.
+    ///
+    /// # Errors
+    /// `NamespaceNotFound`, `QueueNotFound`, `NotAStream`; `PositionOutOfRange` if that message was cut.
+    pub fn offset_at_time(
+        &self,
+        namespace: &str,
+        stream: &str,
+        time: WallTime,
+    ) -> Result<Offset, Rejection> {
+        let queue = self.queues.get(&self.find_queue(namespace, stream)?);
+        let Some(kept) = queue.and_then(|queue| queue.kept) else {
+            return Err(Rejection::NotAStream {
+                namespace: namespace.into(),
+                queue: stream.into(),
+            });
+        };
+        let kept = &self.context.messages[kept];
+        if kept.has_cut(time) {
+            return Err(Rejection::PositionOutOfRange {
+                first_offset: kept.first_offset,
+                end_offset: kept.next_offset,
+            });
+        }
+        Ok(kept.offset_at(time))
+    }
+}
+
+impl Messages {
+    /// The messages that a stream keeps at or after an offset.
+    pub(super) fn kept_range(&self, at: Offset) -> Option<(Offset, u64)> {
+        let first = at.max(self.first_offset);
+        (first < self.next_offset).then(|| (first, self.next_offset.0 - first.0))
+    }
+
+    /// The first `limit` of these.
+    pub(super) fn peek_kept(&self, from: Offset, limit: usize) -> Vec<Peeked> {
+        let from = from.max(self.first_offset);
+        let end = from.plus(limit as u64).min(self.next_offset);
+        let mut peeked = Vec::new();
+        self.runs.each_run_in(from, end, |start, run| {
+            let offsets = start.max(from).0..start.plus(run.count.into()).min(end).0;
+            peeked.extend(offsets.map(Offset).map(|offset| Peeked {
+                offset,
+                message_id: MessageId(run.first_message_id.0.saturating_add(offset.0 - start.0)),
+                body: BodyRef {
+                    position: run.body.position,
+                    item: (run.body.item).saturating_add(saturating_u32(offset.0 - start.0)),
+                },
+                state: MessageState::Kept,
+                delivery_count: 0,
+                deaths: self.history(offset).deaths,
+                published_at: run.published_at,
+                due: None,
+                expires_at: self.expires_at(offset),
+                redriven_by: None,
+                failures: None,
+            }));
+            true
+        });
+        peeked
+    }
+}

@@ -1,0 +1,230 @@
+//! Grants several messages of one key to one holder: rules 8 to 11 of `group/keys.rs`. `delivery/recall.rs` takes them back.
+
+use alloc::vec::Vec;
+
+use crate::context::ApplyContext;
+use crate::data::grant::Grant;
+use crate::data::id::{KeyHash, LeaseTime, Offset, SessionId};
+use crate::data::limits::LEASED_FOLLOWERS_MAX;
+use crate::data::row::Alone;
+use crate::group::settled::fence_minus_offset;
+use crate::group::turns::Turn;
+use crate::messages::store::MessageStore;
+use crate::queue::Queue;
+use crate::queue::credit::Credit;
+
+/// What the holder of a head can get of its line.
+enum Behind {
+    /// Nothing, until the line changes.
+    Nothing,
+    /// Nothing, for the next message is granted alone. A change of the settings may end that.
+    Worn,
+    Next(Followers),
+}
+
+/// Neighbours that wait aside, and are next in an open line.
+#[derive(Clone, Copy)]
+struct Followers {
+    key: KeyHash,
+    first: Offset,
+    count: u64,
+}
+
+impl Queue {
+    /// The line of this head has changed, and may be open now.
+    pub(super) fn note_open(&mut self, head: Offset, context: &ApplyContext) {
+        let holder = self.group.lease_of(head);
+        if let Some(id) = holder.and_then(|(_, lease)| lease.session)
+            && key_prefetch_of(id, context) > 1
+        {
+            self.group.keys.open.insert((id, head));
+            self.group.keys.to_serve.insert(id);
+        }
+    }
+
+    /// Hands the consumers in line what they can get of their open lines. False as in [`Queue::hand_out`].
+    #[inline]
+    pub(super) fn hand_out_followers(&mut self, context: &mut ApplyContext) -> bool {
+        let mut next = self.group.keys.to_serve.first().copied();
+        while let Some(id) = next
+            && self.allowed(context.lease_now) > 0
+            && self.left_to_hand_out(context) > 0
+            && self.followers_left() > 0
+        {
+            if !self.serve_lines(id, context) {
+                return false;
+            }
+            let session = context.sessions.get(&id);
+            let is_in_line = session.is_some_and(|session| session.row.turn.is_some());
+            let keys = &mut self.group.keys;
+            if !is_in_line || keys.first_open(id, Offset(0)).is_none() {
+                keys.to_serve.remove(&id);
+            }
+            next = keys.to_serve.range(id..).copied().find(|other| *other > id);
+        }
+        true
+    }
+
+    fn serve_lines(&mut self, id: SessionId, context: &mut ApplyContext) -> bool {
+        let mut from = Offset(0);
+        while context.broken.is_none()
+            && let Some(head) = self.group.keys.first_open(id, from)
+            && let Some(session) = context.sessions.get(&id)
+            && session.row.turn.is_some()
+            && session.row.alone == Alone::No
+        {
+            let mut credit = Credit::of_consumer(Turn::OF_FOLLOWERS, session);
+            self.limit_turn(&mut credit, context);
+            let followers = match self.behind(head, session.row.key_prefetch, context) {
+                Behind::Next(followers) => followers,
+                Behind::Nothing => {
+                    self.group.keys.close(id, head, head.plus(1));
+                    continue;
+                }
+                Behind::Worn => {
+                    from = head.plus(1);
+                    continue;
+                }
+            };
+            let fits = self.fits(session, followers.first, &context.messages);
+            if credit.messages.min(self.followers_left()) == 0 || !fits {
+                break;
+            }
+            if self.overdue_stream(context).is_some() {
+                return false;
+            }
+            let row = session.row;
+            let deadline = self.deadline_for(id, &row, context);
+            let granted = self.grant_followers(followers, &mut credit, deadline, Some(id), context);
+            let Some(grant) = granted else {
+                break;
+            };
+            self.deliver(id, &row, grant, &credit, context);
+            if context.sessions.get(&id).is_some_and(|s| s.credit() == 0) {
+                self.group.leave_line(id, context);
+            }
+            // If the rate allows no more, somebody must look again.
+            self.may_grant(context);
+        }
+        true
+    }
+
+    /// Grants a `Receive` what it can get behind the heads that it was just granted.
+    pub(crate) fn grant_behind(
+        &mut self,
+        heads: &[Grant],
+        key_prefetch: u32,
+        credit: &mut Credit,
+        context: &mut ApplyContext,
+    ) -> Vec<Grant> {
+        let mut grants = Vec::new();
+        for granted in heads.iter().filter(|_| key_prefetch > 1) {
+            for head in (0..granted.count).map(|k| granted.first_offset.plus(k.into())) {
+                while let Behind::Next(followers) = self.behind(head, key_prefetch, context) {
+                    match self.grant_followers(followers, credit, granted.deadline, None, context) {
+                        Some(grant) => grants.push(grant),
+                        None => return grants,
+                    }
+                }
+            }
+        }
+        grants
+    }
+
+    /// `head` is leased.
+    fn behind(&self, head: Offset, key_prefetch: u32, context: &ApplyContext) -> Behind {
+        let Some(key) = self.key_of(&context.messages, head) else {
+            return Behind::Nothing;
+        };
+        let (keys, leased) = (&self.group.keys, self.leased_followers(key));
+        let room = u64::from(key_prefetch).saturating_sub(1 + leased as u64);
+        let next = match keys.followers_of(key).get(leased) {
+            Some(at) => keys.is_aside(key, *at).then_some((*at, 1)),
+            None => keys.first_aside(key, Offset(0)),
+        };
+        let next = next.filter(|(first, _)| room > 0 && self.expired_at(*first, context) == 0);
+        let Some((first, count)) = next else {
+            return Behind::Nothing;
+        };
+        if self.group.returned.get(first).unwrap_or(0) >= self.deliveries_shared(context) {
+            return Behind::Worn;
+        }
+        let count = count.min(room);
+        Behind::Next(Followers { key, first, count })
+    }
+
+    /// How many followers of a key are leased. They are its first ones.
+    fn leased_followers(&self, key: KeyHash) -> usize {
+        let followers = self.group.keys.followers_of(key);
+        let is_leased = |at: &Offset| self.group.lease_of(*at).is_some();
+        match followers.back().is_some_and(is_leased) {
+            true => followers.len(),
+            false => followers.partition_point(is_leased),
+        }
+    }
+
+    /// How many more followers may be leased.
+    fn followers_left(&self) -> u64 {
+        LEASED_FOLLOWERS_MAX.saturating_sub(self.group.keys.leased_followers)
+    }
+
+    fn grant_followers(
+        &mut self,
+        Followers { key, first, count }: Followers,
+        credit: &mut Credit,
+        deadline: LeaseTime,
+        session: Option<SessionId>,
+        context: &mut ApplyContext,
+    ) -> Option<Grant> {
+        let count = count.min(credit.messages).min(self.followers_left());
+        if count == 0 {
+            return None;
+        }
+        let (grant, lease) = self.next_grant(first, count, credit, deadline, session, context)?;
+        let (count, keys) = (u64::from(lease.count), &mut self.group.keys);
+        keys.remove_aside(key, first, first.plus(count));
+        keys.leased_followers += count;
+        if !keys.is_follower(first) {
+            let place = fence_minus_offset(lease.first_fence, first);
+            keys.places.insert(first, count, place);
+            (0..count).for_each(|k| keys.push_follower(key, first.plus(k)));
+        }
+        self.group.ready.remove(first, first.plus(count));
+        self.begin_lease(first, lease, context);
+        Some(grant)
+    }
+
+    /// The leased messages behind a leased one in its line, in the order of the line.
+    pub(crate) fn leased_behind(&self, store: &MessageStore, at: Offset) -> Vec<Offset> {
+        let Some(key) = self.key_of(store, at) else {
+            return Vec::new();
+        };
+        let followers = self.group.keys.followers_of(key);
+        let found = followers.iter().position(|follower| *follower == at);
+        let leased = followers.iter().take(self.leased_followers(key));
+        leased.skip(found.map_or(0, |k| k + 1)).copied().collect()
+    }
+
+    /// The settler, if its older lease of this message may count, and for how many of `max` neighbours the answer is the same. A consumer
+    /// with several messages of a key may have lost that lease by a recall.
+    pub(crate) fn late_settler(
+        &self,
+        at: Offset,
+        max: u64,
+        settler: Option<SessionId>,
+        context: &ApplyContext,
+    ) -> (Option<SessionId>, u64) {
+        let has_several = settler.is_some_and(|id| key_prefetch_of(id, context) > 1);
+        let part = context.messages[self.source].key_part(at, at.plus(max));
+        match part.filter(|_| has_several) {
+            Some(part) if part.first == at => (None, part.end.0 - at.0),
+            Some(part) => (settler, part.first.0 - at.0),
+            None => (settler, max),
+        }
+    }
+}
+
+fn key_prefetch_of(id: SessionId, context: &ApplyContext) -> u32 {
+    let session = context.sessions.get(&id);
+    session.map_or(1, |session| session.row.key_prefetch)
+}

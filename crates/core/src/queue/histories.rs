@@ -1,0 +1,85 @@
+//! The histories of a queue's dead letters.
+//!
+//! A group of a stream shares its messages with other groups, so what happens to one of them in this group is kept apart. The dead
+//! letters that came to the stream are delivered with their histories, but they are no dead letters of a group.
+
+use crate::collections::tracked::Tracked;
+use crate::data::history::{DeathReason, History};
+use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
+use crate::messages::store::MessageStore;
+use crate::queue::Queue;
+
+impl Queue {
+    /// The histories that are its own.
+    pub(crate) fn histories<'a>(&'a self, store: &'a MessageStore) -> &'a Tracked<Offset, History> {
+        match &self.group.cursor {
+            Some(cursor) => &cursor.histories,
+            None => &store[self.source].deaths,
+        }
+    }
+
+    pub(crate) fn histories_mut<'a>(
+        &'a mut self,
+        store: &'a mut MessageStore,
+    ) -> &'a mut Tracked<Offset, History> {
+        match &mut self.group.cursor {
+            Some(cursor) => &mut cursor.histories,
+            None => &mut store[self.source].deaths,
+        }
+    }
+
+    /// What a message went through, if it ever was a dead letter.
+    pub(crate) fn history<'a>(
+        &'a self,
+        store: &'a MessageStore,
+        at: Offset,
+    ) -> Option<&'a History> {
+        let cursor = self.group.cursor.as_ref();
+        let own = cursor.and_then(|cursor| cursor.histories.get(&at));
+        own.or_else(|| store[self.source].deaths.get(&at))
+    }
+
+    /// The same, for somebody who changes it or moves the message.
+    pub(crate) fn take_history(&mut self, store: &mut MessageStore, at: Offset) -> History {
+        let own = self.histories_mut(store).remove(&at);
+        own.unwrap_or_else(|| store[self.source].history(at))
+    }
+
+    /// Adds to the history of a message that this queue gave it up. `in_order` from version 2 on.
+    pub(crate) fn note_death(
+        &self,
+        history: &mut History,
+        offset: Offset,
+        (reason, at): (DeathReason, WallTime),
+        in_order: bool,
+    ) {
+        history.add((self.id, &self.name), reason, at, in_order);
+        if let Some(death) = history.deaths.last_mut().filter(|_| self.is_group()) {
+            death.offset = Some(offset);
+        }
+    }
+
+    /// How many of `max` neighbours of one run go in one grant: a message with a history of this group goes by itself.
+    pub(crate) fn told_together(&self, first: Offset, max: u32) -> u32 {
+        let cursor = self.group.cursor.as_ref();
+        let next = cursor.and_then(|cursor| cursor.histories.first_in(first..));
+        next.map_or(max, |(at, _)| saturating_u32(at.0 - first.0).clamp(1, max))
+    }
+
+    /// The old place of a dead letter in this group, if it can be ready there again: the stream keeps the message, it has not expired, and
+    /// the group is done with it.
+    pub(crate) fn old_place(
+        &self,
+        store: &MessageStore,
+        history: &History,
+        message: MessageId,
+        now: WallTime,
+    ) -> Option<Offset> {
+        let (at, stream) = (history.deaths.last()?.offset?, &store[self.source]);
+        let is_free = (stream.first_offset..self.group.cursor_row()?.position).contains(&at)
+            && !self.group.contains(at)
+            && stream.get(at)?.id == message
+            && stream.expires_at(at).is_none_or(|expiry| expiry > now);
+        is_free.then_some(at)
+    }
+}

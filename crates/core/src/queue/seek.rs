@@ -1,0 +1,168 @@
+//! Moves a group of a stream. [`crate::command::SeekGroup`] has the rules.
+//!
+//! A seek counts at once: the old leases are void, and nothing is granted. A group may have a million exceptions, so they are cleared away
+//! in bounded steps, and the counts add up after each of them. `delivery/readers.rs` ends the leases first.
+
+use crate::context::ApplyContext;
+use crate::data::id::Offset;
+use crate::data::limits::{PRIORITY_DEFAULT, SPAN_CHUNK};
+use crate::data::outcome::Outcome;
+use crate::queue::Queue;
+
+impl Queue {
+    /// What a seek to an offset that the stream has, or to its end, would do.
+    pub(crate) fn preview_seek(&self, to: Offset, context: &ApplyContext) -> Option<Outcome> {
+        let (cursor, view) = (self.group.cursor_row()?, self.group_view(context)?);
+        let (group, stream) = (&self.group, &context.messages[self.source]);
+        // What it has not seen of the tail counts as if it had.
+        let below =
+            |end: Offset| group.pending_below(end) + end.0.saturating_sub(cursor.seen_end.0);
+        let before = below(to);
+        let all = group.messages() + (stream.next_offset.0 - cursor.seen_end.0);
+        let not_done = all - before - group.parked.len_below(to);
+        Some(Outcome::Sought {
+            offset: to,
+            previous: view.oldest_pending_offset,
+            replayed: stream.next_offset.0 - to.0 - not_done,
+            skipped: before - below(stream.first_offset),
+        })
+    }
+
+    /// Begins a seek, or gives the one that is not finished another goal.
+    pub(crate) fn begin_seek(&mut self, to: Offset) {
+        if let Some(cursor) = &mut self.group.cursor {
+            cursor.row.seeking = Some(to);
+            cursor.row.first_fence = self.group.next_fence;
+        }
+        if let Some(keys) = self.group.keys.existing_mut() {
+            keys.free_all();
+        }
+    }
+
+    /// Makes messages that are in no state ready, for the rest of a seek to decide. Those that are cut are counted.
+    pub(crate) fn put_back_for_seek(
+        &mut self,
+        first: Offset,
+        count: u64,
+        context: &mut ApplyContext,
+    ) {
+        let cut = self.drop_cut(first, count, context);
+        if cut < count {
+            let ready = &mut self.group.ready;
+            ready.put(first.plus(cut), count - cut, PRIORITY_DEFAULT, false);
+        }
+    }
+
+    /// Goes on with the seek of a group that has no leases, as far as the entry has work left.
+    pub(crate) fn go_on_seeking(&mut self, context: &mut ApplyContext) {
+        while context.sweep_left > 0
+            && context.broken.is_none()
+            && let Some(goal) = self.group.seeking()
+        {
+            let to = self.uncut(&context.messages, goal);
+            let has_worked = self.end_a_delay(context)
+                || self.skip_some(to, context)
+                || self.ready_an_exception(to, context)
+                || self.replay_some(to, context)
+                || self.forget_some_deliveries(to, context)
+                || self.forget_some_places(context);
+            if !has_worked && let Some(cursor) = &mut self.group.cursor {
+                cursor.row.position = to;
+                cursor.row.seeking = None;
+                self.group.became_ready = true;
+            }
+        }
+    }
+
+    fn end_a_delay(&mut self, context: &mut ApplyContext) -> bool {
+        let Some((first, span)) = self.group.delayed.first() else {
+            return false;
+        };
+        let end = first.plus(span.count);
+        let end = self.group.afford(first, end, &mut context.sweep_left);
+        let count = self.group.take_out(first, end.0 - first.0, context);
+        self.put_back_for_seek(first, count, context);
+        true
+    }
+
+    /// Drops the first ready neighbours before the goal.
+    fn skip_some(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
+        let ready = self.group.ready.at_or_after(Offset(0));
+        let Some((first, count)) = ready.filter(|(first, _)| *first < to) else {
+            return false;
+        };
+        let end = first.plus(count).min(to);
+        let end = self.group.afford(first, end, &mut context.sweep_left);
+        self.group.ready.remove(first, end);
+        self.group.pass(end);
+        let count = end.0 - first.0;
+        let cut = self.drop_cut(first, count, context);
+        self.forget(first, count, context);
+        self.counters.skipped = self.counters.skipped.saturating_add(count - cut);
+        true
+    }
+
+    /// Makes what is parked from the goal on, is granted alone or waits aside as ready as its neighbours.
+    fn ready_an_exception(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
+        let parked = self.group.parked.first_in(to..).map(|(at, _)| (at, 1));
+        let alone = || {
+            self.group
+                .ready
+                .next(true)
+                .map(|next| (next.first, next.count))
+        };
+        let aside = || self.group.ready.aside().next();
+        let Some((first, count)) = parked.or_else(alone).or_else(aside) else {
+            return false;
+        };
+        context.sweep_left -= 1;
+        let count = self.group.take_out(first, count, context);
+        self.put_back_for_seek(first, count, context);
+        true
+    }
+
+    /// Makes the first neighbours from the goal on ready that the group was done with.
+    fn replay_some(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
+        let ready = &mut self.group.ready;
+        let first = match ready.at_or_after(to) {
+            Some((first, count)) if first == to => to.plus(count),
+            _ => to,
+        };
+        let stream_end = context.messages[self.source].next_offset;
+        let end = ready.at_or_after(first).map_or(stream_end, |(end, _)| end);
+        if first >= end {
+            return false;
+        }
+        context.sweep_left -= 1;
+        ready.put(first, end.0 - first.0, PRIORITY_DEFAULT, false);
+        self.counters.replayed = self.counters.replayed.saturating_add(end.0 - first.0);
+        true
+    }
+
+    /// Lets messages from the goal on be as if they had never been granted.
+    fn forget_some_deliveries(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
+        let Some(first) = self.group.first_known(to) else {
+            return false;
+        };
+        // Neighbours that it knows nothing of are not worth a whole entry's work.
+        let stream_end = context.messages[self.source].next_offset;
+        let end = first.plus(SPAN_CHUNK).min(stream_end);
+        let end = self.group.afford(first, end, &mut context.sweep_left);
+        self.forget(first, end.0 - first.0, context);
+        true
+    }
+
+    /// Forgets of some messages that they were followers, or were held.
+    fn forget_some_places(&mut self, context: &mut ApplyContext) -> bool {
+        let group = &mut self.group;
+        if let Some((first, span)) = group.keys.places.first() {
+            group.keys.places.remove(first, first.plus(span.count));
+        } else if let Some(at) = group.parked.held.first().map(|(at, _)| *at) {
+            group.parked.unhold(at);
+        } else {
+            return false;
+        }
+        context.sweep_left -= 1;
+        true
+    }
+}

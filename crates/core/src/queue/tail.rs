@@ -1,0 +1,214 @@
+//! A group of a stream catches up with what was published and cut while nobody touched it. `group/cursor.rs` has the words.
+//!
+//! So an idle group costs a publish and a cut nothing. What it has not booked yet is two subtractions, which every view and every
+//! search adds: nobody can tell when it caught up.
+
+use crate::context::ApplyContext;
+use crate::data::id::Offset;
+use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::row::{Counters, CursorRow};
+use crate::data::view::GroupView;
+use crate::group::cursor::Listed;
+use crate::messages::Messages;
+use crate::messages::store::MessageStore;
+use crate::queue::Queue;
+
+/// What it takes to remove a group that has nothing, counted in messages.
+const EMPTY_GROUP_EFFORT: u64 = 5;
+
+/// What happened in a stream since a group caught up.
+#[derive(Clone, Copy, Default)]
+struct Unbooked {
+    published: u64,
+    /// Of its tail, these messages included.
+    cut: u64,
+}
+
+impl Unbooked {
+    fn of(cursor: &CursorRow, stream: &Messages) -> Self {
+        Self {
+            published: stream.next_offset.0.saturating_sub(cursor.seen_end.0),
+            cut: stream.first_offset.0.saturating_sub(cursor.position.0),
+        }
+    }
+
+    fn add_to(self, counters: &mut Counters) {
+        counters.published = counters.published.saturating_add(self.published);
+        counters.cut = counters.cut.saturating_add(self.cut);
+    }
+}
+
+impl Queue {
+    /// Whether it is a consumer group of a stream.
+    pub(crate) fn is_group(&self) -> bool {
+        self.group.cursor.is_some()
+    }
+
+    /// Whether it is neither a stream nor a group, so that any of its messages can be removed.
+    pub(crate) fn is_work_queue(&self) -> bool {
+        !self.is_stream() && !self.is_group()
+    }
+
+    /// Books what happened to its tail, if it is a group.
+    #[inline]
+    pub(crate) fn catch_up(&mut self, store: &MessageStore) {
+        let Some(cursor) = self.group.cursor.as_deref_mut() else {
+            return;
+        };
+        let (row, stream) = (&mut cursor.row, &store[self.source]);
+        let (unbooked, ready) = (Unbooked::of(row, stream), &mut self.group.ready);
+        if unbooked.published > 0 {
+            ready.put(row.seen_end, unbooked.published, PRIORITY_DEFAULT, false);
+            row.seen_end = stream.next_offset;
+        }
+        if unbooked.cut > 0 {
+            ready.remove(row.position, stream.first_offset);
+            row.position = stream.first_offset;
+        }
+        unbooked.add_to(&mut self.counters);
+    }
+
+    fn unbooked(&self, store: &MessageStore) -> Unbooked {
+        let cursor = self.group.cursor.as_deref();
+        cursor.map_or_else(Unbooked::default, |cursor| {
+            Unbooked::of(&cursor.row, &store[self.source])
+        })
+    }
+
+    /// Its counters, as if it had caught up.
+    pub(crate) fn counters_now(&self, store: &MessageStore) -> Counters {
+        let mut counters = self.counters;
+        self.unbooked(store).add_to(&mut counters);
+        counters
+    }
+
+    /// How many messages are ready, as if it had caught up.
+    pub(crate) fn ready_count(&self, store: &MessageStore) -> u64 {
+        let Unbooked { published, cut } = self.unbooked(store);
+        let ready = self.group.ready.len().saturating_add(published);
+        ready.saturating_sub(cut)
+    }
+
+    /// How many messages it has in any state, as if it had caught up.
+    pub(crate) fn message_count(&self, store: &MessageStore) -> u64 {
+        let not_ready = self.group.messages() - self.group.ready.len();
+        not_ready.saturating_add(self.ready_count(store))
+    }
+
+    /// The first offset at or after `at` that is not cut. Only leases outlast a cut.
+    pub(crate) fn uncut(&self, store: &MessageStore, at: Offset) -> Offset {
+        match self.is_group() {
+            true => at.max(store[self.source].first_offset),
+            false => at,
+        }
+    }
+
+    /// The first ready neighbours at or after an offset, as if it had caught up.
+    pub(crate) fn ready_at_or_after(
+        &self,
+        store: &MessageStore,
+        at: Offset,
+    ) -> Option<(Offset, u64)> {
+        let at = self.uncut(store, at);
+        self.group.ready.at_or_after(at).or_else(|| {
+            let first = at.max(self.group.cursor_row()?.seen_end);
+            let count = store[self.source].next_offset.0.saturating_sub(first.0);
+            (count > 0).then_some((first, count))
+        })
+    }
+
+    /// The first neighbours in the same state at or after an offset, as if it had caught up.
+    pub(crate) fn state_range(&self, store: &MessageStore, at: Offset) -> Option<(Offset, u64)> {
+        let uncut = self.uncut(store, at);
+        if uncut > at
+            && let Some((start, count)) = self.group.leased_at_or_after(at)
+            && start < uncut
+        {
+            let first = start.max(at);
+            return Some((first, start.plus(count).0 - first.0));
+        }
+        let booked = self.group.state_range(uncut);
+        booked.or_else(|| self.ready_at_or_after(store, uncut))
+    }
+
+    /// Whether it has a message at this offset, in any state.
+    pub(crate) fn has_offset(&self, store: &MessageStore, at: Offset) -> bool {
+        let found = self.state_range(store, at);
+        found.is_some_and(|(first, _)| first == at)
+    }
+
+    /// Its position and lag; none unless it is a group.
+    pub(crate) fn group_view(&self, context: &ApplyContext) -> Option<GroupView> {
+        let (cursor, group) = (self.group.cursor_row()?, &self.group);
+        let store = &context.messages;
+        let next_offset = self.uncut(store, cursor.seeking.unwrap_or(cursor.position));
+        let start = Offset(0);
+        let pending = [
+            self.ready_at_or_after(store, start).map(|(at, _)| at),
+            group.leases.first().map(|(at, _)| *at),
+            group.delayed.first().map(|(at, _)| at),
+        ];
+        let oldest = pending.into_iter().flatten().min();
+        let message = oldest.and_then(|at| store[self.source].get(at));
+        Some(GroupView {
+            stream: cursor.stream,
+            next_offset,
+            oldest_pending_offset: oldest.unwrap_or(next_offset),
+            lag: self.message_count(store) - group.parked.len(),
+            oldest_pending_time: message.map(|message| message.published_at),
+        })
+    }
+
+    /// What its stream must do for it now; none unless it is a group.
+    pub(crate) fn needs(&self) -> Option<Listed> {
+        let (cursor, group) = (self.group.cursor_row()?, &self.group);
+        let waits = !group.line.is_empty() && !self.settings.paused;
+        let exception = group.exception_at_or_after(cursor.cut_below);
+        Some(Listed {
+            waits_at: waits.then_some(cursor.seen_end),
+            exception: exception.map(|(first, _)| first),
+            seeks: cursor.seeking.is_some(),
+        })
+    }
+
+    /// Whether its rows have the tail that its cursor says, within the stream.
+    pub(crate) fn tail_is_ready(&self, store: &MessageStore) -> bool {
+        self.group.cursor_row().is_some_and(|cursor| {
+            let count = cursor.seen_end.0.checked_sub(cursor.position.0);
+            let ready = self.group.ready.at_or_after(cursor.position);
+            cursor.seen_end <= store[self.source].next_offset
+                && count == Some(ready.map_or(0, |(_, count)| count))
+        })
+    }
+
+    /// About how much a group has that is removed piece by piece, by its deletion or a seek. Its tail is one piece.
+    pub(crate) fn effort_to_remove(&self) -> u64 {
+        let group = &self.group;
+        let others = (group.sessions.len() + group.attempts.len()) as u64;
+        let keyed = group.keys.len() + group.ready.aside_len();
+        EMPTY_GROUP_EFFORT
+            + group.in_flight
+            + group.left.len()
+            + group.parked.len()
+            + others
+            + keyed
+    }
+
+    /// Conservation in a group: what it was given is in it, or left by a counted door.
+    pub(crate) fn is_conserved_as_group(&self) -> bool {
+        let sum = |counts: &[u64]| counts.iter().copied().map(u128::from).sum::<u128>();
+        let c = &self.counters;
+        let doors = [
+            c.acknowledged,
+            c.dead_lettered_out,
+            c.expired,
+            c.dropped,
+            c.purged,
+            c.moved,
+            c.cut,
+            c.skipped,
+            self.group.messages(),
+        ];
+        sum(&[c.published, c.redriven_in, c.replayed]) == sum(&doors)
+    }
+}

@@ -1,0 +1,188 @@
+//! What was answered to requests with an id, in the order of the answers. `requests` and `transactions` say for how long.
+//!
+//! Answers are kept in chunks, and forgotten chunk by chunk. The newest chunk stays: it tells which number the next request gets.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use crate::collections::tracked::Tracked;
+use crate::command::PublishRequest;
+use crate::data::id::{MessageId, WallTime};
+use crate::data::limits::REQUEST_CHUNK;
+use crate::data::outcome::{AcceptedRange, Rejection};
+use crate::data::row::{Copies, RequestRow};
+
+/// A row that has a request with its answer.
+pub(crate) trait Answered {
+    fn request(&self) -> &RequestRow;
+}
+
+/// See the top of the file. Where a method asks whether a row `is_over`, no row is while one before it is not.
+pub(crate) struct RequestLog<R> {
+    /// Request `n` is entry `n % REQUEST_CHUNK` of chunk `n / REQUEST_CHUNK`.
+    pub(crate) chunks: Tracked<u64, Vec<R>>,
+    /// Their numbers.
+    by_id: BTreeMap<u128, u64>,
+    /// Number that the next one gets.
+    next: u64,
+}
+
+impl<R> Default for RequestLog<R> {
+    fn default() -> Self {
+        Self {
+            chunks: Tracked::new(),
+            by_id: BTreeMap::new(),
+            next: 0,
+        }
+    }
+}
+
+impl<R: Answered> RequestLog<R> {
+    pub(crate) fn newest(&self) -> Option<&R> {
+        self.get(self.next.checked_sub(1)?)
+    }
+
+    /// What the same request was answered, if that is not over and was in this namespace: one that had the name before was `created_at`
+    /// another time. A new one is refused while `max` are known.
+    pub(crate) fn answer(
+        &self,
+        request: PublishRequest,
+        created_at: Option<WallTime>,
+        max: usize,
+        is_over: impl Fn(&R) -> bool,
+    ) -> Result<Option<Vec<AcceptedRange>>, Rejection> {
+        let known = self.by_id.get(&request.id);
+        let known = known.and_then(|number| self.get(*number));
+        let known = known.filter(|known| !is_over(known)).map(R::request);
+        match known.filter(|known| created_at.is_none_or(|at| known.stored_at >= at)) {
+            Some(known) if known.digest == request.digest => Ok(Some(known.accepted())),
+            Some(_) => Err(Rejection::RequestReused),
+            None if self.is_full(max as u64, is_over) => Err(Rejection::TooMany {
+                what: "requests",
+                limit: max as u64,
+            }),
+            None => Ok(None),
+        }
+    }
+
+    pub(crate) fn push(&mut self, row: R) {
+        self.by_id.insert(row.request().id, self.next);
+        let chunk = self.next / REQUEST_CHUNK;
+        match self.chunks.get_mut(&chunk) {
+            Some(rows) => rows.push(row),
+            None => drop(self.chunks.insert(chunk, alloc::vec![row])),
+        }
+        self.next = self.next.saturating_add(1);
+    }
+
+    /// Forgets those of the oldest chunk if they are all over: how many. None where there is nothing to forget.
+    pub(crate) fn forget_some(&mut self, is_over: impl Fn(&R) -> bool) -> Option<usize> {
+        let (chunk, rows) = self.chunks.first()?;
+        let chunk = *chunk;
+        let is_newest = chunk == self.next.saturating_sub(1) / REQUEST_CHUNK;
+        if is_newest || !rows.last().is_some_and(is_over) {
+            return None;
+        }
+        let rows = self.chunks.remove(&chunk)?;
+        let first = chunk.saturating_mul(REQUEST_CHUNK);
+        for (row, number) in rows.iter().map(R::request).zip(first..) {
+            // The same id may have come again since.
+            if self.by_id.get(&row.id) == Some(&number) {
+                self.by_id.remove(&row.id);
+            }
+        }
+        Some(rows.len())
+    }
+
+    /// Puts in a chunk that is stored already. False if it cannot be one.
+    pub(crate) fn load(&mut self, chunk: u64, rows: Vec<R>) -> bool {
+        let first = chunk.saturating_mul(REQUEST_CHUNK);
+        let count = rows.len() as u64;
+        if !(1..=REQUEST_CHUNK).contains(&count) {
+            return false;
+        }
+        for (row, number) in rows.iter().zip(first..) {
+            let known = self.by_id.entry(row.request().id).or_insert(number);
+            *known = number.max(*known);
+        }
+        self.next = self.next.max(first.saturating_add(count));
+        self.chunks.load(chunk, rows)
+    }
+
+    fn get(&self, number: u64) -> Option<&R> {
+        let rows = self.chunks.get(&(number / REQUEST_CHUNK))?;
+        rows.get((number % REQUEST_CHUNK) as usize)
+    }
+
+    /// As many are remembered as may be. Those that are over do not count, forgotten or not.
+    fn is_full(&self, max: u64, is_over: impl Fn(&R) -> bool) -> bool {
+        let Some((first, _)) = self.chunks.first() else {
+            return false;
+        };
+        let there = self
+            .next
+            .saturating_sub(first.saturating_mul(REQUEST_CHUNK));
+        if there < max {
+            return false;
+        }
+        let mut over: u64 = 0;
+        for rows in self.chunks.values() {
+            if rows.last().is_some_and(&is_over) {
+                over = over.saturating_add(rows.len() as u64);
+                continue;
+            }
+            let old = rows.iter().take_while(|row| is_over(row));
+            over = over.saturating_add(old.count() as u64);
+            break;
+        }
+        there.saturating_sub(over) >= max
+    }
+}
+
+impl RequestRow {
+    /// A request whose messages were all accepted just now.
+    pub(crate) fn new(request: PublishRequest, accepted: &[AcceptedRange], now: WallTime) -> Self {
+        let mut copies = accepted.iter().map(|range| Copies {
+            messages: range.count,
+            queues: range.queues,
+            duplicate_of: match range.duplicate {
+                true => range.first_message_id,
+                false => MessageId(0),
+            },
+        });
+        let first_new = accepted.iter().find(|range| !range.duplicate);
+        Self {
+            id: request.id,
+            digest: request.digest,
+            stored_at: now,
+            first_message_id: first_new.map_or(MessageId(0), |range| range.first_message_id),
+            first: copies.next().unwrap_or_default(),
+            more: copies.collect(),
+        }
+    }
+
+    /// What it was answered the first time.
+    fn accepted(&self) -> Vec<AcceptedRange> {
+        let (mut next_item, mut next_id) = (0_u32, self.first_message_id);
+        let all = core::iter::once(&self.first).chain(&self.more);
+        let range = |copies: &Copies| {
+            let duplicate = copies.duplicate_of != MessageId(0);
+            let mut range = AcceptedRange {
+                first_item: next_item,
+                count: copies.messages,
+                first_message_id: copies.duplicate_of,
+                queues: copies.queues,
+                duplicate,
+            };
+            next_item = next_item.saturating_add(copies.messages);
+            if !duplicate {
+                range.first_message_id = next_id;
+                next_id.0 = next_id.0.saturating_add(u64::from(copies.messages));
+            }
+            range
+        };
+        all.filter(|copies| copies.messages > 0)
+            .map(range)
+            .collect()
+    }
+}

@@ -1,0 +1,53 @@
+//! Transactions that are known again by the id of their request.
+//!
+//! They are forgotten by lease time, as settled leases are. So no outage makes the cluster forget one before its client can ask again.
+
+use alloc::vec::Vec;
+
+use crate::command::PublishRequest;
+use crate::data::id::WallTime;
+use crate::data::limits::{EXPIRIES_PER_ENTRY_MAX, TRANSACTION_MEMORY_MS, TRANSACTIONS_MAX};
+use crate::data::outcome::{AcceptedRange, Rejection};
+use crate::data::row::{RequestRow, TransactionRow};
+use crate::state::State;
+use crate::state::request_log::Answered;
+
+impl Answered for TransactionRow {
+    fn request(&self) -> &RequestRow {
+        &self.request
+    }
+}
+
+impl State {
+    /// What a transaction was answered, if it is known in a namespace that was `created_at` this time.
+    pub(crate) fn known_transaction(
+        &self,
+        request: PublishRequest,
+        created_at: Option<WallTime>,
+    ) -> Result<Option<Vec<AcceptedRange>>, Rejection> {
+        let is_over = |row: &TransactionRow| row.until <= self.context.lease_now;
+        self.transactions
+            .answer(request, created_at, TRANSACTIONS_MAX, is_over)
+    }
+
+    pub(crate) fn remember_transaction(
+        &mut self,
+        request: PublishRequest,
+        accepted: &[AcceptedRange],
+    ) {
+        self.transactions.push(TransactionRow {
+            request: RequestRow::new(request, accepted, self.context.wall_now),
+            until: self.context.lease_now.plus_ms(TRANSACTION_MEMORY_MS),
+        });
+    }
+
+    /// Forgets as many of those that are over as one entry may.
+    pub(crate) fn forget_transactions(&mut self) {
+        let (mut left, now) = (EXPIRIES_PER_ENTRY_MAX, self.context.lease_now);
+        while left > 0
+            && let Some(forgotten) = self.transactions.forget_some(|row| row.until <= now)
+        {
+            left = left.saturating_sub(forgotten);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Streams cut their messages by age when an entry begins, and free what they have cut when it ends.
+//!
+//! Both are bounded. A stream that has to wait for a later entry is *overdue*. Its old messages are shown to nobody, and it is cut out of
+//! turn before one of its groups grants.
+
+use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::limits::{AGE_TICK_MS, AGED_STREAMS_PER_ENTRY_MAX};
+use crate::messages::freeing::FreeBudget;
+use crate::state::State;
+
+impl State {
+    /// When an entry is due for a cut by age.
+    pub(super) fn next_cut(&self) -> Option<WallTime> {
+        let (due, _) = self.context.messages.aging.first()?;
+        let tick = due.0.checked_next_multiple_of(AGE_TICK_MS);
+        let tick = tick.filter(|_| *due > self.context.wall_now);
+        Some(tick.map_or(*due, WallTime))
+    }
+
+    /// Cuts the messages that are past their age, in as many streams as one entry may.
+    pub(crate) fn cut_by_age(&mut self) {
+        for _ in 0..AGED_STREAMS_PER_ENTRY_MAX {
+            match self.context.messages.aging.first().copied() {
+                Some((due, id)) if due <= self.context.wall_now => self.cut_aged(due, id),
+                _ => return,
+            }
+        }
+    }
+
+    /// Where the messages begin that are not past their age, if this is an overdue stream or one of its groups; or else 0.
+    pub(crate) fn first_in_age(&self, id: QueueId) -> Offset {
+        let (store, now) = (&self.context.messages, self.context.wall_now);
+        let queue = self.queues.get(&id);
+        let overdue = queue.and_then(|queue| {
+            let source = queue.kept.unwrap_or(queue.source);
+            let (_, stream) = store.overdue(source, now)?;
+            Some(store[source].first_to_keep(&self.queues.get(&stream)?.settings, now))
+        });
+        overdue.unwrap_or(Offset(0))
+    }
+
+    /// Frees cut messages that no group needs any more, as many as one entry may.
+    pub(crate) fn free_cut(&mut self) {
+        let mut budget = FreeBudget::ENTRY;
+        let mut from = QueueId(0);
+        while !budget.is_spent()
+            && let Some(id) = self.context.messages.freeing.range(from..).next().copied()
+        {
+            from = QueueId(id.0.saturating_add(1));
+            let Some(kept) = self.queues.get(&id).and_then(|stream| stream.kept) else {
+                return self.context.halt("cut messages without their stream");
+            };
+            let needed_from = self.needed_from(id);
+            self.context.dirty.insert(id);
+            match self.context.messages.free(kept, needed_from, &mut budget) {
+                Ok(true) => drop(self.context.messages.freeing.remove(&id)),
+                Ok(false) => {}
+                Err(reason) => return self.context.halt(reason),
+            }
+        }
+    }
+}

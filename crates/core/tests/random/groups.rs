@@ -1,0 +1,134 @@
+//! What must hold of streams and their groups at every log index, by what their views and answers say.
+
+use std::collections::BTreeMap;
+
+use ticketrail_core::*;
+
+/// What a run with streams must have reached.
+pub(crate) const WANTED: &str = "
+    outcome Sought, event Sought, rejected GroupNotFound, rejected GroupRequired, rejected NotAStream,
+    rejected PositionOutOfRange, row KeptRuns, row KeptDeaths, row KeptExpirySpans, row KeptKeySpans, row AsideSpans, row Held,
+    group cut, group replayed, group skipped, group expired, group dead letter, group parked, group redriven,
+    group moved, group holds what is cut";
+
+/// What the answers said of each group so far.
+#[derive(Default)]
+pub(crate) struct Ledger {
+    /// Replayed and skipped.
+    sought: BTreeMap<QueueId, (u64, u64)>,
+    /// The first kept offset of its stream before the entry.
+    first_kept: BTreeMap<QueueId, Offset>,
+    /// Where it began.
+    start: BTreeMap<QueueId, u64>,
+}
+
+impl Ledger {
+    /// Checks all groups after an entry, and names what they went through.
+    pub(crate) fn check(
+        &mut self,
+        state: &State,
+        applied: &EntryEffects,
+        at: &str,
+    ) -> Vec<&'static str> {
+        self.note(applied, at);
+        let mut reached = Vec::new();
+        for view in state.queues_in_order(None) {
+            check_counts(&view, at);
+            let Some(group) = view.group else {
+                continue;
+            };
+            let stream = state.queue_by_id(group.stream).and_then(|view| view.stream);
+            let (stream, c) = (stream.expect("a group has its stream"), view.counters);
+            let start = stream.end_offset.0 - c.published;
+            assert_eq!(*self.start.entry(view.id).or_insert(start), start, "{at}");
+            let sought = self.sought.get(&view.id).copied().unwrap_or_default();
+            assert_eq!((c.replayed, c.skipped), sought, "{at}");
+            assert_eq!(
+                group.lag,
+                view.ready + view.delayed + view.in_flight,
+                "{at}"
+            );
+            let tail = stream.end_offset.0 - group.next_offset.0;
+            assert!(tail <= stream.kept() && tail <= view.ready, "{at}");
+            self.first_kept.insert(view.id, stream.first_offset);
+            let counts = [
+                ("cut", c.cut),
+                ("replayed", c.replayed),
+                ("skipped", c.skipped),
+                ("expired", c.expired),
+                ("dead letter", c.dead_lettered_out),
+                ("parked", view.parked),
+                ("redriven", c.redriven_in),
+                ("moved", c.moved),
+                (
+                    "holds what is cut",
+                    (group.oldest_pending_offset < stream.first_offset).into(),
+                ),
+            ];
+            reached.extend(counts.iter().filter(|(_, n)| *n > 0).map(|(name, _)| *name));
+        }
+        reached
+    }
+
+    fn note(&mut self, applied: &EntryEffects, at: &str) {
+        let mut answers = applied.outcomes.iter().filter_map(|outcome| match outcome {
+            Outcome::Sought {
+                replayed, skipped, ..
+            } => Some((replayed, skipped)),
+            _ => None,
+        });
+        for event in &applied.events {
+            if let Event::Sought { queue } = event {
+                let (replayed, skipped) = answers.next().expect("each seek is answered");
+                let sum = self.sought.entry(*queue).or_default();
+                *sum = (sum.0 + replayed, sum.1 + skipped);
+            }
+        }
+        for traced in &applied.trace {
+            let first_kept = self.first_kept.get(&traced.queue);
+            let is_cut = first_kept.is_some_and(|first| traced.first_offset < *first);
+            let is_granted = matches!(traced.what, Happened::Delivered { .. });
+            assert!(!(is_cut && is_granted), "{at}: {traced:?} was cut");
+        }
+    }
+}
+
+/// The sum that the public proto promises.
+fn check_counts(view: &QueueView<'_>, at: &str) {
+    let (c, kept) = (view.counters, view.stream.map_or(0, |stream| stream.kept()));
+    let came = c.published + c.dead_lettered_in + c.redriven_in + c.replayed;
+    let there = view.ready + view.delayed + view.in_flight + view.parked + kept;
+    let done = c.acknowledged + c.dead_lettered_out + c.moved;
+    let lost = c.expired + c.dropped + c.purged + c.cut + c.skipped;
+    assert_eq!(came, there + done + lost, "{at}, queue {}", view.id);
+}
+
+/// A group's oldest pending message is the first one that a peek shows, of those that are not parked.
+pub(crate) fn check_lag(view: &QueueView<'_>, messages: &[Peeked], seed: u64) {
+    let Some(group) = view.group else {
+        return;
+    };
+    let oldest = messages
+        .iter()
+        .find(|message| message.state != MessageState::Parked);
+    let offset = oldest.map_or(group.next_offset, |message| message.offset);
+    let time = oldest.map(|message| message.published_at);
+    let shown = (group.oldest_pending_offset, group.oldest_pending_time);
+    assert_eq!(shown, (offset, time), "seed {seed}, group {}", view.id);
+}
+
+/// The bodies of messages that are cut and that groups have leased, once for each stream.
+pub(crate) fn held_bodies(state: &State) -> impl Iterator<Item = BodyRef> {
+    let mut held = BTreeMap::new();
+    for view in state.queues_in_order(None) {
+        let Some(stream) = view.group.map(|group| group.stream) else {
+            continue;
+        };
+        let leased = state.peek(view.id, Some(MessageState::InFlight), Offset(0), usize::MAX);
+        let cut = leased
+            .iter()
+            .filter(|message| !state.is_live(stream, message.offset));
+        held.extend(cut.map(|message| ((stream, message.offset), message.body)));
+    }
+    held.into_values()
+}
