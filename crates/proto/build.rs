@@ -1,5 +1,5 @@
-//! Generates the Rust code of `proto/` without protoc, and the descriptor set of the public part for
-//! server reflection.
+//! Generates the Rust code of the private part of `proto/` without protoc, and the descriptor set of the public part for
+//! server reflection. The code of the public part is committed in `ticketrail-api`.
 
 use std::path::{Path, PathBuf};
 use std::{env, error::Error, fs};
@@ -11,7 +11,7 @@ const ROOT: &str = "proto";
 /// The top folder itself, for a checkout by a git that makes files of links, as on Windows.
 const TARGET: &str = "../../proto";
 const PUBLIC: &[&str] = &["ticketrail/v1"];
-const ALL: &[&str] = &["ticketrail/v1", "ticketrail/peer/v1", "ticketrail/store/v1"];
+const PRIVATE: &[&str] = &["ticketrail/peer/v1", "ticketrail/store/v1"];
 
 fn main() -> Result<()> {
     let root = if Path::new(ROOT).is_dir() {
@@ -25,7 +25,7 @@ fn main() -> Result<()> {
     let public = compiler(root, PUBLIC)?.encode_file_descriptor_set();
     fs::write(out.join("ticketrail_v1.fds"), public)?;
 
-    let all = compiler(root, ALL)?;
+    let all = compiler(root, &[PUBLIC, PRIVATE].concat())?;
     // For tests that hold every message to its golden fixture.
     fs::write(
         out.join("ticketrail_all.fds"),
@@ -37,7 +37,7 @@ fn main() -> Result<()> {
         .bytes(".")
         // Ordered maps: the same message always has the same bytes.
         .btree_map(".")
-        .compile_fds(all.file_descriptor_set())?;
+        .compile_fds(compiler(root, PRIVATE)?.file_descriptor_set())?;
     Ok(())
 }
 

@@ -9,16 +9,17 @@ use prost_types::{Duration, FileDescriptorSet};
 
 use crate::v1::{self, ExchangeType, QueueSettings};
 
-/// Fields of `QueueSettings` that nobody can set yet.
-const NOT_YET: [&str; 2] = ["kind", "deduplication_window"];
+/// Fields of `QueueSettings` that are not set alone: `kind` comes with [`OF_STREAMS`].
+const NOT_ALONE: [&str; 1] = ["kind"];
+/// Settings that only a stream has.
+const OF_STREAMS: [&str; 2] = ["max_age", "keep_forever"];
 
-/// Each setting with a value that is not its default, and that is valid without the others.
+/// Each setting with a value that is not its default, and that is valid without the others in a queue of its kind.
 #[must_use]
 pub fn example_settings() -> QueueSettings {
     let seconds = |seconds| Some(Duration { seconds, nanos: 0 });
     QueueSettings {
         kind: v1::QueueKind::Unspecified.into(),
-        deduplication_window: None,
         lease_duration: seconds(60),
         max_deliveries: Some(3),
         retry_backoff: Some(v1::RetryBackoff {
@@ -40,6 +41,11 @@ pub fn example_settings() -> QueueSettings {
         messages_per_second: Some(12.5),
         single_active_consumer: true,
         idle_expiry: seconds(86_400),
+        max_age: seconds(604_800),
+        keep_forever: true,
+        deduplication_window: seconds(600),
+        deduplication: v1::DeduplicationMode::UntilDone.into(),
+        on_key_failure: v1::KeyFailurePolicy::Hold.into(),
     }
 }
 
@@ -48,7 +54,7 @@ pub fn example_settings() -> QueueSettings {
 pub struct Setting {
     /// Its name in the proto file.
     pub name: String,
-    /// Settings in which only this one is set, as in [`example_settings`].
+    /// Settings in which only this one is set, as in [`example_settings`]. A setting of streams comes with their `kind`.
     pub alone: QueueSettings,
 }
 
@@ -60,7 +66,7 @@ pub fn settings() -> Vec<Setting> {
     let message = messages.find(|message| message.name() == "QueueSettings");
     let described = message.expect("it is public").field.iter();
     let example = example_settings().encode_to_vec();
-    let settable = described.filter(|field| !NOT_YET.contains(&field.name()));
+    let settable = described.filter(|field| !NOT_ALONE.contains(&field.name()));
     let settings = settable.map(|field| {
         let name = field.name().to_owned();
         let own = fields(&example).filter(|(number, _)| *number == field.number());
@@ -69,7 +75,10 @@ pub fn settings() -> Vec<Setting> {
             !own.is_empty(),
             "give `{name}` a value other than its default in crates/proto/src/checklist.rs"
         );
-        let alone = QueueSettings::decode(&*own).expect("it was just encoded");
+        let mut alone = QueueSettings::decode(&*own).expect("it was just encoded");
+        if OF_STREAMS.contains(&field.name()) {
+            alone.set_kind(v1::QueueKind::Stream);
+        }
         Setting { name, alone }
     });
     settings.collect()

@@ -5,12 +5,14 @@ mod capacity;
 mod nearest;
 mod problem;
 mod problems;
-mod reason;
 mod rejection;
 mod routing;
+mod streams;
+mod transaction;
 
 pub use nearest::{edits, nearest_name};
 pub use problem::{Problem, reason_of, retry_after_of};
 pub use problems::Problems;
-pub use reason::{DOMAIN, Reason};
 pub use rejection::public_field;
+pub use streams::GROUPS_NAMED_MAX;
+pub use ticketrail_api::{DOMAIN, Reason};

@@ -1,10 +1,7 @@
 //! The reasons of failed deliveries: how much of one is kept, and which ones count as alike.
 
-use ticketrail_core as core;
 pub use ticketrail_core::failure::shortened;
 pub use ticketrail_core::limits::REASON_BYTES_MAX;
-
-use crate::v1;
 
 /// The reason with `*` in place of each word that contains a digit. A word is a run of letters, digits and hyphens, of any script.
 ///
@@ -23,27 +20,6 @@ pub fn pattern(reason: &str) -> String {
         }
     }
     pattern
-}
-
-impl From<core::FailureKind> for v1::FailureKind {
-    fn from(kind: core::FailureKind) -> Self {
-        match kind {
-            core::FailureKind::Nacked => Self::Nacked,
-            core::FailureKind::Rejected => Self::Rejected,
-            core::FailureKind::LeaseExpired => Self::LeaseExpired,
-            core::FailureKind::ConsumerLost => Self::ConsumerLost,
-        }
-    }
-}
-
-impl From<core::Failures> for v1::Failures {
-    fn from(failures: core::Failures) -> Self {
-        Self {
-            count: failures.count,
-            kind: v1::FailureKind::from(failures.kind).into(),
-            reason: failures.reason,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ mod parts;
 mod row;
 mod row_columns;
 mod row_consumers;
+mod row_deduplication;
 mod row_key;
 mod row_parts;
 mod row_requests;

@@ -40,6 +40,8 @@ pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// One of the segments that the start took at their word is read so often.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
+/// These reads take at most one part in so many of the time: a large stream has them go on for hours, and syncs need the disk, too.
+const CHECK_SHARE: u32 = 4;
 /// One that the disk did not read is tried again after so long...
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// ...so many times in all.
@@ -250,7 +252,8 @@ impl Checkpointer {
         match self.log.check_next_segment() {
             Ok(true) => {
                 self.checks_refused = 0;
-                self.check_at = Some(now + CHECK_EVERY);
+                let took = (self.shared.now)().saturating_sub(now);
+                self.check_at = Some(now + CHECK_EVERY.max(took * CHECK_SHARE));
             }
             Ok(false) => self.check_at = None,
             Err(error) => {

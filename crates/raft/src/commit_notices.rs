@@ -118,6 +118,7 @@ fn owner(event: &Event) -> Option<NodeId> {
         Event::SessionMoved { from, .. } => Some(from.node),
         Event::Ready { .. }
         | Event::GivenUp { .. }
+        | Event::Sought { .. }
         | Event::RemovedUnused { .. }
         | Event::QueueDeleted { .. } => None,
     }

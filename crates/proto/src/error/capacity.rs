@@ -1,4 +1,4 @@
-//! Refusals of a full queue, in a client's words.
+//! Refusals of a queue that has no room for a message, in a client's words.
 
 use std::time::Duration;
 
@@ -24,6 +24,66 @@ pub(super) fn queue_full(queue: &str, never_fits: bool) -> Problem {
         .with("queue", queue)
         .quota("queue", "its `max_messages` or `max_bytes`")
         .retry_after(FULL_RETRY)
+}
+
+/// A queue has no room for another key.
+pub(super) fn too_many_keys(queue: &str, limit: u64) -> Problem {
+    let message = format!(
+        "queue `{queue}` has messages with {limit} different keys, its limit, so a message with a new `group_key` was refused; try again \
+         after a pause, when consumers have finished some keys, or spread the keys over several queues"
+    );
+    Problem::new(Reason::TooManyKeys, message)
+        .with("queue", queue)
+        .with("limit", limit)
+        .quota("keys", format!("at most {limit} in a queue"))
+        .retry_after(FULL_RETRY)
+}
+
+/// The cluster or the namespace has no room for another deduplication id. Without a window the queue remembers until a message is done.
+pub(super) fn too_many_deduplication_ids(
+    queue: &str,
+    window_ms: Option<u64>,
+    limit: u64,
+    of_namespace: bool,
+) -> Problem {
+    let scope = if of_namespace { "namespace" } else { "cluster" };
+    let (how_long, way_out) = match window_ms {
+        Some(ms) => (
+            format!("for {}", in_words(ms)),
+            "when older ids are forgotten, or shorten `deduplication_window` in the queues that remember the most",
+        ),
+        None => (
+            "until its message is done".to_owned(),
+            "when consumers have acknowledged some messages",
+        ),
+    };
+    let message = format!(
+        "the {scope} remembers {limit} deduplication ids, its limit, so the message for queue `{queue}` was refused; that queue remembers \
+         each id {how_long}; try again after a pause, {way_out}, or publish with a producer instead of a `deduplication_id`"
+    );
+    let problem = Problem::new(Reason::TooManyDeduplicationIds, message)
+        .with("queue", queue)
+        .with("limit", limit)
+        .with("scope", scope)
+        .quota(
+            "deduplication ids",
+            format!("at most {limit} remembered in a {scope}"),
+        )
+        .retry_after(FULL_RETRY);
+    match window_ms {
+        Some(ms) => problem.with("window_ms", ms),
+        None => problem,
+    }
+}
+
+/// A duration in the largest unit that tells it exactly.
+fn in_words(ms: u64) -> String {
+    let units = [(3_600_000, "h"), (60_000, "min"), (1_000, "s")];
+    let exact = units
+        .into_iter()
+        .find(|(unit_ms, _)| ms.is_multiple_of(*unit_ms));
+    let (unit_ms, unit) = exact.unwrap_or((1, "ms"));
+    format!("{} {unit}", ms / unit_ms)
 }
 
 /// `field` is a limit as clients call it, `there` what the queue holds of it.
@@ -75,6 +135,46 @@ mod tests {
     }
 
     #[test]
+    fn too_many_keys_name_the_queue_and_the_bound() {
+        let queue = "orders".to_owned();
+        let problem = Problem::from(&Rejection::TooManyKeys { queue, limit: 7 });
+        assert!(problem.reason().invites_retry());
+        assert!(
+            problem
+                .message()
+                .starts_with("queue `orders` has messages with 7 different keys"),
+            "{problem}"
+        );
+        assert!(problem.into_refusal().retry_after.is_some());
+    }
+
+    #[test]
+    fn too_many_ids_name_the_queue_the_window_and_the_bound() {
+        for (window_ms, of_namespace, scope, how_long) in [
+            (Some(300_000), true, "namespace", "for 5 min;"),
+            (Some(20_500), false, "cluster", "for 20500 ms;"),
+            (None, false, "cluster", "until its message is done;"),
+        ] {
+            let queue = "orders".to_owned();
+            let rejection = Rejection::TooManyDeduplicationIds {
+                queue,
+                window_ms,
+                limit: 7,
+                of_namespace,
+            };
+            let refusal = Problem::from(&rejection).into_refusal();
+            assert_eq!(refusal.reason, "TOO_MANY_DEDUPLICATION_IDS");
+            for part in [&format!("the {scope} remembers 7 "), "`orders`", how_long] {
+                assert!(refusal.message.contains(part), "{}", refusal.message);
+            }
+            assert_eq!(refusal.metadata["scope"], scope);
+            let window = window_ms.map(|ms| ms.to_string());
+            assert_eq!(refusal.metadata.get("window_ms"), window.as_ref());
+            assert!(refusal.retry_after.is_some());
+        }
+    }
+
+    #[test]
     fn a_limit_below_what_is_there_says_how_much_that_is() {
         for (field, there, expected) in [
             ("settings.max_messages", 7, "that many messages;"),
@@ -97,7 +197,7 @@ mod forgotten {
     use crate::checklist::each_setting;
 
     /// Settings that are called as limits are, and never make a queue full.
-    const NO_CAPACITY: [&str; 1] = ["max_deliveries"];
+    const NO_CAPACITY: [&str; 2] = ["max_deliveries", "max_age"];
 
     #[test]
     fn a_full_queue_names_each_limit_that_can_be_raised() {

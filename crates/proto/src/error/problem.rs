@@ -2,12 +2,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::time::Duration;
 
+use ticketrail_core::split_group;
 use tonic::Status;
 use tonic::metadata::{AsciiMetadataKey, MetadataMap};
 use tonic_types::{ErrorDetails, StatusExt};
 
 use super::{DOMAIN, Reason};
-use crate::v1::Refusal;
+use crate::v1::{Refusal, TransactionRefusal};
 
 /// What a stub finds in the trailing metadata begins so: the reason, how long to wait, and what the reason is about.
 const PLAIN_PREFIX: &str = "ticketrail-";
@@ -34,6 +35,8 @@ struct Facts {
     retry_after: Option<Duration>,
     quota: Option<(String, String)>,
     preconditions: Vec<(String, String)>,
+    /// Details of our own types, as bytes to append to an encoded `google.rpc.Status`.
+    own_details: Vec<u8>,
 }
 
 impl Facts {
@@ -57,6 +60,7 @@ impl Problem {
             retry_after: None,
             quota: None,
             preconditions: Vec::new(),
+            own_details: Vec::new(),
         }))
     }
 
@@ -102,10 +106,13 @@ impl Problem {
         Self::new(Reason::NamespaceNotFound, message).with("namespace", namespace)
     }
 
-    /// No such queue.
+    /// No such queue; or no such group, if that is what `queue` names.
     #[must_use]
     pub fn queue_not_found(namespace: impl Into<String>, queue: impl Into<String>) -> Self {
         let (namespace, queue) = (namespace.into(), queue.into());
+        if let (stream, Some(group)) = split_group(&queue) {
+            return Self::group_not_found(&namespace, stream, group, None);
+        }
         let message = format!(
             "queue `{queue}` not found in namespace `{namespace}`; create it with CreateQueue"
         );
@@ -270,6 +277,17 @@ impl Problem {
         self
     }
 
+    /// Adds the refused items of a transaction to the details.
+    pub(super) fn detail(mut self, refusal: &TransactionRefusal) -> Self {
+        self.0.own_details = refusal.to_detail();
+        self
+    }
+
+    /// How long to wait before a retry, if it says so.
+    pub(super) fn wait(&self) -> Option<Duration> {
+        self.0.retry_after
+    }
+
     /// The reason.
     #[must_use]
     pub fn reason(&self) -> Reason {
@@ -303,7 +321,17 @@ impl Problem {
             details.add_precondition_failure_violation(facts.reason.as_str(), subject, text);
         }
         let code = facts.reason.code();
-        Status::with_error_details_and_metadata(code, facts.message, details, plain)
+        let status = Status::with_error_details_and_metadata(code, facts.message, details, plain);
+        if facts.own_details.is_empty() {
+            return status;
+        }
+        let details = [status.details(), &facts.own_details].concat().into();
+        Status::with_details_and_metadata(
+            code,
+            status.message(),
+            details,
+            status.metadata().clone(),
+        )
     }
 
     /// The same as plain text, for clients that have nothing to read the details with.
@@ -353,7 +381,7 @@ impl Problem {
     }
 }
 
-fn did_you_mean(nearest: Option<&str>) -> String {
+pub(super) fn did_you_mean(nearest: Option<&str>) -> String {
     let meant = nearest.map(|name| format!(" (did you mean `{name}`?)"));
     meant.unwrap_or_default()
 }

@@ -2,12 +2,12 @@ use std::time::Duration;
 
 use ticketrail_core::Rejection;
 
-use super::{Problem, Reason, capacity, routing};
+use super::{Problem, Reason, capacity, routing, streams};
 
 /// What there is too many of goes by somebody's deed, not by itself in a moment.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
 /// Requests are forgotten by themselves, thousands each second where there are too many.
-const REQUESTS_RETRY: Duration = Duration::from_secs(1);
+pub(super) const REQUESTS_RETRY: Duration = Duration::from_secs(1);
 
 /// What the state machine refuses, in a client's words.
 impl From<&Rejection> for Problem {
@@ -40,12 +40,37 @@ impl From<&Rejection> for Problem {
                 Problem::queue_not_found(namespace, queue)
             }
             Rejection::QueueExists { differs } => queue_exists(differs),
+            Rejection::GroupNotFound {
+                namespace,
+                stream,
+                group,
+            } => Problem::group_not_found(namespace, stream, group, None),
+            Rejection::GroupRequired { namespace, stream } => {
+                streams::some_group_required(namespace, stream)
+            }
+            Rejection::NotAStream { namespace, queue } => Problem::not_a_stream(namespace, queue),
+            Rejection::PositionOutOfRange {
+                first_offset,
+                end_offset,
+            } => {
+                let what = "the position is outside of the stream";
+                Problem::position_out_of_range(what, first_offset.0, end_offset.0)
+            }
             Rejection::QueueNotEmpty { messages } => Problem::new(
                 Reason::QueueNotEmpty,
                 format!("the queue is not empty (messages: {messages}); delete it with its messages, or empty it first: a purge leaves messages in flight, parked ones and, by default, delayed ones"),
             )
             .with("messages", messages),
             Rejection::QueueFull { queue, never_fits } => capacity::queue_full(queue, *never_fits),
+            Rejection::TooManyKeys { queue, limit } => capacity::too_many_keys(queue, *limit),
+            Rejection::TooManyDeduplicationIds {
+                queue,
+                window_ms,
+                limit,
+                of_namespace,
+            } => {
+                capacity::too_many_deduplication_ids(queue, *window_ms, *limit, *of_namespace)
+            }
             Rejection::LimitTooLow { field, there } => {
                 capacity::limit_too_low(public_field(field), *there)
             }
@@ -139,13 +164,20 @@ pub fn public_field(field: &'static str) -> &'static str {
         "settings.message_ttl_ms" => "settings.message_ttl",
         "idle_expiry_ms" => "idle_expiry",
         "settings.idle_expiry_ms" => "settings.idle_expiry",
+        "max_age_ms" => "max_age",
+        "settings.max_age_ms" => "settings.max_age",
+        "deduplication_window_ms" => "deduplication_window",
+        "settings.deduplication_window_ms" => "settings.deduplication_window",
         "rate" => "messages_per_second",
         "settings.rate" => "settings.messages_per_second",
         "settings.retry_backoff.base_ms" => "settings.retry_backoff.base",
         "settings.retry_backoff.max_ms" => "settings.retry_backoff.max",
         "settings.retry_backoff.factor_percent" => "settings.retry_backoff.factor",
         "attempt" => "receive_attempt_id",
-        "runs" | "runs.count" => "items",
+        "runs" | "runs.count" | "publish" => "items",
+        "keys" => "message.properties.group_key",
+        "deduplication_ids" => "message.properties.deduplication_id",
+        "settle.ranges" => "settlements",
         "runs.priority" => "message.properties.priority",
         "runs.timing.ttl_ms" => "message.properties.ttl",
         "runs.timing.delay_ms" => "message.properties.delay",
@@ -156,11 +188,16 @@ pub fn public_field(field: &'static str) -> &'static str {
     }
 }
 
-fn public_fields(fields: &[&'static str]) -> Vec<&'static str> {
+pub(super) fn public_fields(fields: &[&'static str]) -> Vec<&'static str> {
     fields.iter().map(|field| public_field(field)).collect()
 }
 
 fn queue_exists(differs: &[&'static str]) -> Problem {
+    if differs.contains(&"kind") {
+        let message = "the queue exists with another kind, which never changes: one is a stream and the other a work queue; \
+             take another name, or delete it with DeleteQueue and create it again";
+        return Problem::already_exists(message.to_owned(), &["kind"], "queue");
+    }
     let names = public_fields(differs);
     let message = format!(
         "the queue exists with other settings ({}); change them with UpdateQueue, or declare the same",

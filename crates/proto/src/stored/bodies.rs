@@ -57,7 +57,7 @@ impl StoredBody<'_> {
 }
 
 impl Bodies {
-    /// Item `item` of the publish at `place`; none where there is no such item.
+    /// Item `item` of the publish or transaction at `place`; none where there is no such item.
     #[must_use]
     pub fn get(&self, place: u32, item: u32) -> Option<StoredBody<'_>> {
         let after = self
@@ -95,6 +95,10 @@ impl Bodies {
 
     /// Adds the publish at `place`; places come in ascending order.
     pub(crate) fn add(&mut self, place: u32, runs: Vec<RunRoute>, messages: Vec<Bytes>) {
+        // A transaction may only settle.
+        if messages.is_empty() {
+            return;
+        }
         self.publishes.push(PublishBodies {
             place,
             first_item: 0,
@@ -142,17 +146,35 @@ pub fn decode_bodies(payload: Bytes) -> Result<Bodies, DecodeError> {
     let mut bodies = Bodies::default();
     let entry = store::Entry::decode(payload).map_err(DecodeError::malformed("Entry"))?;
     check_version(entry.version)?;
-    for (place, command) in (0..).zip(entry.commands) {
-        if let Some(Kind::Publish(publish)) = command.kind {
-            let runs = run_routes(&publish)?;
-            bodies.add(place, runs, publish.messages);
+    for (place, mut command) in (0..).zip(entry.commands) {
+        if let Some((runs, messages)) = take_bodies(&mut command)? {
+            bodies.add(place, runs, messages);
         }
     }
     Ok(bodies)
 }
 
+/// The messages of a command, and how they were addressed.
+type RoutedMessages = (Vec<RunRoute>, Vec<Bytes>);
+
+/// Takes the messages out of a command. This is the only place that knows which commands have any.
+pub(crate) fn take_bodies(
+    command: &mut store::Command,
+) -> Result<Option<RoutedMessages>, DecodeError> {
+    let publish = match &mut command.kind {
+        Some(Kind::Publish(publish)) => Some(publish),
+        Some(Kind::Transact(transact)) => transact.publish.as_mut(),
+        _ => None,
+    };
+    let Some(publish) = publish else {
+        return Ok(None);
+    };
+    let runs = run_routes(publish)?;
+    Ok(Some((runs, std::mem::take(&mut publish.messages))))
+}
+
 /// How the runs of a publish were addressed, their ends checked against the number of messages.
-pub(crate) fn run_routes(publish: &store::Publish) -> Result<Vec<RunRoute>, DecodeError> {
+fn run_routes(publish: &store::Publish) -> Result<Vec<RunRoute>, DecodeError> {
     let mut end = 0_u64;
     let mut routes = Vec::with_capacity(publish.runs.len());
     for run in &publish.runs {

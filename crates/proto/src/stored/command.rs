@@ -1,27 +1,32 @@
 //! Commands, as the log holds them.
 
+mod groups;
 mod letters;
 mod messages;
 mod publish;
 mod settle;
 mod topology;
+mod transact;
 
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, DeleteBinding, DeleteExchange, DeleteNamespace,
     DeleteProducer, DeleteQueue, DetachConsumer, NodeBooted, OpenProducer, ProducerPast,
-    PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch, SetVersion, Settle,
+    PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch, SetVersion,
     UpdateExchange, UpdateQueue,
 };
 use ticketrail_core::{BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId};
 
 use self::publish::{publish, publish_from};
-use self::settle::{settle_range, settle_range_from};
-use super::bodies::run_routes;
+use self::settle::{settle, settle_from};
+use self::transact::{transact, transact_from};
+use super::bodies::take_bodies;
 use super::error::{DecodeError, required};
 use super::exchange::{binding, binding_from};
-use super::parts::{client, client_from, id128, id128_from, owner, owner_from};
+use super::parts::{
+    client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
+};
 use crate::store;
 use crate::store::command::Kind;
 
@@ -43,12 +48,12 @@ pub struct StoredCommand {
     pub origin: Option<Origin>,
     /// What the state machine sees.
     pub command: Command,
-    /// For a publish: the encoded messages, as many as its runs count; else empty.
+    /// For a publish or a transaction: the encoded messages, as many as its runs count; else empty.
     pub messages: Vec<Bytes>,
 }
 
-/// Encodes a command. `messages` are the encoded messages of a publish, as many as its runs count, and
-/// empty for any other command.
+/// Encodes a command. `messages` are the encoded messages of a publish or a transaction, as many as its runs
+/// count, and empty for any other command.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
     let kind = kind_of(command, messages);
@@ -67,11 +72,7 @@ pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Byt
 /// When the bytes are not a command that this program knows completely.
 pub fn decode_command(encoded: Bytes) -> Result<StoredCommand, DecodeError> {
     let mut stored = store::Command::decode(encoded).map_err(DecodeError::malformed("Command"))?;
-    let mut messages = Vec::new();
-    if let Some(Kind::Publish(publish)) = &mut stored.kind {
-        run_routes(publish)?;
-        messages = std::mem::take(&mut publish.messages);
-    }
+    let (_, messages) = take_bodies(&mut stored)?.unwrap_or_default();
     let origin = stored.origin.map(Into::into);
     Ok(StoredCommand {
         origin,
@@ -140,6 +141,8 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::CancelDelayed(c) => Kind::CancelDelayed(letters::cancel_delayed(c)),
         Command::EndLeases(c) => Kind::EndLeases(letters::end_leases(c)),
         Command::RemoveMessages(c) => Kind::RemoveMessages(messages::remove(c)),
+        Command::CreateGroup(c) => Kind::CreateGroup(groups::create(c)),
+        Command::SeekGroup(c) => Kind::SeekGroup(groups::seek(c)),
         Command::CreateExchange(c) => Kind::CreateExchange(topology::create_exchange(c)),
         Command::UpdateExchange(c) => Kind::UpdateExchange(store::UpdateExchange {
             namespace: c.namespace.clone(),
@@ -181,6 +184,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             attempt: Bytes::copy_from_slice(&c.attempt),
             client: client(c.client),
             consumer_name: c.consumer_name.clone(),
+            key_prefetch: key_prefetch(c.key_prefetch),
         }),
         Command::AttachConsumer(c) => Kind::AttachConsumer(store::AttachConsumer {
             namespace: c.namespace.clone(),
@@ -194,6 +198,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             client: client(c.client),
             exclusive: c.exclusive,
             consumer_name: c.consumer_name.clone(),
+            key_prefetch: key_prefetch(c.key_prefetch),
         }),
         Command::SetPrefetch(c) => Kind::SetPrefetch(store::SetPrefetch {
             session: Some(id128(c.session.0)),
@@ -207,11 +212,8 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             release: c.release,
             in_order: c.in_order,
         }),
-        Command::Settle(c) => Kind::Settle(store::Settle {
-            ranges: c.ranges.iter().map(settle_range).collect(),
-            session: c.session.map(|session| id128(session.0)),
-            reasons: c.reasons.clone(),
-        }),
+        Command::Settle(c) => Kind::Settle(settle(c)),
+        Command::Transact(c) => Kind::Transact(transact(c, messages)),
         Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
             node_id: c.node.0,
             boot_id: c.boot.0,
@@ -269,6 +271,8 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
         Kind::CancelDelayed(c) => Command::CancelDelayed(letters::cancel_delayed_from(c)),
         Kind::EndLeases(c) => Command::EndLeases(letters::end_leases_from(c)),
         Kind::RemoveMessages(c) => Command::RemoveMessages(messages::remove_from(c)),
+        Kind::CreateGroup(c) => Command::CreateGroup(groups::create_from(c)?),
+        Kind::SeekGroup(c) => Command::SeekGroup(groups::seek_from(c)?),
         Kind::CreateExchange(c) => Command::CreateExchange(topology::create_exchange_from(c)?),
         Kind::UpdateExchange(c) => Command::UpdateExchange(UpdateExchange {
             namespace: c.namespace,
@@ -314,6 +318,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             attempt: c.attempt.to_vec(),
             client: client_from(&c.client, "Receive.client")?,
             consumer_name: c.consumer_name,
+            key_prefetch: key_prefetch_from(c.key_prefetch),
         }),
         Kind::AttachConsumer(c) => Command::AttachConsumer(AttachConsumer {
             namespace: c.namespace,
@@ -327,6 +332,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             client: client_from(&c.client, "AttachConsumer.client")?,
             exclusive: c.exclusive,
             consumer_name: c.consumer_name,
+            key_prefetch: key_prefetch_from(c.key_prefetch),
         }),
         Kind::SetPrefetch(c) => Command::SetPrefetch(SetPrefetch {
             session: session_from(c.session, "SetPrefetch.session")?,
@@ -340,14 +346,8 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             release: c.release,
             in_order: c.in_order,
         }),
-        Kind::Settle(c) => {
-            let ranges = c.ranges.into_iter().map(settle_range_from);
-            Command::Settle(Settle {
-                session: c.session.map(|session| SessionId(id128_from(session))),
-                ranges: ranges.collect::<Result<_, _>>()?,
-                reasons: c.reasons,
-            })
-        }
+        Kind::Settle(c) => Command::Settle(settle_from(c)?),
+        Kind::Transact(c) => Command::Transact(transact_from(c)?),
         Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {
             node: NodeId(c.node_id),
             boot: BootId(c.boot_id),

@@ -3,11 +3,10 @@ use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use ticketrail_core::{Entry, LeaseTime, Stamps, WallTime};
 
-use super::bodies::{Bodies, run_routes};
+use super::bodies::{Bodies, take_bodies};
 use super::command::{Origin, command_from};
 use super::error::DecodeError;
 use crate::store;
-use crate::store::command::Kind;
 
 /// The version of `store.v1.Entry` that this program writes, and the highest that it reads.
 pub const ENTRY_VERSION: u32 = 1;
@@ -22,7 +21,7 @@ pub struct StoredEntry {
     pub entry: Entry,
     /// For each command, in the same order, who waits for it.
     pub origins: Vec<Option<Origin>>,
-    /// The messages that its publishes hold.
+    /// The messages that its publishes and transactions hold.
     pub bodies: Bodies,
 }
 
@@ -58,9 +57,8 @@ pub fn decode_entry(payload: Bytes) -> Result<StoredEntry, DecodeError> {
     let mut commands = Vec::with_capacity(count);
     let mut bodies = Bodies::default();
     for (place, mut command) in (0..).zip(stored.commands) {
-        if let Some(Kind::Publish(publish)) = &mut command.kind {
-            let runs = run_routes(publish)?;
-            bodies.add(place, runs, std::mem::take(&mut publish.messages));
+        if let Some((runs, messages)) = take_bodies(&mut command)? {
+            bodies.add(place, runs, messages);
         }
         origins.push(command.origin.map(Into::into));
         commands.push(command_from(command)?);

@@ -102,12 +102,6 @@ pub fn header_value_of(bytes: &[u8]) -> Option<v1::HeaderValue> {
     v1::HeaderValue::decode(bytes).ok()
 }
 
-impl From<v1::header_value::Value> for v1::HeaderValue {
-    fn from(value: v1::header_value::Value) -> Self {
-        Self { value: Some(value) }
-    }
-}
-
 /// The headers of the messages of an entry. What does not decode has none: it was encoded by a node, and is found out when it is read
 /// for its consumer.
 impl MessageHeaders for Bodies {

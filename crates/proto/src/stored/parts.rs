@@ -51,6 +51,15 @@ pub(crate) fn message_at_from(value: store::MessageAt) -> MessageAt {
     }
 }
 
+/// The usual `key_prefetch` of 1 is not stored, so that the bytes are those of earlier releases.
+pub(crate) fn key_prefetch(value: u32) -> Option<u32> {
+    (value != 1).then_some(value)
+}
+
+pub(crate) fn key_prefetch_from(stored: Option<u32>) -> u32 {
+    stored.unwrap_or(1)
+}
+
 /// Where a client connects from, as text; empty where that is not known.
 pub(crate) fn client(value: Option<SocketAddr>) -> String {
     let text = value.map(|address| address.to_string());

@@ -17,10 +17,12 @@ use super::labels::{labels, labels_from};
 use super::parts::{id128, id128_from};
 use super::row_columns::{runs, runs_from, spans, spans_from};
 use super::row_consumers::{attempt, attempt_from, lease, lease_from, session, session_from};
+use super::row_deduplication::{until_done_ids, until_done_ids_from, window_ids, window_ids_from};
 use super::row_parts::{
-    allowance, allowance_from, counters, counters_from, history, history_from, reason, reason_from,
+    allowance, allowance_from, counters, counters_from, cursor, cursor_from, history, history_from,
+    reason, reason_from, stream, stream_from,
 };
-use super::row_requests::{requests, requests_from};
+use super::row_requests::{requests, requests_from, transactions, transactions_from};
 use crate::store;
 use crate::store::binding_row::To;
 use crate::store::row::Kind;
@@ -62,7 +64,10 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Exchange(row) => Kind::Exchange(exchange(row)),
         Row::Binding(row) => Kind::Binding(binding(row)),
         Row::Job(row) => Kind::Job(job(row)),
-        Row::Requests(all) => Kind::Requests(requests(all)),
+        Row::Requests(all) => Kind::Requests(requests(all.iter())),
+        Row::Transactions(all) => Kind::Transactions(transactions(all)),
+        Row::WindowIds(all) => Kind::WindowIds(window_ids(all)),
+        Row::UntilDoneIds(all) => Kind::UntilDoneIds(until_done_ids(all)),
         Row::Labels(all) => Kind::Labels(store::LabelsRow {
             labels: labels(all),
         }),
@@ -176,6 +181,8 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         allowance: row.allowance.map(allowance),
         exclusive_session: row.exclusive.map(|session| id128(session.0)),
         unused_at_ms: row.unused_at.map(|time| time.0),
+        stream: row.stream.map(stream),
+        cursor: row.cursor.map(cursor),
     }
 }
 
@@ -229,6 +236,9 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         }),
         Kind::Job(row) => Row::Job(Box::new(job_from(row)?)),
         Kind::Requests(row) => Row::Requests(requests_from(&row)?),
+        Kind::Transactions(row) => Row::Transactions(transactions_from(row)?),
+        Kind::WindowIds(row) => Row::WindowIds(window_ids_from(&row)?),
+        Kind::UntilDoneIds(row) => Row::UntilDoneIds(until_done_ids_from(&row)?),
         Kind::Node(row) => Row::Node(NodeRow {
             disk: DiskId(id128_from(required(row.disk_id, "NodeRow.disk_id")?)),
             retired: row.retired,
@@ -308,5 +318,7 @@ fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
             .exclusive_session
             .map(|session| SessionId(id128_from(session))),
         unused_at: row.unused_at_ms.map(LeaseTime),
+        stream: row.stream.map(stream_from),
+        cursor: row.cursor.map(cursor_from),
     })
 }

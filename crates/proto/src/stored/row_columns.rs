@@ -42,7 +42,22 @@ fn further(before: &mut u64, value: u64) -> i64 {
     value.wrapping_sub(std::mem::replace(before, value)) as i64
 }
 
-fn leave_out_zeros<T: Default + PartialEq>(column: &mut Vec<T>) {
+/// A column in which each value is told less the one before it.
+pub(super) fn differences(values: impl Iterator<Item = u64>) -> Vec<i64> {
+    let mut before = 0;
+    values.map(|value| further(&mut before, value)).collect()
+}
+
+/// The values of a column of [`differences`]; none unless there are `count` of them.
+pub(super) fn sums(column: &[i64], count: usize) -> Option<impl Iterator<Item = u64>> {
+    let sums = column.iter().scan(0_u64, |sum, difference| {
+        *sum = sum.wrapping_add(*difference as u64);
+        Some(*sum)
+    });
+    (column.len() == count).then_some(sums)
+}
+
+pub(super) fn leave_out_zeros<T: Default + PartialEq>(column: &mut Vec<T>) {
     if column.iter().all(|value| *value == T::default()) {
         column.clear();
     }

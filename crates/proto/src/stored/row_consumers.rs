@@ -4,7 +4,9 @@ use ticketrail_core::row::{Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Ren
 use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId};
 
 use super::error::{DecodeError, required};
-use super::parts::{client, client_from, id128, id128_from, owner, owner_from};
+use super::parts::{
+    client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
+};
 use crate::store;
 
 pub(super) fn session(row: &SessionRow) -> store::SessionRow {
@@ -28,6 +30,7 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         priority: row.priority,
         client: client(row.client),
         left_in_order: row.left_in_order,
+        key_prefetch: key_prefetch(row.key_prefetch),
     }
 }
 
@@ -52,6 +55,7 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         priority: row.priority,
         client: client_from(&row.client, "SessionRow.client")?,
         left_in_order: row.left_in_order,
+        key_prefetch: key_prefetch_from(row.key_prefetch),
     })
 }
 

@@ -37,6 +37,17 @@ const REQUESTS: u8 = 31;
 const LABELS: u8 = 32;
 const FAILURE_SPANS: u8 = 33;
 const REASON: u8 = 34;
+const KEPT_RUNS: u8 = 35;
+const KEPT_DEATHS: u8 = 36;
+const KEPT_EXPIRY_SPANS: u8 = 37;
+const TRANSACTIONS: u8 = 38;
+const WINDOW_IDS: u8 = 39;
+const UNTIL_DONE_IDS: u8 = 40;
+const KEY_SPANS: u8 = 41;
+const KEPT_KEY_SPANS: u8 = 42;
+const ASIDE_SPANS: u8 = 43;
+const FOLLOWER_SPANS: u8 = 44;
+const HELD: u8 = 45;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -85,6 +96,19 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         }
         RowKey::FailureSpans(queue, offset) => numbers(FAILURE_SPANS, &[queue.0, offset.0]),
         RowKey::Reason(id) => joined(REASON, &[&id.0.to_be_bytes()]),
+        RowKey::KeptRuns(queue, offset) => numbers(KEPT_RUNS, &[queue.0, offset.0]),
+        RowKey::KeptDeaths(queue, offset) => numbers(KEPT_DEATHS, &[queue.0, offset.0]),
+        RowKey::KeptExpirySpans(queue, offset) => numbers(KEPT_EXPIRY_SPANS, &[queue.0, offset.0]),
+        RowKey::Transactions(chunk) => numbers(TRANSACTIONS, &[*chunk]),
+        RowKey::WindowIds(queue, chunk) => numbers(WINDOW_IDS, &[queue.0, *chunk]),
+        RowKey::UntilDoneIds(queue, offset) => numbers(UNTIL_DONE_IDS, &[queue.0, offset.0]),
+        RowKey::KeySpans(queue, offset) => numbers(KEY_SPANS, &[queue.0, offset.0]),
+        RowKey::KeptKeySpans(queue, offset) => numbers(KEPT_KEY_SPANS, &[queue.0, offset.0]),
+        RowKey::AsideSpans(queue, priority, offset) => {
+            numbers(ASIDE_SPANS, &[queue.0, *priority, offset.0])
+        }
+        RowKey::FollowerSpans(queue, offset) => numbers(FOLLOWER_SPANS, &[queue.0, offset.0]),
+        RowKey::Held(queue, offset) => numbers(HELD, &[queue.0, offset.0]),
     }
 }
 
@@ -114,12 +138,18 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
             let (queue, level) = (QueueId(number(rest)?), number(rest)?);
             RowKey::LevelSpans(queue, level, Offset(number(rest)?))
         }
+        ASIDE_SPANS => {
+            let (queue, priority) = (QueueId(number(rest)?), number(rest)?);
+            RowKey::AsideSpans(queue, priority, Offset(number(rest)?))
+        }
         EXCHANGE => RowKey::Exchange(ExchangeId(number(rest)?)),
         BINDING => RowKey::Binding(ExchangeId(number(rest)?), number(rest)?),
         ATTEMPT => RowKey::Attempt(QueueId(number(rest)?), number(rest)?),
         NODE => RowKey::Node(NodeId(number(rest)?)),
         JOB => RowKey::Job(JobId(number(rest)?)),
         REQUESTS => RowKey::Requests(number(rest)?),
+        TRANSACTIONS => RowKey::Transactions(number(rest)?),
+        WINDOW_IDS => RowKey::WindowIds(QueueId(number(rest)?), number(rest)?),
         REASON => RowKey::Reason(ReasonId(u32::from_be_bytes(take(rest)?))),
         // Labels have no labels, however many such bytes follow each other.
         LABELS if rest.first() != Some(&LABELS) => {
@@ -154,6 +184,14 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         SCHEDULED_SPANS => RowKey::ScheduledSpans,
         EXPIRY_SPANS => RowKey::ExpirySpans,
         FAILURE_SPANS => RowKey::FailureSpans,
+        KEPT_RUNS => RowKey::KeptRuns,
+        KEPT_DEATHS => RowKey::KeptDeaths,
+        KEPT_EXPIRY_SPANS => RowKey::KeptExpirySpans,
+        UNTIL_DONE_IDS => RowKey::UntilDoneIds,
+        KEY_SPANS => RowKey::KeySpans,
+        KEPT_KEY_SPANS => RowKey::KeptKeySpans,
+        FOLLOWER_SPANS => RowKey::FollowerSpans,
+        HELD => RowKey::Held,
         _ => return None,
     })
 }

@@ -1,7 +1,9 @@
 //! What rows are made of.
 
-use ticketrail_core::row::{Allowance, Counters};
-use ticketrail_core::{Death, DeathReason, History, JobId, LeaseTime, QueueId, WallTime};
+use ticketrail_core::row::{Allowance, Counters, CursorRow, StreamRow};
+use ticketrail_core::{
+    Death, DeathReason, Fence, History, JobId, LeaseTime, Offset, QueueId, WallTime,
+};
 
 use super::DecodeError;
 use crate::store;
@@ -52,6 +54,7 @@ fn death(death: &Death) -> store::Death {
         first_time_ms: death.first_time.0,
         last_time_ms: death.last_time.0,
         routing_key: death.routing_key.clone(),
+        offset: death.offset.map(|offset| offset.0),
     }
 }
 
@@ -63,6 +66,7 @@ fn death_from(death: store::Death) -> Result<Death, DecodeError> {
         first_time: WallTime(death.first_time_ms),
         last_time: WallTime(death.last_time_ms),
         routing_key: death.routing_key,
+        offset: death.offset.map(Offset),
     })
 }
 
@@ -81,6 +85,10 @@ pub(crate) fn counters(counters: &Counters) -> store::Counters {
         purged: counters.purged,
         redriven_in: counters.redriven_in,
         moved: counters.moved,
+        cut: counters.cut,
+        replayed: counters.replayed,
+        skipped: counters.skipped,
+        deduplicated: counters.deduplicated,
     }
 }
 
@@ -99,6 +107,10 @@ pub(crate) fn counters_from(counters: &store::Counters) -> Counters {
         purged: counters.purged,
         redriven_in: counters.redriven_in,
         moved: counters.moved,
+        cut: counters.cut,
+        replayed: counters.replayed,
+        skipped: counters.skipped,
+        deduplicated: counters.deduplicated,
     }
 }
 
@@ -115,5 +127,45 @@ pub(crate) fn allowance_from(allowance: store::Allowance) -> Allowance {
         at: LeaseTime(allowance.at_ms),
         left: allowance.left,
         until: allowance.until_ms.map(LeaseTime),
+    }
+}
+
+pub(crate) fn stream(row: StreamRow) -> store::StreamRow {
+    store::StreamRow {
+        first_offset: row.first_offset.0,
+        end_offset: row.end_offset.0,
+        freed_below: row.freed_below.0,
+        last_cut_time_ms: row.last_cut_time.map(|time| time.0),
+    }
+}
+
+pub(crate) fn stream_from(row: store::StreamRow) -> StreamRow {
+    StreamRow {
+        first_offset: Offset(row.first_offset),
+        end_offset: Offset(row.end_offset),
+        freed_below: Offset(row.freed_below),
+        last_cut_time: row.last_cut_time_ms.map(WallTime),
+    }
+}
+
+pub(crate) fn cursor(row: CursorRow) -> store::CursorRow {
+    store::CursorRow {
+        stream_id: row.stream.0,
+        position: row.position.0,
+        seen_end: row.seen_end.0,
+        cut_below: row.cut_below.0,
+        first_fence: row.first_fence.0,
+        seeking: row.seeking.map(|offset| offset.0),
+    }
+}
+
+pub(crate) fn cursor_from(row: store::CursorRow) -> CursorRow {
+    CursorRow {
+        stream: QueueId(row.stream_id),
+        position: Offset(row.position),
+        seen_end: Offset(row.seen_end),
+        cut_below: Offset(row.cut_below),
+        first_fence: Fence(row.first_fence),
+        seeking: row.seeking.map(Offset),
     }
 }

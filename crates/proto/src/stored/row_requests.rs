@@ -1,14 +1,15 @@
-//! Rows of a checkpoint with publishes that are known by their requests, in columns.
+//! Rows of a checkpoint with publishes and transactions that are known by their requests, in columns.
 
-use ticketrail_core::row::{Copies, RequestRow};
-use ticketrail_core::{MessageId, WallTime};
+use ticketrail_core::row::{Copies, RequestRow, TransactionRow};
+use ticketrail_core::{LeaseTime, MessageId, WallTime};
 
-use super::error::DecodeError;
-use crate::store::RequestsRow;
+use super::error::{DecodeError, required};
+use super::row_columns::{differences, leave_out_zeros, sums};
+use crate::store::{RequestsRow, TransactionsRow};
 
 const ID_BYTES: usize = 16;
 
-pub(super) fn requests(all: &[RequestRow]) -> RequestsRow {
+pub(super) fn requests<'a>(all: impl ExactSizeIterator<Item = &'a RequestRow>) -> RequestsRow {
     let mut ids = Vec::with_capacity(all.len() * ID_BYTES);
     let mut row = RequestsRow::default();
     let (mut stored_at, mut message_id) = (0, 0);
@@ -25,13 +26,30 @@ pub(super) fn requests(all: &[RequestRow]) -> RequestsRow {
         for copies in [&request.first].into_iter().chain(&request.more) {
             row.messages.push(copies.messages);
             row.queues.push(copies.queues);
+            row.duplicate_of.push(copies.duplicate_of.0);
         }
     }
     row.ids = ids.into();
-    if row.more_copies.iter().all(|more| *more == 0) {
-        row.more_copies.clear();
-    }
+    leave_out_zeros(&mut row.more_copies);
+    leave_out_zeros(&mut row.duplicate_of);
     row
+}
+
+pub(super) fn transactions(all: &[TransactionRow]) -> TransactionsRow {
+    TransactionsRow {
+        requests: Some(requests(all.iter().map(|one| &one.request))),
+        until_ms: differences(all.iter().map(|one| one.until.0)),
+    }
+}
+
+pub(super) fn transactions_from(row: TransactionsRow) -> Result<Vec<TransactionRow>, DecodeError> {
+    let requests = requests_from(&required(row.requests, "TransactionsRow.requests")?)?;
+    let field = "TransactionsRow.until_ms";
+    let times = sums(&row.until_ms, requests.len()).ok_or(DecodeError::OutOfRange { field })?;
+    let all = requests.into_iter().zip(times.map(LeaseTime));
+    Ok(all
+        .map(|(request, until)| TransactionRow { request, until })
+        .collect())
 }
 
 fn further(before: &mut u64, value: u64) -> u64 {
@@ -53,14 +71,17 @@ fn read(row: &RequestsRow) -> Option<Vec<RequestRow>> {
     ];
     let are_whole = rest.is_empty() && columns.iter().all(|length| *length == count);
     let has_copies = row.more_copies.is_empty() || row.more_copies.len() == count;
-    if !are_whole || !has_copies || row.messages.len() != row.queues.len() {
+    let has_duplicates =
+        row.duplicate_of.is_empty() || row.duplicate_of.len() == row.messages.len();
+    if !are_whole || !has_copies || !has_duplicates || row.messages.len() != row.queues.len() {
         return None;
     }
     let (mut stored_at, mut message_id) = (0_u64, 0_u64);
-    let copies = row.messages.iter().zip(&row.queues);
-    let mut copies = copies.map(|(messages, queues)| Copies {
+    let copies = row.messages.iter().zip(&row.queues).enumerate();
+    let mut copies = copies.map(|(k, (messages, queues))| Copies {
         messages: *messages,
         queues: *queues,
+        duplicate_of: MessageId(row.duplicate_of.get(k).copied().unwrap_or_default()),
     });
     let mut all = Vec::with_capacity(count);
     for (k, id) in ids.iter().enumerate() {

@@ -2,7 +2,8 @@
 //! what an owner leaves open is written as that release fills it in, and beside it that it is open.
 
 use ticketrail_core::{
-    DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
+    DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
+    QueueSettings, Rate, RetryBackoff,
 };
 
 use super::DecodeError;
@@ -29,6 +30,11 @@ impl From<&QueueSettings> for store::QueueSettings {
             overflow: overflow(settings.overflow) as i32,
             rate: settings.rate.map(|rate| rate.0),
             idle_expiry_ms: settings.idle_expiry_ms,
+            kind: kind(settings.kind) as i32,
+            max_age_ms: settings.max_age_ms,
+            hold_keys: settings.on_key_failure == OnKeyFailure::Hold,
+            deduplicate_until_done: settings.deduplication == Deduplication::UntilDone,
+            deduplication_window_ms: settings.deduplication_window_ms,
         }
     }
 }
@@ -51,7 +57,27 @@ impl TryFrom<store::QueueSettings> for QueueSettings {
             single_active_consumer: settings.single_active_consumer,
             idle_expiry_ms: settings.idle_expiry_ms,
             paused: settings.paused,
+            kind: kind_from(settings.kind)?,
+            max_age_ms: settings.max_age_ms,
+            on_key_failure: on_key_failure_from(settings.hold_keys),
+            deduplication: deduplication_from(settings.deduplicate_until_done),
+            deduplication_window_ms: settings.deduplication_window_ms,
         })
+    }
+}
+
+fn kind(kind: QueueKind) -> store::QueueKind {
+    match kind {
+        QueueKind::Work => store::QueueKind::Unspecified,
+        QueueKind::Stream => store::QueueKind::Stream,
+    }
+}
+
+fn kind_from(kind: i32) -> Result<QueueKind, DecodeError> {
+    match store::QueueKind::try_from(kind) {
+        Ok(store::QueueKind::Unspecified) => Ok(QueueKind::Work),
+        Ok(store::QueueKind::Stream) => Ok(QueueKind::Stream),
+        Err(_) => Err(DecodeError::OutOfRange { field: "QueueKind" }),
     }
 }
 
@@ -72,6 +98,20 @@ fn on_reject_from(park_rejected: bool) -> OnReject {
     match park_rejected {
         true => OnReject::Park,
         false => OnReject::Drop,
+    }
+}
+
+fn on_key_failure_from(hold_keys: bool) -> OnKeyFailure {
+    match hold_keys {
+        true => OnKeyFailure::Hold,
+        false => OnKeyFailure::GoOn,
+    }
+}
+
+fn deduplication_from(until_done: bool) -> Deduplication {
+    match until_done {
+        true => Deduplication::UntilDone,
+        false => Deduplication::Window,
     }
 }
 
@@ -166,6 +206,14 @@ impl From<&QueueChanges> for store::QueueChanges {
             overflow: changes.overflow.map(|change| overflow(change) as i32),
             rate: changes.rate.map(|change| number(change.map(|rate| rate.0))),
             idle_expiry_ms: changes.idle_expiry_ms.map(number),
+            max_age_ms: changes.max_age_ms.map(number),
+            hold_keys: changes
+                .on_key_failure
+                .map(|policy| policy == OnKeyFailure::Hold),
+            deduplicate_until_done: changes
+                .deduplication
+                .map(|mode| mode == Deduplication::UntilDone),
+            deduplication_window_ms: changes.deduplication_window_ms.map(number),
         }
     }
 }
@@ -196,6 +244,10 @@ impl TryFrom<store::QueueChanges> for QueueChanges {
             rate: changes.rate.map(|change| change.value.map(Rate)),
             single_active_consumer: changes.single_active_consumer,
             idle_expiry_ms: changes.idle_expiry_ms.map(|change| change.value),
+            max_age_ms: changes.max_age_ms.map(|change| change.value),
+            on_key_failure: changes.hold_keys.map(on_key_failure_from),
+            deduplication: changes.deduplicate_until_done.map(deduplication_from),
+            deduplication_window_ms: changes.deduplication_window_ms.map(|change| change.value),
             paused: changes.paused,
         })
     }

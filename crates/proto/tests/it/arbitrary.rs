@@ -2,10 +2,13 @@
 
 mod labels;
 mod letters;
+mod repeats;
 mod rows;
 mod settings;
+mod streams;
 
 use std::net::{SocketAddr, SocketAddrV6};
+use std::num::{NonZeroU64, NonZeroU128};
 
 use proptest::collection::vec;
 use proptest::option::of;
@@ -48,6 +51,33 @@ fn client() -> BoxedStrategy<Option<SocketAddr>> {
     of(prop_oneof![short, long]).boxed()
 }
 
+fn key_hash() -> impl Strategy<Value = KeyHash> {
+    any::<u64>().prop_map(|hash| KeyHash(NonZeroU64::MIN | hash))
+}
+
+fn deduplication_hash() -> impl Strategy<Value = DeduplicationHash> {
+    any::<u128>().prop_map(|hash| DeduplicationHash(NonZeroU128::MIN | hash))
+}
+
+fn request() -> impl Strategy<Value = PublishRequest> {
+    any::<(u128, u64)>().prop_map(|(id, digest)| PublishRequest { id, digest })
+}
+
+/// A transaction and the messages that it holds.
+pub(crate) fn transaction() -> BoxedStrategy<(Command, Vec<Vec<u8>>)> {
+    let parts = (name(), of(request()), settle().boxed(), publish().boxed());
+    let transaction = parts.prop_map(|(namespace, request, settle, (publish, messages))| {
+        let transact = Transact {
+            namespace,
+            request,
+            settle,
+            publish,
+        };
+        (Command::Transact(transact), messages)
+    });
+    transaction.boxed()
+}
+
 /// A publish and the messages that it holds.
 pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
     let timing =
@@ -77,15 +107,19 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
             former_digests,
         },
     );
-    let request = any::<(u128, u64)>().prop_map(|(id, digest)| PublishRequest { id, digest });
     let runs = vec(run, 0..4);
-    let by = (of(producer), of(request));
+    let by = (of(producer), of(request()));
     let taken = prop_oneof![
         message_at().prop_map(Taken::Letter),
         message_at().prop_map(Taken::Message)
     ];
-    (name(), by, any::<bool>(), runs, of(taken)).prop_flat_map(
-        |(namespace, (producer, request), atomic, runs, takes)| {
+    let hashes = (
+        vec(of(key_hash()), 0..4),
+        vec(of(deduplication_hash()), 0..4),
+    )
+        .boxed();
+    (name(), by, any::<bool>(), runs, of(taken), hashes).prop_flat_map(
+        |(namespace, (producer, request), atomic, runs, takes, (keys, deduplication_ids))| {
             let count: u32 = runs.iter().map(|run| run.count).sum();
             let publish = Publish {
                 namespace,
@@ -94,6 +128,8 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
                 runs,
                 takes,
                 request,
+                keys,
+                deduplication_ids,
             };
             (Just(publish), vec(vec(any::<u8>(), 0..40), count as usize))
         },
@@ -125,13 +161,14 @@ fn settle() -> impl Strategy<Value = Settle> {
     })
 }
 
-/// Any command but a publish.
+/// Any command that holds no messages.
 pub(crate) fn command() -> BoxedStrategy<Command> {
     prop_oneof![
         topology().boxed(),
         routing().boxed(),
         letters::command().boxed(),
         labels::command().boxed(),
+        streams::command().boxed(),
         consuming().boxed(),
         cluster().boxed(),
     ]
@@ -265,10 +302,11 @@ fn topology() -> impl Strategy<Value = Command> {
 
 fn consuming() -> impl Strategy<Value = Command> {
     let session = || any::<u128>().prop_map(SessionId);
+    let key_prefetch = || prop_oneof![0_u32..3, any::<u32>()].boxed();
     let receive = (
         name(),
         name(),
-        any::<(u32, Option<u64>)>(),
+        (any::<u32>(), any::<Option<u64>>(), key_prefetch()),
         vec(any::<u8>(), 0..130),
         client(),
         name(),
@@ -281,10 +319,18 @@ fn consuming() -> impl Strategy<Value = Command> {
         any::<(u32, Option<u64>, Option<u64>, i32, bool)>(),
         client(),
         name(),
+        key_prefetch(),
     );
     prop_oneof![
         receive.prop_map(
-            |(namespace, queue, (max_messages, lease_ms), attempt, client, consumer_name)| {
+            |(
+                namespace,
+                queue,
+                (max_messages, lease_ms, key_prefetch),
+                attempt,
+                client,
+                consumer_name,
+            )| {
                 Command::Receive(Receive {
                     namespace,
                     queue,
@@ -293,11 +339,12 @@ fn consuming() -> impl Strategy<Value = Command> {
                     attempt,
                     client,
                     consumer_name,
+                    key_prefetch,
                 })
             }
         ),
         attach.prop_map(
-            |(namespace, queue, session, owner, numbers, client, consumer_name)| {
+            |(namespace, queue, session, owner, numbers, client, consumer_name, key_prefetch)| {
                 let (prefetch, prefetch_bytes, lease_ms, priority, exclusive) = numbers;
                 Command::AttachConsumer(AttachConsumer {
                     namespace,
@@ -311,6 +358,7 @@ fn consuming() -> impl Strategy<Value = Command> {
                     client,
                     exclusive,
                     consumer_name,
+                    key_prefetch,
                 })
             }
         ),

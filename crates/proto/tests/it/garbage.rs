@@ -139,6 +139,27 @@ fn a_publish_whose_runs_do_not_add_up_is_refused() {
 }
 
 #[test]
+fn a_transaction_whose_runs_do_not_add_up_is_refused() {
+    let transact = store::Transact {
+        settle: Some(store::Settle::default()),
+        publish: Some(store::Publish {
+            messages: vec![Bytes::new()],
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let command = store::Command {
+        origin: None,
+        kind: Some(store::command::Kind::Transact(transact)),
+    };
+    let (messages, counted) = (1, 0);
+    assert_eq!(
+        decode_command(command.encode_to_vec().into()),
+        Err(DecodeError::MessageCount { messages, counted })
+    );
+}
+
+#[test]
 fn what_no_writer_writes_is_refused_by_its_field() {
     use store::command::Kind;
     let settings = store::QueueSettings {
@@ -146,6 +167,13 @@ fn what_no_writer_writes_is_refused_by_its_field() {
         ..Default::default()
     };
     let cases = [
+        (
+            "Publish.deduplication_ids",
+            Kind::Publish(store::Publish {
+                deduplication_ids: Bytes::from_static(&[1; 17]),
+                ..Default::default()
+            }),
+        ),
         (
             "Receive.client",
             Kind::Receive(store::Receive {
@@ -193,6 +221,7 @@ fn requests_row() -> store::RequestsRow {
         more_copies: vec![1, 0, 1],
         messages: vec![2, 6, 1, 3, 1],
         queues: vec![1, 0, 1, 2, 1],
+        duplicate_of: vec![0, 5, 0, 0, 0],
     }
 }
 
@@ -204,7 +233,8 @@ fn decode_requests(row: store::RequestsRow) -> Result<Row, DecodeError> {
 #[test]
 fn columns_of_requests_that_do_not_fit_together_are_refused() {
     type Damage = fn(&mut store::RequestsRow);
-    let damages: [(&str, Damage); 16] = [
+    let damages: [(&str, Damage); 17] = [
+        ("a duplicate less", |row| row.duplicate_of.truncate(4)),
         ("half an id", |row| row.ids.truncate(40)),
         ("an id less", |row| row.ids.truncate(32)),
         ("no ids", |row| row.ids.clear()),
@@ -225,6 +255,7 @@ fn columns_of_requests_that_do_not_fit_together_are_refused() {
         ("a kind for nobody", |row| {
             row.messages.push(1);
             row.queues.push(1);
+            row.duplicate_of.push(0);
         }),
     ];
     assert!(matches!(decode_requests(requests_row()), Ok(Row::Requests(all)) if all.len() == 3));
@@ -235,5 +266,36 @@ fn columns_of_requests_that_do_not_fit_together_are_refused() {
         let mut row = requests_row();
         damage(&mut row);
         assert_eq!(decode_requests(row), refused, "{what}");
+    }
+}
+
+#[test]
+fn columns_of_deduplication_ids_that_do_not_fit_together_are_refused() {
+    type Damage = fn(&mut store::WindowIdsRow);
+    let decode = |damage: Damage| {
+        let mut row = store::WindowIdsRow {
+            hashes: vec![7; 2 * 16].into(),
+            message_ids: vec![77, 1],
+            until_ms: vec![300_000, 0],
+        };
+        damage(&mut row);
+        let kind = Some(store::row::Kind::WindowIds(row));
+        decode_row(&store::Row { kind }.encode_to_vec())
+    };
+    assert!(matches!(decode(|_| ()), Ok(Row::WindowIds(all)) if all.len() == 2));
+    let damages: [(&str, Damage); 5] = [
+        ("half a hash more", |row| row.hashes = vec![7; 40].into()),
+        ("a hash less", |row| row.hashes.truncate(16)),
+        ("hashes of 0", |row| row.hashes = vec![0; 32].into()),
+        ("a message id less", |row| row.message_ids.truncate(1)),
+        ("a time more", |row| row.until_ms.push(4)),
+    ];
+    for (what, damage) in damages {
+        let field = "WindowIdsRow";
+        assert_eq!(
+            decode(damage),
+            Err(DecodeError::OutOfRange { field }),
+            "{what}"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! One example of each thing that is stored or sent, every field set.
 
 mod holders;
+mod keys;
 mod labels;
 mod letters;
 mod messages;
@@ -8,7 +9,9 @@ mod producers;
 mod released;
 mod routing;
 mod rows;
+mod streams;
 mod times;
+mod transactions;
 
 use bytes::Bytes;
 use prost_types::{Duration, Timestamp};
@@ -150,6 +153,9 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(producers::commands());
     all.extend(labels::commands());
     all.extend(messages::commands());
+    all.extend(streams::commands());
+    all.extend(keys::commands());
+    all.extend(transactions::commands());
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

@@ -19,7 +19,7 @@ const SURVEY_RUNS: usize = 1 << 16;
 pub struct BackupContents {
     /// What it is of.
     pub manifest: BackupManifest,
-    /// Queues.
+    /// Work queues and streams, without the groups of these.
     pub queues: u64,
     /// Messages in any state.
     pub messages: u64,
@@ -88,7 +88,7 @@ impl Opened {
         }
         let mut contents = BackupContents {
             manifest,
-            queues: state.queues_in_order(None).count() as u64,
+            queues: (state.queue_count() - state.group_count()) as u64,
             messages: 0,
             message_bytes: 0,
         };

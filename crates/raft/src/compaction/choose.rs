@@ -9,10 +9,13 @@ use ticketrail_storage::{Holder, Holders, Log};
 const RUN_OVERHEAD_BYTES: u64 = 96;
 /// The same for each message.
 const MESSAGE_OVERHEAD_BYTES: u64 = 4;
-/// Live bytes that one job moves at most.
+/// Live bytes that one job may always move.
 const MOVED_BYTES_MAX: u64 = 256 << 20;
-/// Live runs that one job remembers at most.
+/// Live runs that one job may always remember.
 const RUNS_MAX: u64 = 256 << 10;
+/// Where it is more, a job takes one part in so many of all that is live. Each job surveys all of it, which takes hours beside a large
+/// stream: jobs of a fixed size would free ever less each second.
+const JOB_SHARE: u64 = 32;
 /// So many small body segments of about the same size are made one.
 const SMALL_FILES_MAX: usize = 8;
 
@@ -100,14 +103,29 @@ pub(super) fn choose(
     stuck: &BTreeSet<Holder>,
     dead_bytes_max: u64,
 ) -> BTreeSet<Holder> {
-    let all = files.weights.values();
+    let mut chosen = emptiest(&files.weights, stuck, dead_bytes_max);
+    if !chosen.is_empty() {
+        chosen.extend(small_files(files, stuck));
+    }
+    chosen
+}
+
+fn emptiest(
+    weights: &BTreeMap<Holder, Weight>,
+    stuck: &BTreeSet<Holder>,
+    dead_bytes_max: u64,
+) -> BTreeSet<Holder> {
+    let all = weights.values();
     let mut dead: u64 = all.clone().map(|weight| weight.dead_bytes()).sum();
-    let live: u64 = all.map(|weight| weight.live_bytes).sum();
+    let live: u64 = all.clone().map(|weight| weight.live_bytes).sum();
+    let live_runs: u64 = all.map(|weight| weight.runs).sum();
+    let moved_max = MOVED_BYTES_MAX.max(live / JOB_SHARE);
+    let runs_max = RUNS_MAX.max(live_runs / JOB_SHARE);
     let enough = dead_bytes_max / 4 * 3;
     if dead <= enough {
         return BTreeSet::new();
     }
-    let mut emptiest: Vec<_> = files.weights.iter().collect();
+    let mut emptiest: Vec<_> = weights.iter().collect();
     emptiest.retain(|(holder, _)| !stuck.contains(holder));
     emptiest.sort_by_key(|(holder, weight)| (weight.live_percent(), **holder));
     let mut chosen = BTreeSet::new();
@@ -120,16 +138,13 @@ pub(super) fn choose(
         };
         moved += weight.live_bytes;
         runs += weight.runs;
-        let is_too_much = moved > MOVED_BYTES_MAX || runs > RUNS_MAX;
+        let is_too_much = moved > moved_max || runs > runs_max;
         let is_first = chosen.is_empty();
         if dead <= enough || weight.live_percent() >= percent_max || (is_too_much && !is_first) {
             break;
         }
         dead = dead.saturating_sub(weight.dead_bytes());
         chosen.insert(*holder);
-    }
-    if !chosen.is_empty() {
-        chosen.extend(small_files(files, stuck));
     }
     chosen
 }
@@ -147,4 +162,32 @@ fn small_files(files: &Files, stuck: &BTreeSet<Holder>) -> Vec<Holder> {
     }
     by_size.retain(|_, holders| holders.len() >= SMALL_FILES_MAX);
     by_size.into_values().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Of so many files of 64 MiB, each with so many messages of 1 KiB that were published one by one.
+    fn chosen_among(files: u64, messages: u64) -> usize {
+        let weight = Weight {
+            bytes: 64 << 20,
+            live_bytes: messages << 10,
+            runs: messages,
+        };
+        let weights = (0..files).map(|epoch| (Holder::Log(epoch), weight));
+        emptiest(&weights.collect(), &BTreeSet::new(), 1 << 30).len()
+    }
+
+    #[test]
+    fn a_job_grows_with_the_survey_that_it_costs() {
+        assert_eq!(chosen_among(100, 8_192), 32);
+        assert_eq!(chosen_among(1_024, 8_192), 32);
+        assert_eq!(chosen_among(32_000, 8_192), 1_000);
+    }
+
+    #[test]
+    fn files_that_a_stream_fills_are_never_moved() {
+        assert_eq!(chosen_among(32_000, 60_000), 0);
+    }
 }

@@ -10,7 +10,7 @@ use crate::harness::{Cluster, create_queue, eventually};
 use bytes::{Bytes, BytesMut};
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateQueue, DeleteQueue, Publish, PublishRun, Receive,
-    SetVersion, Settle, SettleKind, SettleRange,
+    SetVersion, Settle, SettleKind, SettleRange, Transact,
 };
 use ticketrail_core::{
     Binding, BindingRule, BodyRef, Command, DeadLetter, Destination, ExchangeSettings,
@@ -50,6 +50,8 @@ struct Scene {
     published: BTreeMap<BodyRef, Bytes>,
     /// Where messages are published to, with the key `work`.
     exchange: &'static str,
+    /// Messages come in transactions, and not in publishes.
+    transacts: bool,
     dice: Dice,
     attempts: u64,
 }
@@ -74,6 +76,7 @@ impl Scene {
             cluster,
             published: BTreeMap::new(),
             exchange: "",
+            transacts: false,
             dice: Dice(seed),
             attempts: 0,
         }
@@ -103,16 +106,31 @@ impl Scene {
             mandatory: true,
             timing: ticketrail_core::command::Timing::default(),
         };
-        let publish = Command::Publish(Publish {
+        let publish = Publish {
             namespace: "default".to_owned(),
             producer: None,
             takes: None,
             request: None,
             atomic: true,
             runs: vec![run],
-        });
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
+        };
+        let command = match self.transacts {
+            true => Command::Transact(Transact {
+                namespace: "default".to_owned(),
+                request: None,
+                settle: Settle {
+                    session: None,
+                    ranges: Vec::new(),
+                    reasons: Vec::new(),
+                },
+                publish,
+            }),
+            false => Command::Publish(publish),
+        };
         let mut payload = BytesMut::new();
-        let encoded = encode_command(&publish, None, &messages);
+        let encoded = encode_command(&command, None, &messages);
         encode_entry(Stamps::default(), &[encoded], &mut payload);
         let term = self.replica().leadership().borrow().term;
         let committed = self
@@ -139,6 +157,7 @@ impl Scene {
             attempt: self.attempts.to_string().into_bytes(),
             client: None,
             consumer_name: String::new(),
+            key_prefetch: 1,
         });
         match &self.cluster.propose(NODE, &[receive]).await[..] {
             [Outcome::Received { grants }] => grants.clone(),
@@ -223,8 +242,10 @@ impl Scene {
         assert!(!outcomes.iter().any(is_refused), "{outcomes:?}");
     }
 
-    /// Publishes a batch that all of these queues get and consume, but now and then for one message, which stays in each.
+    /// Publishes a batch that all of these queues get and consume, but now and then for one message, which stays in each. Every
+    /// other batch comes in a transaction.
     async fn round_of_each(&mut self, queues: &[&str]) {
+        self.transacts = !self.transacts;
         self.publish().await;
         let spared = match self.dice.below(3) {
             0 => self.dice.below(u64::from(BATCH)) as u32,

@@ -375,10 +375,9 @@ pub(crate) fn entry(commands: &[Command]) -> Bytes {
     let encoded: Vec<Bytes> = commands
         .iter()
         .map(|command| {
-            let messages = match command {
-                Command::Publish(publish) => publish.runs.iter().map(|run| run.count).sum(),
-                _ => 0,
-            };
+            let messages = command
+                .publish()
+                .map_or(0, |publish| publish.runs.iter().map(|run| run.count).sum());
             let messages: Vec<Bytes> = (0..messages).map(message).collect();
             encode_command(command, None, &messages)
         })
@@ -423,6 +422,8 @@ pub(crate) fn publish(count: u32) -> Command {
         request: None,
         atomic: true,
         runs: vec![run],
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 
@@ -435,6 +436,7 @@ pub(crate) fn receive(max_messages: u32, attempt: &str) -> Command {
         attempt: attempt.as_bytes().to_vec(),
         client: None,
         consumer_name: String::new(),
+        key_prefetch: 1,
     })
 }
 

@@ -1,11 +1,13 @@
 //! `Publish`.
 
+use std::num::{NonZeroU64, NonZeroU128};
+
 use bytes::Bytes;
 use ticketrail_core::command::{
     ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
 };
 use ticketrail_core::limits::PRIORITY_DEFAULT;
-use ticketrail_core::{ProducerId, WallTime};
+use ticketrail_core::{DeduplicationHash, KeyHash, ProducerId, WallTime};
 
 use crate::store;
 use crate::stored::error::{DecodeError, required};
@@ -34,11 +36,35 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
         messages: messages.to_vec(),
         takes,
         replaces,
-        request: publish.request.map(|request| store::PublishRequest {
-            id: Some(id128(request.id)),
-            digest: request.digest,
-        }),
+        request: publish.request.map(request),
+        keys: publish
+            .keys
+            .iter()
+            .map(|key| key.map_or(0, |key| key.0.get()))
+            .collect(),
+        deduplication_ids: deduplication_ids(&publish.deduplication_ids),
     }
+}
+
+pub(super) fn request(request: PublishRequest) -> store::PublishRequest {
+    store::PublishRequest {
+        id: Some(id128(request.id)),
+        digest: request.digest,
+    }
+}
+
+fn deduplication_ids(ids: &[Option<DeduplicationHash>]) -> Bytes {
+    let numbers = ids.iter().map(|id| id.map_or(0, |id| id.0.get()));
+    numbers.flat_map(u128::to_be_bytes).collect()
+}
+
+fn deduplication_ids_from(packed: &[u8]) -> Result<Vec<Option<DeduplicationHash>>, DecodeError> {
+    let (ids, []) = packed.as_chunks() else {
+        let field = "Publish.deduplication_ids";
+        return Err(DecodeError::OutOfRange { field });
+    };
+    let id = |bytes: &_| NonZeroU128::new(u128::from_be_bytes(*bytes)).map(DeduplicationHash);
+    Ok(ids.iter().map(id).collect())
 }
 
 fn publish_run(run: &PublishRun) -> store::PublishRun {
@@ -75,10 +101,16 @@ pub(super) fn publish_from(publish: store::Publish) -> Result<Publish, DecodeErr
         runs: runs.collect::<Result<_, _>>()?,
         takes,
         request,
+        keys: publish
+            .keys
+            .into_iter()
+            .map(|key| NonZeroU64::new(key).map(KeyHash))
+            .collect(),
+        deduplication_ids: deduplication_ids_from(&publish.deduplication_ids)?,
     })
 }
 
-fn request_from(request: store::PublishRequest) -> Result<PublishRequest, DecodeError> {
+pub(super) fn request_from(request: store::PublishRequest) -> Result<PublishRequest, DecodeError> {
     let id = required(request.id, "PublishRequest.id")?;
     Ok(PublishRequest {
         id: id128_from(id),

@@ -1,13 +1,31 @@
 //! `Settle`.
 
-use ticketrail_core::command::{SettleKind, SettleRange};
-use ticketrail_core::{Fence, Offset, QueueId};
+use ticketrail_core::command::{Settle, SettleKind, SettleRange};
+use ticketrail_core::{Fence, Offset, QueueId, SessionId};
 
 use crate::store;
 use crate::store::settle_range::Kind as Fate;
 use crate::stored::error::{DecodeError, required};
+use crate::stored::parts::{id128, id128_from};
 
-pub(super) fn settle_range(range: &SettleRange) -> store::SettleRange {
+pub(super) fn settle(settle: &Settle) -> store::Settle {
+    store::Settle {
+        ranges: settle.ranges.iter().map(settle_range).collect(),
+        session: settle.session.map(|session| id128(session.0)),
+        reasons: settle.reasons.clone(),
+    }
+}
+
+pub(super) fn settle_from(settle: store::Settle) -> Result<Settle, DecodeError> {
+    let ranges = settle.ranges.into_iter().map(settle_range_from);
+    Ok(Settle {
+        session: settle.session.map(|session| SessionId(id128_from(session))),
+        ranges: ranges.collect::<Result<_, _>>()?,
+        reasons: settle.reasons,
+    })
+}
+
+fn settle_range(range: &SettleRange) -> store::SettleRange {
     let kind = match range.kind {
         SettleKind::Ack => Fate::Ack(store::Ack {}),
         SettleKind::Nack { delay_ms } => Fate::Nack(store::Nack { delay_ms }),
@@ -25,7 +43,7 @@ pub(super) fn settle_range(range: &SettleRange) -> store::SettleRange {
     }
 }
 
-pub(super) fn settle_range_from(range: store::SettleRange) -> Result<SettleRange, DecodeError> {
+fn settle_range_from(range: store::SettleRange) -> Result<SettleRange, DecodeError> {
     let kind = match required(range.kind, "SettleRange.kind")? {
         Fate::Ack(_) => SettleKind::Ack,
         Fate::Nack(nack) => SettleKind::Nack {

@@ -6,7 +6,9 @@ use proptest::prelude::*;
 use ticketrail_core::row::*;
 use ticketrail_core::*;
 
-use super::{client, exchange_type, labels, letters, name, owner, rule, settings};
+use super::{
+    client, exchange_type, labels, letters, name, owner, repeats, rule, settings, streams,
+};
 
 /// Any key of a row.
 pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
@@ -41,8 +43,19 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         at().prop_map(|(queue, offset)| RowKey::ExpirySpans(queue, offset)),
         number().prop_map(|job| RowKey::Job(JobId(job))),
         number().prop_map(RowKey::Requests),
+        number().prop_map(RowKey::Transactions),
+        (number(), number()).prop_map(|(queue, n)| RowKey::WindowIds(QueueId(queue), n)),
+        at().prop_map(|(queue, offset)| RowKey::UntilDoneIds(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::KeySpans(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::KeptKeySpans(queue, offset)),
+        (at(), number()).prop_map(|((queue, at), level)| RowKey::AsideSpans(queue, level, at)),
+        at().prop_map(|(queue, offset)| RowKey::FollowerSpans(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::Held(queue, offset)),
         at().prop_map(|(queue, offset)| RowKey::FailureSpans(queue, offset)),
         any::<u32>().prop_map(|id| RowKey::Reason(ReasonId(id))),
+        at().prop_map(|(queue, offset)| RowKey::KeptRuns(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::KeptDeaths(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::KeptExpirySpans(queue, offset)),
         name().prop_map(|name| RowKey::Labels(LabelsOf::Namespace(name))),
         number().prop_map(|id| RowKey::Labels(LabelsOf::Queue(QueueId(id)))),
         number().prop_map(|id| RowKey::Labels(LabelsOf::Exchange(ExchangeId(id)))),
@@ -70,31 +83,11 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         queue_row().boxed(),
         message_row().boxed(),
         job.boxed(),
-        requests().boxed(),
+        repeats::row(),
         labels::labels().prop_map(Row::Labels).boxed(),
         name().prop_map(Row::Reason).boxed(),
     ]
     .boxed()
-}
-
-fn requests() -> impl Strategy<Value = Row> {
-    let copies = || any::<(u32, u32)>().prop_map(|(messages, queues)| Copies { messages, queues });
-    let request = (
-        any::<(u128, u64, u64, u64)>(),
-        copies(),
-        vec(copies(), 0..3),
-    )
-        .prop_map(
-            |((id, digest, stored_at, message_id), first, more)| RequestRow {
-                id,
-                digest,
-                stored_at: WallTime(stored_at),
-                first_message_id: MessageId(message_id),
-                first,
-                more,
-            },
-        );
-    vec(request, 0..5).prop_map(Row::Requests)
 }
 
 fn exchange_row() -> impl Strategy<Value = Row> {
@@ -219,10 +212,15 @@ fn queue_row() -> impl Strategy<Value = Row> {
         count,
         first_fence: Fence(fence),
     });
+    let role = (of(streams::stream()), of(streams::cursor()));
     prop_oneof![
-        (name(), name(), settings(), any::<[u64; 18]>()).prop_map(
-            |(namespace, name, settings, numbers)| {
-                Row::Queue(Box::new(queue(namespace, name, settings, numbers)))
+        (name(), name(), settings(), any::<[u64; 22]>(), role).prop_map(
+            |(namespace, name, settings, numbers, (stream, cursor))| {
+                Row::Queue(Box::new(QueueRow {
+                    stream,
+                    cursor,
+                    ..queue(namespace, name, settings, numbers)
+                }))
             }
         ),
         (session, owner(), standing(), client()).prop_map(
@@ -246,6 +244,7 @@ fn queue_row() -> impl Strategy<Value = Row> {
                     priority,
                     client,
                     left_in_order,
+                    key_prefetch: prefetch % 3,
                 })
             }
         ),
@@ -267,7 +266,7 @@ fn queue_row() -> impl Strategy<Value = Row> {
     ]
 }
 
-fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 18]) -> QueueRow {
+fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22]) -> QueueRow {
     let counters = Counters {
         published: n[0],
         published_bytes: n[1],
@@ -282,6 +281,10 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 18])
         purged: n[10],
         redriven_in: n[16],
         moved: n[17],
+        cut: n[18],
+        replayed: n[19],
+        skipped: n[20],
+        deduplicated: n[21],
     };
     QueueRow {
         namespace,
@@ -305,6 +308,8 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 18])
         created_at: Some(WallTime(n[0])).filter(|time| time.0 % 2 == 0),
         exclusive: Some(SessionId(n[8].into())).filter(|id| id.0.is_multiple_of(3)),
         unused_at: Some(LeaseTime(n[9])).filter(|time| time.0.is_multiple_of(3)),
+        stream: None,
+        cursor: None,
     }
 }
 
@@ -344,16 +349,23 @@ fn runs() -> impl Strategy<Value = Row> {
 
 fn message_row() -> impl Strategy<Value = Row> {
     let lease = any::<(u32, u64, Option<u128>, (u64, u64), u32)>();
-    let death = (name(), reason(), name(), any::<(u64, u64, u64)>()).prop_map(
-        |(queue, reason, routing_key, (count, first, last))| Death {
-            queue,
-            reason,
-            count,
-            first_time: WallTime(first),
-            last_time: WallTime(last),
-            routing_key,
-        },
-    );
+    let death = (
+        name(),
+        reason(),
+        name(),
+        any::<(u64, u64, u64, Option<u64>)>(),
+    )
+        .prop_map(
+            |(queue, reason, routing_key, (count, first, last, offset))| Death {
+                queue,
+                reason,
+                count,
+                first_time: WallTime(first),
+                last_time: WallTime(last),
+                routing_key,
+                offset: offset.map(Offset),
+            },
+        );
     prop_oneof![
         runs(),
         vec((any::<u8>(), 1..=u64::MAX, any::<u64>()), 0..4).prop_map(|spans| {

@@ -78,6 +78,7 @@ fn delivery() -> Delivery {
             }),
             original_exchange: "events".to_owned(),
             original_routing_key: "orders".to_owned(),
+            group: String::new(),
             is_last: false,
         }],
         redelivered_to_session: true,

@@ -31,6 +31,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         attempt: b"attempt-1".to_vec(),
         client: client(),
         consumer_name: String::new(),
+        key_prefetch: 1,
     };
     let attach = AttachConsumer {
         namespace: namespace(),
@@ -44,6 +45,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: client(),
         exclusive: false,
         consumer_name: String::new(),
+        key_prefetch: 1,
     };
     let attach_alone = AttachConsumer {
         exclusive: true,

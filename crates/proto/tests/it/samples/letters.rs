@@ -92,6 +92,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         }],
         takes: Some(Taken::Letter(at())),
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     };
     let plain = [
         ("forward_dead_letters", forward),

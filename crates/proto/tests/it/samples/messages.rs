@@ -40,6 +40,8 @@ fn replace() -> Command {
             message: MessageId(77),
         })),
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 
@@ -72,6 +74,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         attempt: b"attempt-1".to_vec(),
         client: None,
         consumer_name: "packer".to_owned(),
+        key_prefetch: 1,
     });
     let attach = Command::AttachConsumer(AttachConsumer {
         namespace: "shop".to_owned(),
@@ -85,6 +88,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: None,
         exclusive: false,
         consumer_name: "packer".to_owned(),
+        key_prefetch: 1,
     });
     vec![
         ("remove_messages", remove(None), vec![]),

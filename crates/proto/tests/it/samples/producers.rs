@@ -41,6 +41,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             }],
             takes: None,
             request,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         })
     };
     let producer = ProducerSequence {
@@ -74,7 +76,11 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
 
 pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     let landmark = |sequence, digest| Landmark { sequence, digest };
-    let copies = |messages, queues| Copies { messages, queues };
+    let copies = |messages, queues| Copies {
+        messages,
+        queues,
+        duplicate_of: MessageId(0),
+    };
     let request = |id, stored_at, message_id, first, more: &[Copies]| RequestRow {
         id,
         digest: 0xd16e57,

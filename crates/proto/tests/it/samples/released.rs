@@ -51,6 +51,8 @@ fn publish() -> Publish {
         ],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     }
 }
 
@@ -171,6 +173,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 attempt: b"attempt-1".to_vec(),
                 client: None,
                 consumer_name: String::new(),
+                key_prefetch: 1,
             }),
         ),
         (
@@ -187,6 +190,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 client: None,
                 exclusive: false,
                 consumer_name: String::new(),
+                key_prefetch: 1,
             }),
         ),
         (

@@ -57,6 +57,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: None,
         exclusive: false,
         consumer_name: String::new(),
+        key_prefetch: 1,
     };
     let prefetch = SetPrefetch {
         session: SessionId(ID),
@@ -89,6 +90,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         }],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     };
     let plain = [
         ("create_exchange", Command::CreateExchange(create)),

@@ -7,7 +7,7 @@ use super::routing::rule;
 use super::{ID, holders, labels, letters, owner, producers, settings, times};
 
 /// A publish, and then fifty that are alike.
-fn series() -> Vec<RunSeries> {
+pub(super) fn series() -> Vec<RunSeries> {
     let position = |index, place| Position { index, place };
     let run = |id, position, count, bytes| Run {
         count,
@@ -259,6 +259,9 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::messages::rows());
+    all.extend(super::streams::rows());
+    all.extend(super::keys::rows());
+    all.extend(super::transactions::rows());
     all
 }
 
@@ -323,6 +326,10 @@ pub(super) fn queue_row() -> QueueRow {
             dropped: 10,
             purged: 11,
             moved: 0,
+            cut: 0,
+            replayed: 0,
+            skipped: 0,
+            deduplicated: 0,
         },
         next_offset: Offset(12),
         next_fence: Fence(13),
@@ -336,6 +343,8 @@ pub(super) fn queue_row() -> QueueRow {
         created_at: None,
         exclusive: None,
         unused_at: None,
+        stream: None,
+        cursor: None,
     }
 }
 
@@ -365,6 +374,7 @@ pub(super) fn session() -> SessionRow {
         priority: 0,
         client: None,
         left_in_order: false,
+        key_prefetch: 1,
     }
 }
 
@@ -376,6 +386,7 @@ pub(super) fn death(reason: DeathReason) -> Death {
         first_time: WallTime(1_800_000_000_003),
         last_time: WallTime(1_800_000_000_004),
         routing_key: "orders".to_owned(),
+        offset: None,
     }
 }
 

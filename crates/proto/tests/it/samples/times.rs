@@ -111,6 +111,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         ],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     };
     let messages = vec![message.clone(), message.clone()];
     vec![

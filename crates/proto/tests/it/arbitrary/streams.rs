@@ -1,0 +1,59 @@
+//! Any command for a consumer group, and any part of a row that tells of a stream or a group.
+
+use proptest::prelude::*;
+use ticketrail_core::command::*;
+use ticketrail_core::row::{CursorRow, StreamRow};
+use ticketrail_core::*;
+
+use super::{name, settings};
+
+fn position() -> impl Strategy<Value = StreamPosition> {
+    prop_oneof![
+        Just(StreamPosition::Earliest),
+        Just(StreamPosition::Latest),
+        Just(StreamPosition::Offset(Offset(0))),
+        any::<u64>().prop_map(|offset| StreamPosition::Offset(Offset(offset))),
+    ]
+}
+
+pub(super) fn command() -> impl Strategy<Value = Command> {
+    let create = (name(), name(), name(), position(), settings());
+    prop_oneof![
+        create.prop_map(|(namespace, stream, group, start, settings)| {
+            Command::CreateGroup(CreateGroup {
+                namespace,
+                stream,
+                group,
+                start,
+                settings,
+            })
+        }),
+        (name(), name(), position()).prop_map(|(namespace, name, to)| {
+            Command::SeekGroup(SeekGroup {
+                namespace,
+                name,
+                to,
+            })
+        }),
+    ]
+}
+
+pub(super) fn stream() -> impl Strategy<Value = StreamRow> {
+    any::<([u64; 3], Option<u64>)>().prop_map(|([first, end, freed], time)| StreamRow {
+        first_offset: Offset(first),
+        end_offset: Offset(end),
+        freed_below: Offset(freed),
+        last_cut_time: time.map(WallTime),
+    })
+}
+
+pub(super) fn cursor() -> impl Strategy<Value = CursorRow> {
+    any::<([u64; 5], Option<u64>)>().prop_map(|(n, seeking)| CursorRow {
+        stream: QueueId(n[0]),
+        position: Offset(n[1]),
+        seen_end: Offset(n[2]),
+        cut_below: Offset(n[3]),
+        first_fence: Fence(n[4]),
+        seeking: seeking.map(Offset),
+    })
+}
