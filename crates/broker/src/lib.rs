@@ -17,8 +17,9 @@
 //! | `consuming` | deliveries and settlements |
 //! | `cluster` | members, health, upgrades |
 //! | `broker` | [`Broker`], which contains the parts above |
-//! | `publishing` | batches, streams, producers |
-//! | `contents` | the messages in a queue, for operators: peek, search, events, leases, changes of single messages |
+//! | `publishing` | batches, streams, producers, transactions |
+//! | `contents` | the messages in a queue, for operators: peek, search, events, leases, keys, changes of single messages |
+//! | `streams` | consumer groups, positions, and reading without a group |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `start` | makes the parts and spawns the tasks |
@@ -45,6 +46,7 @@ mod overload;
 mod publishing;
 mod runtime;
 mod start;
+mod streams;
 mod topology;
 
 pub use broker::Broker;
@@ -67,6 +69,7 @@ pub use consuming::workers::{
 };
 pub use contents::events::{MessageEvent, MessageEventKind, MessageEvents};
 pub use contents::filter::MessageFilter;
+pub use contents::keys::{KeyOrder, KeyQuery, ListedKey, ListedKeys};
 pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
@@ -89,12 +92,16 @@ pub use overload::{
 };
 pub use publishing::publish::{KnownBy, Producer, Published};
 pub use publishing::publish_stream::{Confirm, PublishStream, UNCONFIRMED_MAX};
+pub use publishing::transact::{Transacted, Transaction};
 pub use runtime::{Enclose, Entropy, WallClockSource};
 pub use start::{BrokerConfig, StartError};
+pub use streams::groups::Sought;
+pub use streams::place::Place;
+pub use streams::read::{ReadStream, StreamPage};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
 pub use topology::{
-    ApplyOptions, ChangeKind, DeclaredTopology, DeletedQueue, QueueInfo, SettingChange, Subject,
-    TopologyChange,
+    ApplyOptions, ChangeKind, DeclaredGroup, DeclaredTopology, DeletedQueue, QueueInfo,
+    SettingChange, Subject, TopologyChange,
 };

@@ -88,6 +88,8 @@ pub(crate) struct Browser<'a> {
     last: Option<(u64, Arc<EntryBodies>)>,
     /// Of all entries that it read.
     bytes: usize,
+    /// One of them came from the disk.
+    is_cold: bool,
     /// It waits for the disk until then.
     until: Instant,
 }
@@ -114,6 +116,7 @@ impl Bodies {
             bodies: self,
             last: None,
             bytes: 0,
+            is_cold: false,
             until,
         }
     }
@@ -161,15 +164,7 @@ impl Bodies {
         let mut browser = self.browser(until);
         let stored = browser.message(queue, offset, body).await;
         let stored = stored.map_err(NotRead::told)?;
-        let copy = |stored: StoredBody<'_>| {
-            let (exchange, routing_key) = stored.published_to();
-            Copied {
-                exchange,
-                routing_key,
-                message: Bytes::copy_from_slice(stored.message),
-            }
-        };
-        Ok(stored.map(copy))
+        Ok(stored.map(Copied::of))
     }
 
     /// One message of an entry; `None` when it is not in the queue any more. What is dead may be gone
@@ -230,6 +225,17 @@ impl Bodies {
     }
 }
 
+impl Copied {
+    pub(crate) fn of(stored: StoredBody<'_>) -> Self {
+        let (exchange, routing_key) = stored.published_to();
+        Self {
+            exchange,
+            routing_key,
+            message: Bytes::copy_from_slice(stored.message),
+        }
+    }
+}
+
 impl Entry {
     fn decode(payload: Bytes, is_cold: bool) -> Result<Self, String> {
         let bytes = payload.len();
@@ -276,6 +282,7 @@ impl Browser<'_> {
                 read => read?,
             };
             self.bytes = self.bytes.saturating_add(entry.bytes);
+            self.is_cold |= entry.is_cold;
             self.last = Some((index, entry.messages));
         }
         let Some((_, entry)) = &self.last else {
@@ -290,6 +297,11 @@ impl Browser<'_> {
         let entry = self.last.as_ref().map(|(_, entry)| entry);
         let headers = entry.map(|entry| entry.headers(body.position.place, body.item));
         headers.unwrap_or_default()
+    }
+
+    /// Whether any entry that it has read came from the disk.
+    pub(crate) fn is_cold(&self) -> bool {
+        self.is_cold
     }
 
     /// Bytes of all entries that it has read.

@@ -50,10 +50,8 @@ impl Cost {
 impl Pace {
     /// An entry was applied. Each node hears of all publishes, and all confirms wait for its cores.
     pub(crate) fn applied(&self, commands: &[Command], now: Instant) {
-        let runs = commands.iter().flat_map(|command| match command {
-            Command::Publish(publish) => &publish.runs[..],
-            _ => &[],
-        });
+        let publishes = commands.iter().filter_map(Command::publish);
+        let runs = publishes.flat_map(|publish| &publish.runs);
         let bytes = runs.map(|run| run.bytes + u64::from(run.count) * MESSAGE_BYTES);
         self.published(bytes.sum(), now);
     }

@@ -93,6 +93,11 @@ impl Broker {
         self.parts.deliverer.farewell.begin();
     }
 
+    /// Resolves when that has begun.
+    pub(crate) async fn farewell_begun(&self) {
+        self.parts.deliverer.farewell.begun().await;
+    }
+
     /// Waits until the log knows of all connections that ended here, and of what their clients have not seen; `false`: not by
     /// `deadline`.
     pub async fn end_farewell(&self, deadline: Instant) -> bool {

@@ -78,6 +78,8 @@ pub struct Consumer {
     /// What came in front of grants that were taken already.
     later: VecDeque<SessionEvent>,
     auto_ack: bool,
+    /// It may have several messages of one key. None of them may go out without those before it.
+    prefetches_keys: bool,
     /// The acknowledgement of a batch that is to be delivered next.
     acknowledging: Option<BoxFuture<'static, Result<Vec<Delivery>, Problem>>>,
     /// What the next batch of a backlog waits for.
@@ -214,16 +216,20 @@ impl Consumer {
         let (mut batch, mut bytes, mut bytes_max) = (Vec::new(), 0, BATCH_BYTES_MAX);
         let deliverer = Arc::clone(&self.handle.deliverer);
         let lease_now = deliverer.log.hub.lease_now();
+        let lost_at = self.prefetches_keys.then(|| deliverer.log.hub.lost_at());
+        let voided_at = deliverer.log.hub.sought_at().max(lost_at.flatten());
         let (mut has_looked, mut cold) = (false, None);
         while let Some((grant, seen, resent)) = self.grants.front_mut() {
+            // A client must not begin work on what a seek has taken from it, nor on what came back with an earlier message of its key.
+            let may_be_void = voided_at.is_some_and(|at| seen.at <= at);
             *seen = seen.caught_up(lease_now);
             // What an earlier connection was sent may be settled by its receipt meanwhile, also on this one.
-            if (seen.is_half_over(grant) || *resent) && !has_looked {
+            if (seen.is_half_over(grant) || *resent || may_be_void) && !has_looked {
                 has_looked = true;
                 self.look_again();
                 continue;
             }
-            let used_up = if seen.is_over(grant) {
+            let used_up = if seen.is_over(grant) && !self.prefetches_keys {
                 true // Its lease is over: whoever gets it next shall not share it.
             } else {
                 let index = grant.body.position.index;

@@ -58,19 +58,23 @@ const DEATH_BYTES: usize = 96;
 /// The same of the failures of a dead letter. Always the most: they are looked up after the answer is filled, and may change.
 const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
+/// The most that a message takes of an answer. `published`: the bytes of its exchange and its routing key.
+pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -> usize {
+    // A death tells what the message was published with, or the key that it had after that.
+    let death =
+        |death: &Death| DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published);
+    let deaths: usize = deaths.iter().map(death).sum();
+    let failures = if deaths > 0 { FAILURES_BYTES } else { 0 };
+    DELIVERY_BYTES + message.len() + published + deaths + failures
+}
+
 impl Delivery {
     /// The most that it takes of an answer, on any protocol. The same each time, so that a repeated attempt gets the same
     /// messages.
     #[must_use]
     pub fn answer_bytes(&self) -> usize {
         let published = self.exchange.len() + self.routing_key.len();
-        // A death tells what the message was published with, or the key that it had after that.
-        let death = |death: &Death| {
-            DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published)
-        };
-        let deaths: usize = self.deaths.iter().map(death).sum();
-        let failures = if deaths > 0 { FAILURES_BYTES } else { 0 };
-        DELIVERY_BYTES + self.message.len() + published + deaths + failures
+        answer_bytes(&self.message, published, &self.deaths)
     }
 
     fn failures_in(&self, state: &State) -> Option<Failures> {

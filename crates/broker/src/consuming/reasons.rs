@@ -36,7 +36,7 @@ impl FailureReasons {
     }
 
     /// The command for some of the ranges. It contains only the reasons that these name.
-    pub(super) fn command(
+    pub(crate) fn command(
         &self,
         session: Option<SessionId>,
         mut ranges: Vec<SettleRange>,

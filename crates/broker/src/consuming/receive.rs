@@ -6,30 +6,37 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::OptionFuture;
 use ticketrail_core::command::Receive;
+use ticketrail_core::view::QueueView;
 use ticketrail_core::{Command, Grant, Outcome, Position, QueueId};
 use ticketrail_proto::error::{Problem, Reason};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
 use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::entered::EnteredCall;
-use crate::hub::Hub;
+use crate::hub::bell::Bell;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::{stopped, unexpected};
 use crate::runtime::half_way;
+
+/// A call that leases nothing, and was shown none of the ready messages, asks again after this time unless more become ready.
+const SHOW_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Asks for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReceiveRequest {
     /// The queue's namespace; empty: the default one.
     pub namespace: String,
-    /// The queue's name.
+    /// The queue's name; the joined name for a consumer group.
     pub queue: String,
     /// Most messages.
     pub max_messages: u32,
+    /// Most messages of one key among them; at least 1.
+    pub key_prefetch: u32,
     /// How long to wait for the first; zero: answer at once.
     pub wait: Duration,
     /// How long to wait from then on until there are `max_messages`.
@@ -48,6 +55,8 @@ pub struct ReceiveRequest {
 
 struct Look {
     id: QueueId,
+    /// For a consumer group, its stream: a publish rings only that bell.
+    stream: Option<QueueId>,
     /// So many are ready, and who asks gets them.
     promised: u64,
     /// Who waits here must say so within this time, or the queue is taken for unused.
@@ -63,31 +72,17 @@ impl Look {
     }
 }
 
+/// How many messages a call may expect of a queue. One that waits for its key comes only behind the first of that key.
+fn promised(view: &QueueView<'_>, key_prefetch: u32) -> u64 {
+    let free = view.ready.saturating_sub(view.waiting_for_key);
+    view.ready.min(free.saturating_mul(key_prefetch.into()))
+}
+
 /// What the log granted to a call.
 struct Granted {
     position: Position,
     grants: Vec<Grant>,
     unseen: Unseen,
-}
-
-/// A queue's bell, given back however the wait ends.
-struct Bell<'a> {
-    hub: &'a Hub,
-    queue: QueueId,
-    bell: Arc<Notify>,
-}
-
-impl<'a> Bell<'a> {
-    fn of(hub: &'a Hub, queue: QueueId) -> Self {
-        let bell = hub.poll(queue);
-        Self { hub, queue, bell }
-    }
-}
-
-impl Drop for Bell<'_> {
-    fn drop(&mut self) {
-        self.hub.unpoll(self.queue, &self.bell);
-    }
 }
 
 impl Deliverer {
@@ -116,11 +111,11 @@ impl Deliverer {
             if !ask
                 && promises
                 && !request.batch_wait.is_zero()
-                && let Some(Look { id, .. }) = look
+                && let Some(look) = &look
             {
                 let by = half_way(deadline).min(Instant::now() + request.batch_wait);
                 let all = u64::from(request.max_messages);
-                self.wait_for_ready(id, &request, all, by).await;
+                self.wait_for_ready(look, &request, all, by).await;
             }
             if ask || promises {
                 let (position, deliveries) = self.receive_once(&request, deadline).await?;
@@ -136,6 +131,18 @@ impl Deliverer {
                 {
                     return Ok((Some(position), deliveries));
                 }
+                // A group counts expired messages as ready until a lease passes over them. Asking again at once would flood the log.
+                if promises
+                    && request.lease == Some(Duration::ZERO)
+                    && let Some(look) = &look
+                {
+                    let by = until.min(Instant::now() + SHOW_AGAIN_AFTER);
+                    let more = look.promised.saturating_add(1);
+                    self.wait_for_ready(look, &request, more, by).await;
+                    if Instant::now() >= until || self.farewell.has_begun() {
+                        return Ok((Some(position), deliveries));
+                    }
+                }
                 (ask, fresh) = (false, true);
                 continue;
             }
@@ -146,7 +153,7 @@ impl Deliverer {
                 continue;
             }
             let Some(look) = look else {
-                return Err(self.log.not_found(&request.namespace, &request.queue));
+                return Err(self.log.no_deliveries(&request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
                 // Before any wait: who waits for no time uses the queue, too.
@@ -155,7 +162,7 @@ impl Deliverer {
             }
             let use_by = look.use_within.map(|within| Instant::now() + within);
             let wait_until = use_by.map_or(until, |use_by| use_by.min(until));
-            if self.wait_for_ready(look.id, &request, 1, wait_until).await {
+            if self.wait_for_ready(&look, &request, 1, wait_until).await {
                 continue;
             }
             if Instant::now() >= until || self.farewell.has_begun() {
@@ -190,6 +197,7 @@ impl Deliverer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
             queue: request.queue.clone(),
             max_messages: request.max_messages,
+            key_prefetch: request.key_prefetch,
             lease_ms: request
                 .lease
                 .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
@@ -207,11 +215,13 @@ impl Deliverer {
         })
     }
 
+    /// None if there is no such queue or group. A stream itself delivers nothing.
     fn look(&self, request: &ReceiveRequest) -> Option<Look> {
         let namespace = namespace_or_default(&request.namespace);
         let passed = self.log.hub.since_applied();
         self.log.replica.with_state(|state| {
-            let view = state.queue(namespace, &request.queue)?;
+            let view = state.queue(namespace, &request.queue);
+            let view = view.filter(|view| view.stream.is_none())?;
             let idle = view.settings.idle_expiry_ms;
             let idle = idle.map(|idle| (idle, view.unused_at.unwrap_or_default().0));
             let left = idle.map(|(idle, unused_at)| {
@@ -221,10 +231,11 @@ impl Deliverer {
             });
             Some(Look {
                 id: view.id,
+                stream: view.group.map(|group| group.stream),
                 promised: match view.exclusive {
                     // Nobody else gets any: the log says so at once, also where none is there.
                     true => u64::MAX,
-                    false if view.receivable => view.ready,
+                    false if view.receivable => promised(&view, request.key_prefetch),
                     false => 0,
                 },
                 use_within: left,
@@ -348,21 +359,25 @@ impl Deliverer {
     /// the node stops.
     async fn wait_for_ready(
         &self,
-        id: QueueId,
+        &Look { id, stream, .. }: &Look,
         request: &ReceiveRequest,
         messages: u64,
         until: Instant,
     ) -> bool {
         let bell = Bell::of(&self.log.hub, id);
+        let stream = stream.map(|stream| Bell::second(&self.log.hub, stream));
         let found = async {
             loop {
-                let rung = bell.bell.notified();
-                tokio::pin!(rung);
-                // Armed before looking, so that nothing is missed in between.
-                rung.as_mut().enable();
-                match self.look(request) {
-                    Some(look) if look.id == id && !look.has(messages) => rung.await,
-                    _ => return,
+                let rung = bell.rung();
+                let published = OptionFuture::from(stream.as_ref().map(Bell::rung));
+                let look = self.look(request);
+                if look.is_none_or(|look| look.id != id || look.has(messages)) {
+                    return;
+                }
+                tokio::select! {
+                    biased;
+                    () = rung => {}
+                    Some(()) = published => {}
                 }
             }
         };

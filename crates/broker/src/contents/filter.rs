@@ -3,12 +3,14 @@
 use std::str::FromStr;
 
 use prost::Message as _;
-use ticketrail_core::limits::{JOB_FILTER_BYTES_MAX, REASON_BYTES_MAX};
-use ticketrail_core::{Death, DeathReason, Failures, MessageId, Offset, Peeked, WallTime};
+use ticketrail_core::limits::{JOB_FILTER_BYTES_MAX, NAME_BYTES_MAX, REASON_BYTES_MAX};
+use ticketrail_core::{
+    Death, DeathReason, Failures, MessageId, Offset, Peeked, WallTime, split_group,
+};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::failure::pattern;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
+use ticketrail_proto::{public, v1};
 
 use crate::input::check::{at_most, name, wall_time};
 use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
@@ -25,7 +27,7 @@ const TEXT_BYTES_MAX: usize = 1_024;
 const _: () = {
     let ids = 2 * 10 * IDS_MAX;
     let headers = HEADERS_BYTES_MAX + HEADERS_MAX * HEADER_KEY_BYTES_MAX;
-    let texts = TEXT_BYTES_MAX + 2 * REASON_BYTES_MAX;
+    let texts = TEXT_BYTES_MAX + 2 * REASON_BYTES_MAX + 2 * NAME_BYTES_MAX;
     assert!(ids + headers + texts + 1_024 <= JOB_FILTER_BYTES_MAX);
 };
 
@@ -63,6 +65,13 @@ impl MessageFilter {
         let reasons = reasons(&given.reasons)?;
         if !given.source_queue.is_empty() {
             name(&given.source_queue, "source_queue")?;
+        }
+        if !given.source_group.is_empty() {
+            name(&given.source_group, "source_group")?;
+            if given.source_queue.is_empty() {
+                let must = "given with `source_group`: it is the stream of that group";
+                return Err(Problem::invalid_field("source_queue", must));
+            }
         }
         let after = given.died_after.as_ref();
         let after = after.map(|at| wall_time((at.seconds, at.nanos), "died_after"));
@@ -161,8 +170,11 @@ impl MessageFilter {
             let asks_for_time = self.died_after.is_some() || self.died_before.is_some();
             return reasons.is_empty() && source.is_empty() && !asks_for_time;
         };
+        let (queue, group) = split_group(&last.queue);
+        let source_group = self.given.source_group.as_str();
         (reasons.is_empty() || reasons.contains(&last.reason))
-            && (source.is_empty() || *source == last.queue)
+            && (source.is_empty() || source == queue)
+            && (source_group.is_empty() || Some(source_group) == group)
             && self.died_after.is_none_or(|after| last.last_time >= after)
             && self
                 .died_before
@@ -172,7 +184,9 @@ impl MessageFilter {
     /// A message that never failed has the kind `UNSPECIFIED` and an empty reason, as its group in a summary does.
     fn fits_failures(&self, failures: Option<&Failures>) -> bool {
         let given = &self.given;
-        let kind = failures.map_or(v1::FailureKind::Unspecified, |last| last.kind.into());
+        let kind = failures.map_or(v1::FailureKind::Unspecified, |last| {
+            public::failure_kind(last.kind)
+        });
         let reason = failures.map_or("", |last| &last.reason);
         let (exact, like) = (&given.failure_reason, &given.failure_pattern);
         (given.failure_kinds.is_empty() || given.failure_kinds.contains(&kind.into()))

@@ -7,6 +7,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
+use crate::bodies::Copied;
 use crate::broker::Broker;
 use crate::runtime::half_way;
 
@@ -32,6 +33,17 @@ pub struct PeekedMessage {
     pub routing_key: String,
     /// The encoded `store.v1.StoredMessage`.
     pub message: Bytes,
+}
+
+impl PeekedMessage {
+    pub(crate) fn of(peeked: Peeked, copied: Copied) -> Self {
+        Self {
+            peeked,
+            exchange: copied.exchange,
+            routing_key: copied.routing_key,
+            message: copied.message,
+        }
+    }
 }
 
 impl Broker {
@@ -92,11 +104,6 @@ impl Broker {
             .browsed()
             .message(queue, offset, body, half_way(deadline));
         let found = found.await?;
-        Ok(found.map(|copied| PeekedMessage {
-            peeked,
-            exchange: copied.exchange,
-            routing_key: copied.routing_key,
-            message: copied.message,
-        }))
+        Ok(found.map(|copied| PeekedMessage::of(peeked, copied)))
     }
 }

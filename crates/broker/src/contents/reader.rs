@@ -22,9 +22,9 @@ pub(crate) const CALL_LOOKS: usize = 400;
 /// How long the leader's work on one queue waits for the disk before others have their turn. The read goes on meanwhile.
 pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_millis(100);
 /// Bytes of log entries that one reader reads, at most, but for the last one.
-const READ_BYTES_MAX: usize = 16 << 20;
+pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
 /// After so many of them others have their turn.
-const TURN_BYTES: usize = 256 << 10;
+pub(crate) const TURN_BYTES: usize = 256 << 10;
 /// Exchanges of a namespace that are looked at for one that compares headers; where there are more, one may be.
 const EXCHANGES_LOOKED_MAX: usize = 1_000;
 

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::peek::PeekedMessage;
 use crate::broker::Broker;
 use crate::broker::state::Written;
+use crate::input::hashes::key_hash;
 use crate::input::message::{NewMessage, read_message};
 use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
@@ -98,7 +99,8 @@ impl Broker {
     }
 }
 
-/// The message as it is published in the place of an old one of this queue. On the default exchange it shows the old one's exchange and key.
+/// The message as it is published in the place of an old one of this queue. On the default exchange it shows the old one's exchange and
+/// routing key. Without a `group_key` of its own it has the old one's, so that it does not overtake the messages of that key.
 pub(crate) fn in_place_of(
     old: PeekedMessage,
     queue: &str,
@@ -106,10 +108,17 @@ pub(crate) fn in_place_of(
     keep_times: bool,
 ) -> Result<NewMessage, Problem> {
     let mut message = read_message(new.message)?;
+    let former = read_message(old.message)?.properties;
+    if new.key.is_none()
+        && let Some(former) = former.as_ref().filter(|given| !given.group_key.is_empty())
+    {
+        new.key = key_hash(&former.group_key);
+        let properties = message.properties.get_or_insert_default();
+        properties.group_key.clone_from(&former.group_key);
+    }
     if keep_times {
-        let old = read_message(old.message)?.properties;
-        if old.is_some() || message.properties.is_some() {
-            let old = old.unwrap_or_default();
+        if former.is_some() || message.properties.is_some() {
+            let old = former.unwrap_or_default();
             let times = message.properties.get_or_insert_default();
             (times.ttl, times.delay, times.deliver_at) = (old.ttl, old.delay, old.deliver_at);
         }
@@ -129,6 +138,8 @@ pub(crate) fn in_place_of(
     Ok(NewMessage {
         // One that reached no queue would be lost, with the old one.
         mandatory: true,
+        // So would one that was taken for a duplicate of the old one.
+        deduplication_id: None,
         message: encode_corrected(&message, correction),
         ..new
     })

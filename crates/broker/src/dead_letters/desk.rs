@@ -7,7 +7,7 @@ use std::mem;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use ticketrail_core::{JobId, JobState, JobTask, QueueId, State};
+use ticketrail_core::{JobId, JobState, JobTask, QueueId, State, split_group};
 use tokio::time::{Instant, sleep_until};
 
 use super::forwarding::Forwarding;
@@ -51,9 +51,11 @@ pub(crate) async fn work(log: Arc<Log>, browsed: Arc<Bodies>) {
 fn tell_deleted(log: &Log, id: JobId) {
     let job = log.replica.with_state(|state| state.job(id).cloned());
     if let Some(job) = job.filter(|job| job.task == JobTask::Delete) {
+        let (name, group) = split_group(&job.queue_name);
         tracing::info!(
             namespace = job.namespace,
-            name = job.queue_name,
+            name,
+            group,
             messages = job.moved,
             job = id.0,
             "a job deleted dead letters"

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use ticketrail_core::command::{ForwardDeadLetters, Letter};
 use ticketrail_core::limits::MOVED_PER_COMMAND_MAX;
-use ticketrail_core::{Command, DeadLetter, MessageState, Offset, Outcome, QueueId, State};
+use ticketrail_core::{
+    Command, DeadLetter, MessageState, Offset, Outcome, QueueId, State, split_group,
+};
 use tokio::time::Instant;
 
 use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
@@ -132,9 +134,9 @@ impl Forwarding {
             self.tried.add_all();
             return true;
         };
-        let (letters, is_late) = self.read(log, browsed, queue, asked).await;
+        let (letters, has_more) = self.read(log, browsed, queue, asked).await;
         if letters.is_empty() {
-            return !is_late;
+            return !has_more;
         }
         let offsets: Vec<Offset> = letters.iter().map(|letter| letter.at.offset).collect();
         let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
@@ -167,7 +169,7 @@ impl Forwarding {
         offsets.iter().for_each(|at| self.tried.add(*at));
     }
 
-    /// Letters that were not tried yet, and whether the disk is late with more.
+    /// Letters that were not tried yet, and whether there may be more even if these are none. A message that holds its key counts as tried.
     async fn read(
         &mut self,
         log: &Log,
@@ -192,7 +194,9 @@ impl Forwarding {
             CALL_LOOKS,
             until,
         );
-        let (mut letters, mut bytes) = (Vec::new(), 0);
+        let has_keys = |state: &State| state.queue_by_id(queue).is_some_and(|view| view.keys > 0);
+        let has_keys = log.replica.with_state(has_keys);
+        let (mut letters, mut bytes, mut met_held) = (Vec::new(), 0, false);
         while letters.len() < MOVED_PER_COMMAND_MAX && bytes < STEP_BYTES_MAX {
             let Some(Found::Fits(found)) = reader.next().await else {
                 break;
@@ -200,6 +204,12 @@ impl Forwarding {
             let free = self.tried.skip(found.offset);
             if free > found.offset {
                 reader.skip_to(free);
+                continue;
+            }
+            let is_held = |state: &State| state.is_held(queue, found.offset);
+            if has_keys && log.replica.with_state(is_held) {
+                self.tried.add(found.offset);
+                met_held = true;
                 continue;
             }
             match reader.letter(&found, asked).await {
@@ -217,7 +227,10 @@ impl Forwarding {
                 }
             }
         }
-        (letters, reader.is_late())
+        (
+            letters,
+            reader.is_late() || met_held && reader.rest().is_some(),
+        )
     }
 }
 
@@ -237,12 +250,16 @@ fn tell(log: &Log, queue: QueueId) {
         let exchange = |target: &DeadLetter| target.exchange.clone();
         let exchange = view.settings.dead_letter.as_ref().map(exchange)?;
         let names = (view.namespace.to_owned(), view.name.to_owned());
-        Some((names, exchange, view.parked))
+        // A message that holds its key is meant to stay.
+        let parked = view.parked.saturating_sub(view.held_keys);
+        (parked > 0).then_some((names, exchange, parked))
     };
     if let Some(((namespace, queue), dead_letter_exchange, parked)) = log.replica.with_state(look) {
+        let (queue, group) = split_group(&queue);
         tracing::warn!(
             namespace,
             queue,
+            group,
             dead_letter_exchange,
             parked,
             "dead letters stay parked in their queue: the exchange that they are for is not there, leads to no queue for them, or to one \

@@ -1,7 +1,7 @@
 //! A dead letter that is sent again with another body, other headers or another key.
 
 use ticketrail_core::command::{MessageAt, Taken};
-use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection};
+use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection, split_group};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
@@ -73,7 +73,7 @@ impl Broker {
             && message.routing_key.is_empty()
             && let Some(last) = letter.peeked.deaths.last()
         {
-            message.routing_key = last.queue.clone();
+            message.routing_key = source_queue(&last.queue)?.to_owned();
         }
         let message = in_place_of(letter, queue, message, replacing.keep_times)?;
         self.publish_in_place(namespace, Taken::Letter(takes), message, deadline)
@@ -116,11 +116,30 @@ impl Broker {
     }
 }
 
+/// Where the replacement of a letter goes by default. Nothing can be published to one group alone, and the others would take the
+/// replacement for a new message: its sender must ask for that.
+fn source_queue(source: &str) -> Result<&str, Problem> {
+    match split_group(source) {
+        (queue, None) => Ok(queue),
+        (stream, Some(group)) => {
+            let must = format!(
+                "given for a dead letter of group `{group}` of `{stream}`: name the stream to publish the new message to all its groups, \
+                 or name another queue"
+            );
+            Err(Problem::invalid_field("routing_key", must))
+        }
+    }
+}
+
 /// Refuses an id that several letters have, and lists them.
 fn ambiguous(letters: &[Peeked]) -> Problem {
     let listed = letters.iter().take(LISTED_MAX).map(|letter| {
         let source = letter.deaths.last().map_or("", |death| &death.queue);
-        format!("offset {} from `{source}`", letter.offset.0)
+        let offset = letter.offset.0;
+        match split_group(source) {
+            (queue, None) => format!("offset {offset} from `{queue}`"),
+            (stream, Some(group)) => format!("offset {offset} from group `{group}` of `{stream}`"),
+        }
     });
     let listed = listed.collect::<Vec<_>>().join(", ");
     let more = match letters.len() > LISTED_MAX {

@@ -24,7 +24,7 @@ const REASONS_MAX: usize = 10;
 /// Dead letters that one queue gave up last for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetterGroup {
-    /// Name of that queue.
+    /// Name of that queue; the joined name for a consumer group.
     pub source_queue: String,
     /// Why.
     pub reason: DeathReason,
@@ -200,6 +200,7 @@ mod tests {
             ("mail", DeathReason::Expired, 9),
         ] {
             let death = Death {
+                offset: None,
                 queue: queue.to_owned(),
                 reason,
                 count: 7,

@@ -50,7 +50,8 @@ impl Counts {
     pub(crate) fn note_confirm(&self, command: &Command, since: Instant) {
         let histogram = match command {
             Command::Publish(_) => &self.publishes,
-            Command::Settle(_) => &self.settles,
+            Command::Transact(transact) if !transact.publish.runs.is_empty() => &self.publishes,
+            Command::Settle(_) | Command::Transact(_) => &self.settles,
             _ => &self.others,
         };
         histogram.record_duration(since.elapsed());

@@ -133,6 +133,8 @@ mod tests {
             runs: Vec::new(),
             takes: None,
             request: None,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         });
         let delete = Command::DeleteQueue(DeleteQueue {
             namespace: namespace(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ticketrail_core::{DeadLetter, DeathReason, GivenUp, QueueId, State};
+use ticketrail_core::{DeadLetter, DeathReason, GivenUp, QueueId, State, split_group};
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::sync::Notify;
 
@@ -115,6 +115,8 @@ struct Named {
     /// Where its dead letters go; empty where that is nowhere.
     dead_letter_queue: String,
     dead_letter_exchange: String,
+    /// Parked messages hold keys in it.
+    has_held_keys: bool,
 }
 
 impl Named {
@@ -129,12 +131,13 @@ impl Named {
             queue: view.name.to_owned(),
             dead_letter_queue: to_queue.unwrap_or_default().to_owned(),
             dead_letter_exchange: to_exchange.unwrap_or_default(),
+            has_held_keys: view.held_keys > 0,
         })
     }
 
     /// What is for an exchange is parked until it is on its way there, which mostly is a moment. Where it stays, `dead_letters` tells.
     fn is_on_its_way(&self, fate: GivenUp) -> bool {
-        fate == GivenUp::Parked && !self.dead_letter_exchange.is_empty()
+        fate == GivenUp::Parked && !self.dead_letter_exchange.is_empty() && !self.has_held_keys
     }
 }
 
@@ -154,15 +157,23 @@ pub(crate) async fn tell(hub: Arc<Hub>, replica: Replica, leadership: Watcher<Le
         }
         let unused = std::mem::take(&mut *notes.unused());
         for ((namespace, queue), count) in unused.into_iter().filter(|_| leads) {
-            tracing::info!(
-                namespace,
-                queue,
-                count,
-                "a queue that nobody used is deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
-            );
+            tell_unused(&namespace, &queue, count);
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+fn tell_unused(namespace: &str, name: &str, count: u64) {
+    let (queue, group) = split_group(name);
+    let advice = match group {
+        None => {
+            "a queue that nobody used is deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
+        }
+        Some(_) => {
+            "a group that nobody used is deleted with its position: to keep such groups, raise their `idle_expiry` or set none"
+        }
+    };
+    tracing::info!(namespace, queue, group, count, "{advice}");
 }
 
 fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
@@ -171,16 +182,26 @@ fn tell_one(named: &Named, cause: Cause, fate: GivenUp, note: &Note) {
         queue,
         dead_letter_queue,
         dead_letter_exchange,
+        has_held_keys,
     } = named;
-    let (count, reason, advice) = (note.count, note.reasons(), advice(cause, fate));
+    let (queue, group) = split_group(queue);
+    let (count, reason) = (note.count, note.reasons());
+    let advice = match (cause, fate) {
+        (Cause::Consumers, GivenUp::Parked) if *has_held_keys => {
+            "consumers could not process messages, which are parked in their queue and hold their keys: `ticketrail queue keys --held` \
+             names them; decide with `ticketrail dead`"
+        }
+        _ => advice(cause, fate),
+    };
     // Whoever gives a queue a time or a limit and no place for what is over it wants it so.
     let is_wanted = fate == GivenUp::Dropped && cause != Cause::Consumers;
     if is_wanted {
-        tracing::info!(namespace, queue, count, reason, "{advice}");
+        tracing::info!(namespace, queue, group, count, reason, "{advice}");
     } else {
         tracing::warn!(
             namespace,
             queue,
+            group,
             count,
             reason,
             dead_letter_queue,
@@ -274,6 +295,7 @@ mod tests {
             queue: "q".to_owned(),
             dead_letter_queue: String::new(),
             dead_letter_exchange: exchange.to_owned(),
+            has_held_keys: false,
         };
         assert!(named("late").is_on_its_way(GivenUp::Parked));
         assert!(!named("late").is_on_its_way(GivenUp::DeadLettered));

@@ -9,6 +9,7 @@
 //!
 //! Start at `applied` in this file, then `waiters` and `sessions`.
 
+pub(crate) mod bell;
 pub(crate) mod counts;
 pub(crate) mod dead_letter_news;
 pub(crate) mod event_ring;
@@ -19,7 +20,7 @@ pub(crate) mod sessions;
 pub(crate) mod waiters;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::{Owner, Position, QueueId, SessionId, State};
@@ -44,6 +45,8 @@ pub(crate) struct Hub {
     /// may hold; one that does not keep up is cut off rather than buffered.
     sessions: Mutex<BTreeMap<(SessionId, u64), mpsc::Sender<SessionEvent>>>,
     polls: Mutex<BTreeMap<QueueId, Arc<Notify>>>,
+    /// Long polls of consumer groups, which wait at two bells.
+    second_bells: AtomicUsize,
     next_correlation: AtomicU64,
     applied_term: AtomicU64,
     state_version: AtomicU32,
@@ -55,6 +58,10 @@ pub(crate) struct Hub {
     began: Instant,
     /// When it was, in milliseconds since then.
     applied_at: AtomicU64,
+    /// When a group was last moved.
+    sought_at: Mutex<Option<Instant>>,
+    /// When a session of this node last lost leases.
+    lost_at: Mutex<Option<Instant>>,
     counts: Counts,
     given_up: given_up_log::Notes,
     losses: RecentLosses,
@@ -76,6 +83,7 @@ impl Hub {
             waiters: Mutex::default(),
             sessions: Mutex::default(),
             polls: Mutex::default(),
+            second_bells: AtomicUsize::new(0),
             next_correlation: AtomicU64::new(1),
             applied_term: AtomicU64::new(0),
             state_version: AtomicU32::new(0),
@@ -86,6 +94,8 @@ impl Hub {
             moved: Notify::new(),
             began: Instant::now(),
             applied_at: AtomicU64::new(0),
+            sought_at: Mutex::default(),
+            lost_at: Mutex::default(),
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
             losses: RecentLosses::default(),
@@ -130,6 +140,16 @@ impl Hub {
         &self.pace
     }
 
+    /// When a group was last moved, whichever it was. Grants from before may be void.
+    pub(crate) fn sought_at(&self) -> Option<Instant> {
+        *lock(&self.sought_at)
+    }
+
+    /// When a session of this node last lost leases, whichever it was. Grants from before may be void.
+    pub(crate) fn lost_at(&self) -> Option<Instant> {
+        *lock(&self.lost_at)
+    }
+
     /// Commands that wait for their outcome.
     pub(crate) fn waiting(&self) -> usize {
         lock(&self.waiters).len()
@@ -139,7 +159,8 @@ impl Hub {
     pub(crate) fn polling(&self) -> usize {
         // One of each bell's holders is the map.
         let polls = lock(&self.polls);
-        polls.values().map(|bell| Arc::strong_count(bell) - 1).sum()
+        let held: usize = polls.values().map(|bell| Arc::strong_count(bell) - 1).sum();
+        held.saturating_sub(self.second_bells.load(Ordering::Relaxed))
     }
 
     /// A number to wait under, and the answer.

@@ -150,6 +150,10 @@ impl Hub {
                     }
                     continue;
                 }
+                Event::Sought { .. } => {
+                    *lock(&self.sought_at) = Some(at);
+                    continue;
+                }
                 Event::Ready { queue } | Event::QueueDeleted { queue, .. } => {
                     if let Some(bell) = lock(&self.polls).get(queue) {
                         bell.notify_waiters();
@@ -159,6 +163,9 @@ impl Hub {
             };
             if owner.node != self.owner.node || owner.boot != self.owner.boot {
                 continue;
+            }
+            if matches!(told, SessionEvent::LeasesLost { .. }) {
+                *lock(&self.lost_at) = Some(at);
             }
             let sessions = sessions.get_or_insert_with(|| lock(&self.sessions));
             let key = (session, owner.connection);

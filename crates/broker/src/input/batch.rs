@@ -154,6 +154,8 @@ mod tests {
             mandatory: false,
             priority: 4,
             timing: Timing::default(),
+            key: None,
+            deduplication_id: None,
             message: Bytes::from(vec![0; bytes]),
             given: None,
             essence: None,
@@ -162,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_wrong_message_refuses_its_batch_or_stands_alone() {
-        let wrong = || Problem::not_yet("message.properties.group_key");
+        let wrong = || Problem::invalid_field("message.body", "shorter");
         let items = || [Ok(message(1)), Ok(message(2)), Err(wrong())].into_iter();
         assert_eq!(LIMITS.batch(items()), Err(wrong().inside("items[2]")));
         let parts = LIMITS.parts(items()).unwrap();

@@ -3,8 +3,8 @@
 
 use std::ops::RangeInclusive;
 
-use ticketrail_core::WallTime;
 use ticketrail_core::limits as core;
+use ticketrail_core::{WallTime, join_group};
 use ticketrail_proto::error::Problem;
 
 /// Nanoseconds of a second, and of a millisecond.
@@ -58,6 +58,7 @@ fn in_words(ms: u64) -> String {
     ];
     let fits = |(size, _): &&(u64, &str)| ms >= *size && ms.is_multiple_of(*size);
     match UNITS.iter().find(fits) {
+        Some((size, "year")) if ms > *size => format!("{} years", ms / size),
         Some((size, unit)) => format!("{} {unit}", ms / size),
         None => format!("{ms} ms"),
     }
@@ -150,6 +151,30 @@ pub fn namespace(text: &str) -> Result<(), Problem> {
 pub fn queue(in_namespace: &str, text: &str, field: &str) -> Result<(), Problem> {
     namespace(in_namespace)?;
     name(text, field)
+}
+
+/// The fields `namespace`, `queue` and `group` of a request that may name a consumer group. Gives the one name by which the broker knows
+/// that queue or group, and which no client may see.
+///
+/// # Errors
+/// One of them is no name.
+pub fn queue_or_group(in_namespace: &str, queue: &str, group: &str) -> Result<String, Problem> {
+    self::queue(in_namespace, queue, "queue")?;
+    if group.is_empty() {
+        return Ok(queue.to_owned());
+    }
+    name(group, "group")?;
+    Ok(join_group(queue, group))
+}
+
+/// The same for the fields `namespace`, `stream` and `name` of a request about a group.
+///
+/// # Errors
+/// One of them is no name.
+pub fn group(in_namespace: &str, stream: &str, group: &str) -> Result<String, Problem> {
+    queue(in_namespace, stream, "stream")?;
+    name(group, "name")?;
+    Ok(join_group(stream, group))
 }
 
 #[cfg(test)]

@@ -27,6 +27,8 @@ pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
 /// Queues, exchanges and bindings that are declared together, or shown as a declaration.
 pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
+/// Consumer groups that such a declaration may have besides.
+pub const TOPOLOGY_GROUPS_MAX: usize = 20_000;
 /// The budget for the bindings that are read for a declaration: all that it may have, and as many that it does not name.
 pub(crate) const BINDINGS_BUDGET: usize = 2 * TOPOLOGY_PARTS_MAX;
 
@@ -40,6 +42,11 @@ pub const EVENTS_KEPT: usize = 1_000_000;
 pub const EVENTS_BYTES_MAX: usize = 64 << 20;
 /// Events of a message that one answer lists.
 pub const LISTED_EVENTS_MAX: usize = 1_000;
+
+/// Keys that one answer lists.
+pub const LISTED_KEYS_MAX: u32 = 1_000;
+/// The same where the request does not say.
+pub const LISTED_KEYS_DEFAULT: u32 = 20;
 
 /// An answer that holds messages: gRPC clients of every language refuse a larger one unless told otherwise. Only a message that is
 /// larger by itself comes alone.

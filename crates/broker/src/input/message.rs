@@ -5,12 +5,16 @@
 
 use bytes::Bytes;
 use ticketrail_core::command::Timing;
-use ticketrail_core::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use ticketrail_core::limits::{
+    DEDUPLICATION_ID_BYTES_MAX, KEY_BYTES_MAX, PRIORITY_DEFAULT, PRIORITY_MAX,
+};
+use ticketrail_core::{DeduplicationHash, KeyHash};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{decode_message, encode_message};
 use ticketrail_proto::v1;
 
-use super::check::{at_most, name, not_yet};
+use super::check::{at_most, name};
+use super::hashes::{deduplication_hash, key_hash};
 use super::limits;
 use super::timing::timing;
 use super::trace::{Trace, is_trace_key};
@@ -28,6 +32,10 @@ pub struct NewMessage {
     pub priority: u8,
     /// When it is ready, and for how long; `message` says the same.
     pub timing: Timing,
+    /// The hash of the `group_key` in `message`.
+    pub key: Option<KeyHash>,
+    /// The hash of its `deduplication_id`.
+    pub deduplication_id: Option<DeduplicationHash>,
     /// The encoded `store.v1.Message`.
     pub message: Bytes,
     /// The encoded message as the client gave it, where `message` holds more.
@@ -41,7 +49,7 @@ impl NewMessage {
     /// A client's message, checked and encoded, with the trace of its request where it has none of its own.
     ///
     /// # Errors
-    /// Something is out of its bounds or of a later release. Its path begins here: `routing_key`,
+    /// Something is out of its bounds. Its path begins here: `routing_key`,
     /// `message.headers[3].key`.
     pub fn new(
         exchange: String,
@@ -60,8 +68,9 @@ impl NewMessage {
             "routing_key",
         )?;
         check(message, body_bytes_max).map_err(|problem| problem.inside("message"))?;
-        let priority = priority(message.properties.as_ref());
-        let timing = timing(message.properties.as_ref());
+        let properties = message.properties.as_ref();
+        let priority = priority(properties);
+        let timing = timing(properties);
         let timing = timing.map_err(|problem| problem.inside("message"))?;
         let given = encode_message(message);
         let essence = essence(message);
@@ -78,6 +87,9 @@ impl NewMessage {
             mandatory,
             priority,
             timing,
+            key: properties.and_then(|given| key_hash(&given.group_key)),
+            deduplication_id: properties
+                .and_then(|given| deduplication_hash(&given.deduplication_id)),
             message,
             given,
             essence,
@@ -188,9 +200,14 @@ fn properties(properties: &v1::Properties) -> Result<(), Problem> {
         let must = format!("0..{PRIORITY_MAX}, it is {priority}");
         return Err(Problem::invalid_field("properties.priority", must));
     }
-    not_yet(!properties.group_key.is_empty(), "properties.group_key")?;
-    not_yet(
-        !properties.deduplication_id.is_empty(),
+    at_most(
+        properties.group_key.len(),
+        KEY_BYTES_MAX,
+        "properties.group_key",
+    )?;
+    at_most(
+        properties.deduplication_id.len(),
+        DEDUPLICATION_ID_BYTES_MAX,
         "properties.deduplication_id",
     )?;
     let max = limits::PROPERTY_BYTES_MAX;
@@ -229,6 +246,8 @@ mod tests {
             headers: (0..64).map(|n| text(&format!("k{n}"), "v")).collect(),
             properties: Some(v1::Properties {
                 priority: Some(31),
+                group_key: "g".repeat(128),
+                deduplication_id: "d".repeat(128),
                 content_type: "x".repeat(255),
                 ..v1::Properties::default()
             }),
@@ -285,13 +304,13 @@ mod tests {
             ),
             (|m| p(m).priority = Some(32), invalid, "properties.priority"),
             (
-                |m| p(m).group_key = "g".into(),
-                Reason::NotYet,
+                |m| p(m).group_key = "g".repeat(129),
+                invalid,
                 "properties.group_key",
             ),
             (
-                |m| p(m).deduplication_id = "d".into(),
-                Reason::NotYet,
+                |m| p(m).deduplication_id = "d".repeat(129),
+                invalid,
                 "properties.deduplication_id",
             ),
             (

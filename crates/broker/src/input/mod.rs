@@ -4,6 +4,7 @@
 
 pub(crate) mod batch;
 pub mod check;
+pub(crate) mod hashes;
 pub mod limits;
 pub(crate) mod message;
 pub(crate) mod namespace;

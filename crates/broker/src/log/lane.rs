@@ -20,6 +20,7 @@ impl Lane {
     pub(crate) fn of(command: &Command) -> Self {
         match command {
             Command::Publish(_) => Self::Publish,
+            Command::Transact(transact) if !transact.publish.runs.is_empty() => Self::Publish,
             _ => Self::Reserved,
         }
     }

@@ -50,6 +50,20 @@ impl Log {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<(Position, Outcome), Problem> {
+        match self.applied(command, messages, urgency, deadline).await? {
+            (_, Outcome::Rejected(rejection)) => Err(self.problem(&rejection)),
+            applied => Ok(applied),
+        }
+    }
+
+    /// The same for a caller that has its own words for a rejection, which is an outcome here.
+    pub(crate) async fn applied(
+        &self,
+        command: &Command,
+        messages: &[Bytes],
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<(Position, Outcome), Problem> {
         let since = Instant::now();
         self.await_version(command, deadline).await?;
         let mut is_in_doubt = false;
@@ -61,14 +75,10 @@ impl Log {
         loop {
             let attempt = self.attempt(command, messages, urgency, deadline).await;
             match attempt.map_err(|problem| told(problem, is_in_doubt))? {
-                Attempt::Applied(AppliedCommand {
-                    outcome: Outcome::Rejected(rejection),
-                    ..
-                }) => {
-                    return Err(self.problem(&rejection));
-                }
                 Attempt::Applied(AppliedCommand { position, outcome }) => {
-                    self.hub.counts().note_confirm(command, since);
+                    if !matches!(outcome, Outcome::Rejected(_)) {
+                        self.hub.counts().note_confirm(command, since);
+                    }
                     return Ok((position, outcome));
                 }
                 Attempt::InDoubt => is_in_doubt = true,
@@ -165,6 +175,7 @@ impl Log {
 fn finds_itself(command: &Command) -> bool {
     match command {
         Command::Publish(publish) => publish.producer.is_some() || publish.request.is_some(),
+        Command::Transact(transact) => transact.request.is_some(),
         Command::Receive(receive) => !receive.attempt.is_empty(),
         _ => false,
     }

@@ -1,10 +1,10 @@
-//! The words for a queue or an exchange that does not exist: the one that may have been meant is named.
+//! The words for a queue, an exchange or a consumer group that does not exist: the one that may have been meant is named.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ticketrail_core::Rejection;
-use ticketrail_proto::error::{Problem, nearest_name};
+use ticketrail_core::{Rejection, State, join_group, split_group};
+use ticketrail_proto::error::{GROUPS_NAMED_MAX, Problem, nearest_name};
 use tokio::time::Instant;
 
 use super::Log;
@@ -22,6 +22,8 @@ const LOOKS_MAX: usize = 10;
 pub(crate) enum Named {
     Queue,
     Exchange,
+    /// It is asked for by its joined name, and the nearest one is told by its own.
+    Group,
 }
 
 /// What was looked for lately.
@@ -107,21 +109,58 @@ impl Log {
                 let nearest = self.nearest(Named::Exchange, namespace, exchange);
                 Problem::exchange_not_found(namespace, exchange, nearest.as_deref())
             }
+            Rejection::GroupNotFound {
+                namespace,
+                stream,
+                group,
+            } => self.group_not_found(namespace, stream, group),
+            Rejection::GroupRequired { namespace, stream } => {
+                let with_groups = self.group_required(namespace, stream);
+                with_groups.unwrap_or_else(|| Problem::from(rejection))
+            }
             other => Problem::from(other),
         }
     }
 
-    /// What is missing: the queue, or its namespace already.
-    pub(crate) fn not_found(&self, namespace: &str, queue: &str) -> Problem {
+    /// What is missing: the group, its stream or the queue, or their namespace already.
+    pub(crate) fn not_found(&self, namespace: &str, name: &str) -> Problem {
         let namespace = namespace_or_default(namespace);
-        let known = self
-            .replica
-            .with_state(|state| state.namespaces().any(|name| name == namespace));
-        if known {
-            Problem::queue_not_found(namespace, queue)
-        } else {
-            Problem::namespace_not_found(namespace)
+        let (queue, group) = split_group(name);
+        let (has_namespace, is_stream) = self.replica.with_state(|state| {
+            let is_stream = state
+                .queue(namespace, queue)
+                .map(|view| view.stream.is_some());
+            (state.has_namespace(namespace), is_stream)
+        });
+        match (is_stream, group) {
+            (Some(true), Some(group)) => self.group_not_found(namespace, queue, group),
+            (Some(false), Some(_)) => Problem::not_a_stream(namespace, queue),
+            _ if has_namespace => Problem::queue_not_found(namespace, queue),
+            _ => Problem::namespace_not_found(namespace),
         }
+    }
+
+    /// Why nothing is delivered under a name: it is that of a stream, or of nothing.
+    pub(crate) fn no_deliveries(&self, namespace: &str, name: &str) -> Problem {
+        let namespace = namespace_or_default(namespace);
+        let group_required = self.group_required(namespace, name);
+        group_required.unwrap_or_else(|| self.not_found(namespace, name))
+    }
+
+    /// None if there is no such stream.
+    fn group_required(&self, namespace: &str, stream: &str) -> Option<Problem> {
+        let look = |state: &State| {
+            let total = state.queue(namespace, stream)?.stream?.groups;
+            let names = state.group_names(namespace, stream).take(GROUPS_NAMED_MAX);
+            Some((names.map(str::to_owned).collect::<Vec<_>>(), total))
+        };
+        let (names, total) = self.replica.with_state(look)?;
+        Some(Problem::group_required(namespace, stream, &names, total))
+    }
+
+    fn group_not_found(&self, namespace: &str, stream: &str, group: &str) -> Problem {
+        let nearest = self.nearest(Named::Group, namespace, &join_group(stream, group));
+        Problem::group_not_found(namespace, stream, group, nearest.as_deref())
     }
 
     /// The name that may have been meant by one that nothing of this kind has.
@@ -131,6 +170,10 @@ impl Log {
     }
 
     fn look_for(&self, what: Named, namespace: &str, wanted: &str) -> Option<String> {
+        let (stream, wanted) = match (what, split_group(wanted)) {
+            (Named::Group, (stream, Some(group))) => (stream, group),
+            _ => ("", wanted),
+        };
         let letter: String = wanted.chars().take(1).collect();
         let mut names: Vec<String> = Vec::new();
         for after in [None, Some(letter.as_str())] {
@@ -138,6 +181,14 @@ impl Log {
             self.replica.with_state(|state| match what {
                 Named::Queue => {
                     let found = state.queue_names(namespace, after).take(NAMES_MAX);
+                    names.extend(found.map(str::to_owned));
+                }
+                Named::Group => {
+                    let after = after.map(|after| join_group(stream, after));
+                    let found = state.groups(namespace, Some(stream), after.as_deref());
+                    let found = found
+                        .take(NAMES_MAX)
+                        .filter_map(|view| split_group(view.name).1);
                     names.extend(found.map(str::to_owned));
                 }
                 Named::Exchange => {

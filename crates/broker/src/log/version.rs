@@ -66,11 +66,7 @@ impl Log {
 
     /// The same for one message of a stream.
     pub(crate) fn check_message(&self, message: &NewMessage) -> Result<(), Problem> {
-        self.check_version(of_message(
-            &message.exchange,
-            message.priority,
-            &message.timing,
-        ))
+        self.check_version(of_message(message))
     }
 
     /// The same for one settlement of a stream.

@@ -5,18 +5,22 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    ENDING_QUEUES, EXCHANGES, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET,
-    PRIORITIES, SINGLE_MESSAGES, TIMES_AND_LIMITS,
+    DEDUPLICATION, ENDING_QUEUES, EXCHANGES, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
+    LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
 };
-use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled};
+use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, split_group};
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
 
-use super::kinds::{self, A_JOB, AN_EXCHANGE, ENDING_LEASES};
+use super::kinds::{self, A_GROUP, A_JOB, AN_EXCHANGE, ENDING_LEASES};
 use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
+use crate::input::message::NewMessage;
 
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
+const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
+const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
+const AN_ID: Needs = since(DEDUPLICATION, "`message.properties.deduplication_id`");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// A table: one command a line.
@@ -27,11 +31,6 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::SetVersion(SetVersion { version: _ })
         | Command::CreateNamespace(CreateNamespace { namespace: _ })
         | Command::DeleteNamespace(DeleteNamespace { namespace: _ })
-        | Command::DeleteQueue(DeleteQueue { namespace: _, queue: _, if_empty: _ })
-        // Version 1 leaves parked messages where they are.
-        | Command::PurgeQueue(PurgeQueue { namespace: _, queue: _, include_delayed: _, include_parked: _, rest: _ })
-        // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
-        | Command::Receive(Receive { namespace: _, queue: _, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _ })
         // `consuming/consume.rs` sets `in_order` from version 2 on.
         | Command::DetachConsumer(DetachConsumer { session: _, owner: _, release: _, in_order: _ })
         | Command::NodeBooted(NodeBooted { node: _, boot: _ })
@@ -39,8 +38,16 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::AdmitNode(AdmitNode { node: _, disk: _ })
         | Command::RetireNode(RetireNode { node: _ }) => Needs::NOTHING,
 
+        Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _ })
+        // Version 1 leaves parked messages where they are.
+        | Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
+        // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
+        Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)),
+
         Command::CreateQueue(CreateQueue { namespace: _, queue: _, settings }) => of_settings(settings),
-        Command::UpdateQueue(UpdateQueue { namespace: _, queue: _, changes, revision: _ }) => of_changes(changes),
+        Command::UpdateQueue(UpdateQueue { namespace: _, queue, changes, revision: _ }) => of_name(queue).and(of_changes(changes)),
+        Command::CreateGroup(CreateGroup { namespace: _, stream: _, group: _, start, settings }) => kinds::stream_position(*start).and(of_settings(settings)),
+        Command::SeekGroup(SeekGroup { namespace: _, name: _, to }) => kinds::stream_position(*to),
         Command::CreateExchange(CreateExchange { namespace: _, exchange: _, settings }) => of_exchange(settings),
         Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ })
         | Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _ }) => AN_EXCHANGE,
@@ -52,20 +59,26 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected }) => each(*expected, kinds::producer_past),
         Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
         Command::Publish(publish) => of_publish(publish),
+        Command::Transact(Transact { namespace: _, request: _, settle, publish }) => since(TRANSACTIONS, "a transaction").and(each(&settle.ranges, of_range)).and(of_publish(publish)),
         Command::CancelDelayed(CancelDelayed { namespace: _, queue: _, messages: _ }) => since(TIMES_AND_LIMITS, "the end of a delay"),
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
         // `consuming/settle.rs` names the `session` from version 2 on. Before version 3 the state overlooks the `reasons`.
         Command::Settle(Settle { session: _, ranges, reasons: _ }) => each(ranges, of_range),
-        Command::EndLeases(EndLeases { namespace: _, queue: _, holder }) => ENDING_LEASES.and(each(holder, kinds::holder)),
+        Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue: _, messages, to_queue }) => of_removal(messages, to_queue.is_some()),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
-        Command::StartJob(StartJob { namespace: _, queue: _, task, filter, rate: _ }) => kinds::job_task(task).and(of_filter(filter)),
+        Command::StartJob(StartJob { namespace: _, queue, task, filter, rate: _ }) => of_name(queue).and(kinds::job_task(task)).and(of_filter(filter)),
         Command::ChangeJob(ChangeJob { namespace: _, job: _, change }) => kinds::job_change(*change),
     }
+}
+
+/// Where a command names a queue, it may name a consumer group.
+fn of_name(queue: &str) -> Needs {
+    A_GROUP.when(split_group(queue).1.is_some())
 }
 
 fn of_publish(publish: &Publish) -> Needs {
@@ -74,6 +87,8 @@ fn of_publish(publish: &Publish) -> Needs {
         producer,
         atomic: _,
         runs,
+        keys,
+        deduplication_ids,
         takes,
         request,
     } = publish;
@@ -82,6 +97,8 @@ fn of_publish(publish: &Publish) -> Needs {
         .and(each(takes, of_taken))
         .and(each(producer, of_producer))
         .and(each(runs, of_run))
+        .and(A_KEY.when(!keys.is_empty()))
+        .and(AN_ID.when(!deduplication_ids.is_empty()))
 }
 
 fn of_producer(producer: &ProducerSequence) -> Needs {
@@ -106,10 +123,18 @@ fn of_run(run: &PublishRun) -> Needs {
         mandatory: _,
         timing,
     } = run;
-    of_message(exchange, *priority, timing)
+    of_way(exchange, *priority, timing)
 }
 
-pub(crate) fn of_message(exchange: &str, priority: u8, timing: &Timing) -> Needs {
+/// What a publish of this message alone would need.
+pub(crate) fn of_message(message: &NewMessage) -> Needs {
+    of_way(&message.exchange, message.priority, &message.timing)
+        .and(A_KEY.when(message.key.is_some()))
+        .and(AN_ID.when(message.deduplication_id.is_some()))
+}
+
+/// Where a message goes, and when.
+fn of_way(exchange: &str, priority: u8, timing: &Timing) -> Needs {
     let Timing {
         ttl_ms,
         delay_ms,
@@ -131,7 +156,7 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
     // Version 1 does not remember the `client`. No version looks at the `consumer_name`.
     let AttachConsumer {
         namespace: _,
-        queue: _,
+        queue,
         session: _,
         owner: _,
         prefetch: _,
@@ -141,11 +166,13 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
         client: _,
         exclusive,
         consumer_name: _,
+        key_prefetch,
     } = attach;
-    Needs::NOTHING
+    of_name(queue)
         .and(since(ENDING_QUEUES, "`exclusive`").when(*exclusive))
         .and(since(PRIORITIES, "`consumer_priority`").when(*priority != 0))
         .and(PREFETCH_BYTES.when(prefetch_bytes.is_some()))
+        .and(KEY_PREFETCH.when(*key_prefetch != 1))
 }
 
 fn of_range(range: &SettleRange) -> Needs {
@@ -248,6 +275,7 @@ fn of_filter(stored: &[u8]) -> Needs {
         failure_kinds,
         failure_reason,
         failure_pattern,
+        source_group,
     } = filter;
     let offsets = since(LETTERS_BY_OFFSET, "`filter.offsets`").when(!offsets.is_empty());
     let failure = |what, is_set| since(LETTERS_BY_FAILURE, what).when(is_set);
@@ -257,7 +285,8 @@ fn of_filter(stored: &[u8]) -> Needs {
             "`filter.failure_pattern`",
             failure_pattern.is_some(),
         ));
-    reasons.and(offsets).and(failures).and(each(
+    let group = since(STREAMS, "`filter.source_group`").when(!source_group.is_empty());
+    reasons.and(offsets).and(failures).and(group).and(each(
         headers.into_iter().filter_map(|header| header.value),
         of_value,
     ))

@@ -3,9 +3,13 @@
 
 use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEAD_LETTERS, EXCHANGES, LASTING_NAMES, TIMES_AND_LIMITS,
+    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, STREAMS,
+    TIMES_AND_LIMITS,
 };
-use ticketrail_core::{DeadLetter, Destination, ExchangeType, JobTask, OnReject, Overflow};
+use ticketrail_core::{
+    DeadLetter, Deduplication, Destination, ExchangeType, JobTask, OnKeyFailure, OnReject,
+    Overflow, QueueKind, StreamPosition,
+};
 use ticketrail_proto::v1::DeathReason;
 use ticketrail_proto::v1::header_value::Value;
 
@@ -15,6 +19,20 @@ pub(super) const AN_EXCHANGE: Needs = since(EXCHANGES, "an exchange");
 pub(super) const A_BINDING: Needs = since(EXCHANGES, "a binding");
 pub(super) const A_JOB: Needs = since(DEAD_LETTERS, "work on dead letters");
 pub(super) const ENDING_LEASES: Needs = since(DEAD_LETTERS, "the end of somebody's leases");
+pub(super) const A_GROUP: Needs = since(STREAMS, "a consumer group");
+
+pub(super) fn queue_kind(kind: QueueKind) -> Needs {
+    match kind {
+        QueueKind::Work => Needs::NOTHING,
+        QueueKind::Stream => since(STREAMS, "`settings.kind` STREAM"),
+    }
+}
+
+pub(super) fn stream_position(position: StreamPosition) -> Needs {
+    match position {
+        StreamPosition::Earliest | StreamPosition::Latest | StreamPosition::Offset(_) => A_GROUP,
+    }
+}
 
 pub(super) fn exchange_type(kind: ExchangeType) -> Needs {
     match kind {
@@ -44,6 +62,20 @@ pub(super) fn on_reject(on_reject: OnReject) -> Needs {
     match on_reject {
         OnReject::Drop => Needs::NOTHING,
         OnReject::Park => since(CAREFUL_DELIVERY, "`settings.on_reject`"),
+    }
+}
+
+pub(super) fn on_key_failure(on_key_failure: OnKeyFailure) -> Needs {
+    match on_key_failure {
+        OnKeyFailure::GoOn => Needs::NOTHING,
+        OnKeyFailure::Hold => since(KEYS, "`settings.on_key_failure`"),
+    }
+}
+
+pub(super) fn deduplication(deduplication: Deduplication) -> Needs {
+    match deduplication {
+        Deduplication::Window => Needs::NOTHING,
+        Deduplication::UntilDone => since(DEDUPLICATION, "`settings.deduplication`"),
     }
 }
 

@@ -1,10 +1,14 @@
 //! From which version on each setting of a queue is known.
 
-use ticketrail_core::version::{CAREFUL_DELIVERY, ENDING_QUEUES, PRIORITIES, TIMES_AND_LIMITS};
-use ticketrail_core::{QueueChanges, QueueSettings, RetryBackoff};
+use ticketrail_core::version::{
+    CAREFUL_DELIVERY, DEDUPLICATION, ENDING_QUEUES, PRIORITIES, STREAMS, TIMES_AND_LIMITS,
+};
+use ticketrail_core::{QueueChanges, QueueKind, QueueSettings, RetryBackoff};
 
 use super::kinds;
 use super::needs::{Needs, each, since};
+
+const WINDOW: Needs = since(DEDUPLICATION, "`settings.deduplication_window`");
 
 pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
     let QueueSettings {
@@ -21,10 +25,16 @@ pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
         single_active_consumer,
         idle_expiry_ms,
         paused: _,
+        kind,
+        max_age_ms,
+        on_key_failure,
+        deduplication,
+        deduplication_window_ms,
     } = settings;
     let limit = |what, is_set| since(TIMES_AND_LIMITS, what).when(is_set);
     let is_open = max_deliveries.is_none() || retry_backoff.is_none();
-    Needs::NOTHING
+    kinds::queue_kind(*kind)
+        .and(since(STREAMS, "`settings.max_age`").when(max_age_ms.is_some()))
         .and(since(ENDING_QUEUES, "`settings.idle_expiry`").when(idle_expiry_ms.is_some()))
         .and(since(PRIORITIES, "`settings.single_active_consumer`").when(*single_active_consumer))
         .and(limit("`settings.message_ttl`", message_ttl_ms.is_some()))
@@ -34,6 +44,9 @@ pub(super) fn of_settings(settings: &QueueSettings) -> Needs {
         .and(limit("`settings.messages_per_second`", rate.is_some()))
         .and(each(dead_letter, kinds::dead_letter_target))
         .and(kinds::on_reject(*on_reject))
+        .and(kinds::on_key_failure(*on_key_failure))
+        .and(kinds::deduplication(*deduplication))
+        .and(WINDOW.when(deduplication_window_ms.is_some()))
         .and(each(retry_backoff, of_backoff))
         // Before, the defaults of release 0.1.0 are filled in for good.
         .and(Needs::prefers(CAREFUL_DELIVERY).when(is_open))
@@ -55,6 +68,10 @@ pub(super) fn of_changes(changes: &QueueChanges) -> Needs {
         single_active_consumer,
         idle_expiry_ms,
         paused,
+        max_age_ms,
+        on_key_failure,
+        deduplication,
+        deduplication_window_ms,
     } = changes.clone();
     of_settings(&QueueSettings {
         lease_ms: lease_ms.unwrap_or_default(),
@@ -70,6 +87,11 @@ pub(super) fn of_changes(changes: &QueueChanges) -> Needs {
         single_active_consumer: single_active_consumer.unwrap_or_default(),
         idle_expiry_ms: idle_expiry_ms.flatten(),
         paused: paused.unwrap_or_default(),
+        kind: QueueKind::Work,
+        max_age_ms: max_age_ms.flatten(),
+        on_key_failure: on_key_failure.unwrap_or_default(),
+        deduplication: deduplication.unwrap_or_default(),
+        deduplication_window_ms: deduplication_window_ms.flatten(),
     })
 }
 

@@ -1,11 +1,11 @@
 use prost::Message as _;
 use ticketrail_core::command::{
-    CancelDelayed, CreateQueue, MessageAt, Publish, PublishRun, StartJob, Taken, Timing,
-    UpdateQueue,
+    CancelDelayed, CreateQueue, DeleteQueue, MessageAt, Publish, PublishRun, Settle, StartJob,
+    Taken, Timing, Transact, UpdateQueue,
 };
 use ticketrail_core::{
-    DeadLetter, JobTask, MessageId, Offset, OnReject, Overflow, QueueChanges, QueueId,
-    QueueSettings, Rate, RetryBackoff, WallTime,
+    DeadLetter, DeduplicationHash, JobTask, KeyHash, MessageId, Offset, OnReject, Overflow,
+    QueueChanges, QueueId, QueueKind, QueueSettings, Rate, RetryBackoff, WallTime, join_group,
 };
 use ticketrail_proto::v1;
 
@@ -71,6 +71,8 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
             runs: vec![run("", 4, none), last],
             takes,
             request: None,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         }))
     };
     assert_eq!(publish(run("", 4, none), None), Needs::NOTHING);
@@ -219,6 +221,27 @@ fn what_it_does_not_know_is_named() {
 }
 
 #[test]
+fn streams_and_the_names_of_groups_wait_for_version_3() {
+    let stream = QueueSettings {
+        kind: QueueKind::Stream,
+        max_age_ms: Some(1_000),
+        max_bytes: Some(1),
+        ..QueueSettings::default()
+    };
+    assert_eq!(create(stream), since(3, "`settings.kind` STREAM"));
+    let delete = |queue| {
+        of_command(&Command::DeleteQueue(DeleteQueue {
+            namespace: "default".to_owned(),
+            queue,
+            if_empty: false,
+        }))
+    };
+    assert_eq!(delete("events".to_owned()), Needs::NOTHING);
+    let group = delete(join_group("events", "billing"));
+    assert_eq!(group, since(3, "a consumer group"));
+}
+
+#[test]
 fn what_is_left_open_waits_a_moment_and_is_never_refused() {
     assert_eq!(word(create(QueueSettings::default())), None);
     let to_default = QueueChanges {
@@ -237,4 +260,46 @@ fn the_newest_part_decides_wherever_it_stands() {
     }
     let waits = old.and(Needs::prefers(3));
     assert_eq!((waits.required, waits.preferred), (2, 3));
+}
+
+#[test]
+fn keys_ids_and_transactions_are_refused_by_name() {
+    let plain = Publish {
+        namespace: "default".to_owned(),
+        producer: None,
+        atomic: true,
+        runs: Vec::new(),
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
+        takes: None,
+        request: None,
+    };
+    let keyed = Publish {
+        keys: vec![Some(KeyHash::new(7))],
+        ..plain.clone()
+    };
+    let unique = Publish {
+        deduplication_ids: vec![Some(DeduplicationHash::new(7))],
+        ..plain.clone()
+    };
+    let transact = Transact {
+        namespace: "default".to_owned(),
+        request: None,
+        settle: Settle {
+            session: None,
+            ranges: Vec::new(),
+            reasons: Vec::new(),
+        },
+        publish: plain,
+    };
+    for (command, what) in [
+        (Command::Publish(keyed), "`message.properties.group_key`"),
+        (
+            Command::Publish(unique),
+            "`message.properties.deduplication_id`",
+        ),
+        (Command::Transact(transact), "a transaction"),
+    ] {
+        assert_eq!(of_command(&command), since(3, what));
+    }
 }

@@ -21,6 +21,8 @@ use super::publish_budget::{BudgetSource, PublishBudget};
 pub enum CallKind {
     /// Stores messages and is answered once.
     Publish,
+    /// May store messages, and is answered once. Only its request says whether it does.
+    Transact,
     /// Stores messages for as long as its client goes on.
     PublishStream,
     /// Hands out messages and takes their settlements for as long as its client goes on.
@@ -67,7 +69,7 @@ impl CallBudgets {
         connection: Option<&PublishBudget>,
     ) -> Self {
         let source: Option<fn(&PublishBudget) -> BudgetSource> = match kind {
-            CallKind::Publish => Some(PublishBudget::of_calls),
+            CallKind::Publish | CallKind::Transact => Some(PublishBudget::of_calls),
             CallKind::PublishStream => Some(PublishBudget::of_streams),
             _ => None,
         };
@@ -114,7 +116,7 @@ impl CallBudgets {
             None => None,
         };
         let bound = match self.kind {
-            CallKind::Publish | CallKind::PublishStream => Bound::PublishBytes,
+            CallKind::Publish | CallKind::Transact | CallKind::PublishStream => Bound::PublishBytes,
             _ => Bound::ReservedBytes,
         };
         Ok(MessageShare {
@@ -160,6 +162,7 @@ mod tests {
         let take = |kind, bytes| CallBudgets::new(&admission, kind, None).try_take(bytes);
         for (kind, used) in [
             (CallKind::Publish, (100, 0)),
+            (CallKind::Transact, (100, 0)),
             (CallKind::PublishStream, (100, 0)),
             (CallKind::Consume, (0, 100)),
             (CallKind::Settle, (0, 100)),

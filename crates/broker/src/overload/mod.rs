@@ -134,6 +134,8 @@ struct Marks {
     disk_free_bytes: u64,
     disk_bytes: u64,
     lag_entries: u64,
+    /// The streams that keep the most, in words, while a disk is short. Empty if there are none.
+    largest_streams: String,
 }
 
 impl Admission {
@@ -154,6 +156,7 @@ impl Admission {
             disk_free_bytes: 0,
             disk_bytes: 0,
             lag_entries: 0,
+            largest_streams: String::new(),
         };
         Self {
             publish: PublishBudget::new(config.publish_bytes_max),
@@ -351,6 +354,11 @@ impl Admission {
         Some(Level { used, max, short })
     }
 
+    /// These streams keep the most. Refusals for a short disk name them.
+    pub(crate) fn streams_measured(&self, largest: String) {
+        self.marks().largest_streams = largest;
+    }
+
     fn lag_measured(&self, entries: u64) {
         let mut marks = self.marks();
         marks.lag_entries = entries;
@@ -378,9 +386,15 @@ impl Admission {
             true => self.amounts(blocked.bound),
             false => String::new(),
         };
+        let streams = match (blocked.bound, self.marks().largest_streams.as_str()) {
+            (Bound::Disk, streams) if !streams.is_empty() => {
+                format!("; lower the retention of the largest streams, or purge them: {streams}")
+            }
+            _ => String::new(),
+        };
         let message = format!(
             "publishes are refused while {place} is short of {what} (`{setting}`){amounts}; settling and \
-             deleting still work, and free space; try again after a pause"
+             deleting still work, and free space{streams}; try again after a pause"
         );
         let problem = Problem::new(Reason::Overloaded, message)
             .with("bound", blocked.bound.word())

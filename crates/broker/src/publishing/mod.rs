@@ -1,8 +1,9 @@
 //! Publishing: a batch in one call (`publish`), or message by message on a stream (`publish_stream`). `producers` opens the idempotent producers
-//! that both may use.
+//! that both may use. `transact` publishes a batch together with settlements.
 //!
 //! Start at `publish`, which also makes the command for the stream.
 
 pub(crate) mod producers;
 pub(crate) mod publish;
 pub(crate) mod publish_stream;
+pub(crate) mod transact;

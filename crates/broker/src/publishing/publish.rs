@@ -67,11 +67,7 @@ impl Broker {
         messages: Vec<NewMessage>,
         deadline: Instant,
     ) -> Result<Published, Problem> {
-        self.admission().check_publish()?;
-        for (place, message) in messages.iter().enumerate() {
-            let checked = self.check_deliver_at(message);
-            checked.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
-        }
+        self.check_batch(&messages)?;
         let atomic = Publishing {
             known_by,
             atomic: true,
@@ -103,6 +99,16 @@ impl Broker {
     #[must_use]
     pub fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
         self.log().refusal(namespace, rejection)
+    }
+
+    /// Refuses a batch while publishes are not admitted, or for the time of one of its messages.
+    pub(super) fn check_batch(&self, messages: &[NewMessage]) -> Result<(), Problem> {
+        self.admission().check_publish()?;
+        for (place, message) in messages.iter().enumerate() {
+            let checked = self.check_deliver_at(message);
+            checked.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
+        }
+        Ok(())
     }
 
     /// Refuses a message for a time that is too far away. What time it is only the cluster knows.
@@ -159,6 +165,16 @@ pub(crate) fn command(
     publishing: Publishing<'_>,
     messages: Vec<NewMessage>,
 ) -> (Command, Vec<Bytes>) {
+    let (publish, bodies) = publish_of(namespace, publishing, messages);
+    (Command::Publish(publish), bodies)
+}
+
+/// The same as a part of another command.
+pub(super) fn publish_of(
+    namespace: &str,
+    publishing: Publishing<'_>,
+    messages: Vec<NewMessage>,
+) -> (Publish, Vec<Bytes>) {
     let namespace = namespace_or_default(namespace).to_owned();
     let (mut producer, mut request) = (None, None);
     match publishing.known_by {
@@ -169,6 +185,8 @@ pub(crate) fn command(
         Some(KnownBy::Request(id)) => request = Some(publish_request(&namespace, id, &messages)),
         None => {}
     }
+    let keys = of_each(&messages, |message| message.key);
+    let deduplication_ids = of_each(&messages, |message| message.deduplication_id);
     let mut runs: Vec<PublishRun> = Vec::new();
     let mut bodies = Vec::with_capacity(messages.len());
     for NewMessage {
@@ -177,6 +195,8 @@ pub(crate) fn command(
         mandatory,
         priority,
         timing,
+        key: _,
+        deduplication_id: _,
         message,
         given: _,
         essence: _,
@@ -205,17 +225,25 @@ pub(crate) fn command(
         }
         bodies.push(message);
     }
-    (
-        Command::Publish(Publish {
-            namespace,
-            producer,
-            atomic: publishing.atomic,
-            runs,
-            takes: publishing.takes,
-            request,
-        }),
-        bodies,
-    )
+    let publish = Publish {
+        namespace,
+        producer,
+        atomic: publishing.atomic,
+        runs,
+        keys,
+        deduplication_ids,
+        takes: publishing.takes,
+        request,
+    };
+    (publish, bodies)
+}
+
+/// One value for each message; no list at all if none of them has one.
+fn of_each<T>(messages: &[NewMessage], of: impl Fn(&NewMessage) -> Option<T>) -> Vec<Option<T>> {
+    match messages.iter().any(|message| of(message).is_some()) {
+        true => messages.iter().map(of).collect(),
+        false => Vec::new(),
+    }
 }
 
 /// A producer's claim. Programs repeat what they published before an upgrade, when everything in a message counted, and just after it on a node
@@ -245,7 +273,11 @@ fn claim(
 }
 
 /// What a client's name for a batch is in the log.
-fn publish_request(namespace: &str, id: &str, messages: &[NewMessage]) -> PublishRequest {
+pub(super) fn publish_request(
+    namespace: &str,
+    id: &str,
+    messages: &[NewMessage],
+) -> PublishRequest {
     let mut name = Xxh3::new();
     name.update(&(namespace.len() as u64).to_le_bytes());
     name.update(namespace.as_bytes());
@@ -324,6 +356,8 @@ mod tests {
             mandatory,
             priority,
             timing: Timing::default(),
+            key: None,
+            deduplication_id: None,
             message: Bytes::from_static(b"body"),
             given: None,
             essence: None,
@@ -360,6 +394,18 @@ mod tests {
         let plain = &all[..1];
         assert_eq!(both(plain, 1), both(plain, LASTING_NAMES));
         assert!(both(plain, 1).1.is_empty());
+    }
+
+    #[test]
+    fn keys_split_no_run_and_cost_nothing_where_there_are_none() {
+        let key = crate::input::hashes::key_hash("customer-12");
+        let keyed = NewMessage {
+            key,
+            ..message("", 4, false)
+        };
+        let (publish, _) = publish_of("", plain(), vec![message("", 4, false), keyed]);
+        assert_eq!((publish.runs.len(), publish.keys), (1, vec![None, key]));
+        assert!(publish.deduplication_ids.is_empty());
     }
 
     #[test]

@@ -28,6 +28,7 @@ use crate::log::Log;
 use crate::log::peers::Peers;
 use crate::log::route::Link;
 use crate::overload::{self, Admission};
+use crate::streams::largest;
 
 /// Why a broker did not start.
 #[derive(Debug, thiserror::Error)]
@@ -100,6 +101,8 @@ impl Broker {
         spawn("announcement", announcement.boxed());
         let watch = overload::watch(Arc::clone(&admission), replica.clone());
         spawn("watch over admission", watch.boxed());
+        let largest = largest::watch(Arc::clone(&admission), replica.clone());
+        spawn("watch over the largest streams", largest.boxed());
         let sessions = sessions::keep_true(Arc::clone(&log));
         spawn("watch over sessions", sessions.boxed());
         let workers = workers::report::keep_current(Arc::clone(&deliverer));

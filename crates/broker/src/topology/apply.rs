@@ -2,20 +2,21 @@
 
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
-use ticketrail_core::State;
 use ticketrail_core::command::{CreateQueue, Creation};
+use ticketrail_core::{State, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::changes::{Subject, TopologyChange};
 use super::declared::{DeclaredTopology, labels_of};
+use super::groups::each_group;
 use super::known::Known;
 use super::others::check_empty;
 use super::plan::plan;
 use super::planned_change::PlannedChange;
 use super::trial;
 use crate::broker::Broker;
-use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_PARTS_MAX};
+use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::RETRY_AFTER;
 
@@ -52,15 +53,22 @@ impl Broker {
             );
             return Err(Problem::invalid_field("topology", must));
         }
+        let groups = declared.group_count();
+        if groups > TOPOLOGY_GROUPS_MAX {
+            let must = format!("up to {TOPOLOGY_GROUPS_MAX} consumer groups, it has {groups}");
+            return Err(Problem::invalid_field("topology", must));
+        }
         let namespace = namespace_or_default(namespace);
+        let now = self.log().wall_now();
         let look = |state: &State| {
             if !state.has_namespace(namespace) {
                 return Err(Problem::namespace_not_found(namespace));
             }
-            let known = match options.delete_others {
+            let mut known = match options.delete_others {
                 true => Known::all(state, namespace)?,
                 false => Known::named(state, namespace, declared),
             };
+            known.add_groups(state, namespace, declared, now);
             let labels = labels_of(state, namespace, declared.labels.keys().cloned());
             Ok(Known { labels, ..known })
         };
@@ -84,7 +92,7 @@ impl Broker {
         Ok(changes.into_iter().map(|planned| planned.change).collect())
     }
 
-    /// Declares the queues again that were there and end without use: that is a use, too.
+    /// Declares the queues and groups again that were there and end without use: that is a use, too.
     async fn declare_again(
         &self,
         namespace: &str,
@@ -106,6 +114,24 @@ impl Broker {
                     settings: settings.clone(),
                 });
                 self.declare(creation, labels.cloned().unwrap_or_default(), deadline)
+            })
+            .collect();
+        let mut again = futures::stream::iter(again).buffer_unordered(TOGETHER_MAX);
+        while again.try_next().await?.is_some() {}
+        let again: Vec<_> = each_group(declared)
+            .filter(|(_, stream, group)| {
+                group.settings.idle_expiry_ms.is_some()
+                    && known.groups.contains_key(&join_group(stream, &group.name))
+            })
+            .map(|(_, stream, group)| {
+                self.create_group(
+                    namespace,
+                    stream,
+                    &group.name,
+                    group.start,
+                    group.settings.clone(),
+                    deadline,
+                )
             })
             .collect();
         let mut again = futures::stream::iter(again).buffer_unordered(TOGETHER_MAX);
@@ -184,17 +210,22 @@ fn in_part(problem: Problem, made: usize, together: usize) -> Problem {
 fn is_gone(reason: Reason) -> bool {
     matches!(
         reason,
-        Reason::QueueNotFound | Reason::ExchangeNotFound | Reason::BindingNotFound
+        Reason::QueueNotFound
+            | Reason::GroupNotFound
+            | Reason::ExchangeNotFound
+            | Reason::BindingNotFound
     )
 }
 
 impl PlannedChange {
-    /// Neighbours that do not need each other go together: queues and bindings, but not exchanges, which may lead to each other.
+    /// Neighbours that do not need each other go together: queues, groups and bindings, but not exchanges, which may lead to each other.
     fn goes_with(&self, other: &Self) -> bool {
-        let are_of_a_kind = matches!(
-            (&self.change.subject, &other.change.subject),
-            (Subject::Queue(_), Subject::Queue(_)) | (Subject::Binding(_), Subject::Binding(_))
-        );
+        let is_group = |name| split_group(name).1.is_some();
+        let are_of_a_kind = match (&self.change.subject, &other.change.subject) {
+            (Subject::Queue(one), Subject::Queue(other)) => is_group(one) == is_group(other),
+            (Subject::Binding(_), Subject::Binding(_)) => true,
+            _ => false,
+        };
         are_of_a_kind && self.change.kind == other.change.kind
     }
 }

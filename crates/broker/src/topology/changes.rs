@@ -30,7 +30,7 @@ pub enum ChangeKind {
     Delete,
 }
 
-/// A part of a topology.
+/// A part of a topology. A consumer group is a queue with the joined name.
 pub type Subject = Labelled;
 
 /// A setting that changes, in words that a person reads.

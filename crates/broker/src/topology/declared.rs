@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ticketrail_core::view::{BindingFilter, ExchangeView};
 use ticketrail_core::{
     Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
+    StreamPosition, split_group,
 };
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -12,14 +13,17 @@ use tokio::time::Instant;
 use super::changes::Subject;
 use super::exchanges::fits_budget;
 use crate::broker::Broker;
-use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_PARTS_MAX};
+use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
+use crate::streams::place::Place;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeclaredTopology {
     /// By name, with their settings. Whether a queue is paused is not declared.
     pub queues: Vec<(String, QueueSettings)>,
+    /// The consumer groups of those streams among them that have any, by the name of the stream.
+    pub groups: BTreeMap<String, Vec<DeclaredGroup>>,
     /// By name, with their settings.
     pub exchanges: Vec<(String, ExchangeSettings)>,
     /// The bindings.
@@ -28,11 +32,33 @@ pub struct DeclaredTopology {
     pub labels: BTreeMap<Subject, Labels>,
 }
 
+/// A consumer group of a stream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeclaredGroup {
+    /// Its own name.
+    pub name: String,
+    /// Where it begins if it is created. One that exists is not moved.
+    pub start: Place,
+    /// Its settings.
+    pub settings: QueueSettings,
+}
+
 impl DeclaredTopology {
     /// How many queues, exchanges and bindings there are together.
     #[must_use]
     pub fn parts(&self) -> usize {
         self.queues.len() + self.exchanges.len() + self.bindings.len()
+    }
+
+    /// How many groups all its streams have together.
+    pub(super) fn group_count(&self) -> usize {
+        self.groups.values().map(Vec::len).sum()
+    }
+
+    /// The groups of a stream; none for a work queue.
+    #[must_use]
+    pub fn groups_of(&self, stream: &str) -> &[DeclaredGroup] {
+        self.groups.get(stream).map_or(&[], Vec::as_slice)
     }
 
     /// The namespace and each of its parts, with its place in the list of its kind.
@@ -54,6 +80,14 @@ impl DeclaredTopology {
             let what = format!("more than {max} queues, exchanges and bindings");
             return Err(Problem::topology_too_large(&what));
         }
+        if state
+            .groups(namespace, None, None)
+            .nth(TOPOLOGY_GROUPS_MAX)
+            .is_some()
+        {
+            let what = format!("more than {TOPOLOGY_GROUPS_MAX} consumer groups");
+            return Err(Problem::topology_too_large(&what));
+        }
         let start = (ExchangeId(0), 0);
         let bindings = state.bindings(namespace, BindingFilter::All, start);
         let mut budget = BINDINGS_BUDGET;
@@ -67,6 +101,7 @@ impl DeclaredTopology {
         let queues = state.queues(namespace, None);
         let exchanges = state.exchanges(namespace, None);
         Ok(Self {
+            groups: groups(state, namespace),
             queues: queues
                 .map(|queue| (queue.name.to_owned(), queue.settings.clone()))
                 .collect(),
@@ -99,6 +134,22 @@ impl DeclaredTopology {
         });
         self
     }
+}
+
+fn groups(state: &State, namespace: &str) -> BTreeMap<String, Vec<DeclaredGroup>> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for view in state.groups(namespace, None, None) {
+        let (stream, name) = split_group(view.name);
+        groups
+            .entry(stream.to_owned())
+            .or_default()
+            .push(DeclaredGroup {
+                name: name.unwrap_or_default().to_owned(),
+                start: Place::At(StreamPosition::Earliest),
+                settings: view.settings.clone(),
+            });
+    }
+    groups
 }
 
 /// The labels of those that are there and have any.
@@ -174,5 +225,59 @@ impl Broker {
         });
         let read = read.await?;
         read.ok_or_else(|| Problem::namespace_not_found(namespace))?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::command::{Bootstrap, CreateGroup, CreateQueue, SetVersion};
+    use ticketrail_core::{Command, Entry, QueueKind, STATE_VERSION, Stamps};
+    use ticketrail_proto::error::Reason;
+
+    use super::*;
+
+    #[test]
+    fn groups_have_a_bound_of_their_own() {
+        let group = |number: usize| {
+            Command::CreateGroup(CreateGroup {
+                namespace: "default".to_owned(),
+                stream: "events".to_owned(),
+                group: number.to_string(),
+                start: StreamPosition::Earliest,
+                settings: QueueSettings::default(),
+            })
+        };
+        let mut state = State::new();
+        let mut export_after = |index, commands| {
+            let stamps = Stamps::default();
+            state
+                .apply(index, &Entry { stamps, commands }, &())
+                .unwrap();
+            DeclaredTopology::of(&state, "default")
+        };
+        let mut commands = vec![
+            Command::Bootstrap(Bootstrap {
+                cluster_id: 1,
+                hash_seed: 1,
+            }),
+            Command::SetVersion(SetVersion {
+                version: STATE_VERSION,
+            }),
+            Command::CreateQueue(CreateQueue {
+                namespace: "default".to_owned(),
+                queue: "events".to_owned(),
+                settings: QueueSettings {
+                    kind: QueueKind::Stream,
+                    max_messages: Some(1),
+                    ..QueueSettings::default()
+                },
+            }),
+        ];
+        commands.extend((0..TOPOLOGY_GROUPS_MAX).map(group));
+        let all = export_after(1, commands).unwrap();
+        assert_eq!((all.parts(), all.group_count()), (1, TOPOLOGY_GROUPS_MAX));
+        let problem = export_after(2, vec![group(TOPOLOGY_GROUPS_MAX)]).unwrap_err();
+        assert_eq!(problem.reason(), Reason::TopologyTooLarge);
+        assert!(problem.message().contains("consumer groups"), "{problem}");
     }
 }

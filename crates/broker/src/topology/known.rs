@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ticketrail_core::view::{BindingFilter, QueueView};
 use ticketrail_core::{
     Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
+    StreamPosition, WallTime, join_group,
 };
 use ticketrail_proto::error::Problem;
 
@@ -12,12 +13,17 @@ use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
+use crate::streams::place::Stream;
 
 /// See the top of the file.
 #[derive(Debug, Default)]
 pub(super) struct Known {
     /// By name.
     pub(super) queues: BTreeMap<String, KnownQueue>,
+    /// Consumer groups, by their joined names.
+    pub(super) groups: BTreeMap<String, KnownQueue>,
+    /// Where each declared group that is not there would begin, by its joined name.
+    pub(super) starts: BTreeMap<String, Result<StreamPosition, Problem>>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
     pub(super) bindings: Vec<Binding>,
     /// Of what is declared with labels, those that it has.
@@ -45,8 +51,34 @@ impl Known {
             queues: queues.map(queue).collect(),
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
-            labels: BTreeMap::new(),
+            groups: state.groups(namespace, None, None).map(queue).collect(),
+            ..Self::default()
         })
+    }
+
+    /// Adds the declared groups that are there, and the starts of the others. `now` is the time of day.
+    pub(super) fn add_groups(
+        &mut self,
+        state: &State,
+        namespace: &str,
+        declared: &DeclaredTopology,
+        now: WallTime,
+    ) {
+        for (stream_name, groups) in &declared.groups {
+            let stream = Stream::named(state, namespace, stream_name);
+            for group in groups {
+                let name = join_group(stream_name, &group.name);
+                if let Some(there) = state.queue(namespace, &name) {
+                    self.groups.extend([queue(there)]);
+                    continue;
+                }
+                let start = match stream {
+                    Some(stream) => stream.position(group.start, now),
+                    None => group.start.in_new_stream(now),
+                };
+                self.starts.insert(name, start);
+            }
+        }
     }
 
     /// What a declaration names; and as far as that is not too much, which exchanges lead to those that it names.
@@ -121,9 +153,10 @@ impl Known {
 }
 
 fn queue(view: QueueView<'_>) -> (String, KnownQueue) {
+    let kept = view.stream.map_or(0, |stream| stream.kept());
     let there = KnownQueue {
         settings: view.settings.clone(),
-        messages: view.ready + view.delayed + view.in_flight + view.parked,
+        messages: view.ready + view.delayed + view.in_flight + view.parked + kept,
         bytes: view.bytes,
         exclusive: view.exclusive,
     };

@@ -1,7 +1,7 @@
 //! Namespaces, queues, exchanges, bindings and their labels.
 //!
 //! `queues`, `exchanges` and `labelling` have the calls that change one thing. `apply` makes a whole namespace as a file declares it: it reads
-//! what is there (`known`), lists the changes (`plan`), tries them (`trial`), and then makes them. `explain_route` tells where a message would go.
+//! what is there (`known`), lists the changes (`plan`, `groups`), tries them (`trial`), and then makes them. `explain_route` tells where a message would go.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -11,6 +11,7 @@ mod declared;
 mod deletion;
 mod exchanges;
 pub(crate) mod explain_route;
+mod groups;
 mod known;
 mod labelling;
 mod labels;
@@ -24,5 +25,5 @@ mod words;
 
 pub use self::apply::ApplyOptions;
 pub use self::changes::{ChangeKind, SettingChange, Subject, TopologyChange};
-pub use self::declared::DeclaredTopology;
+pub use self::declared::{DeclaredGroup, DeclaredTopology};
 pub use self::queues::{DeletedQueue, QueueInfo};

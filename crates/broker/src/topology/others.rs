@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use ticketrail_core::command::{DeleteBinding, DeleteExchange, DeleteQueue};
-use ticketrail_core::{Command, Destination};
+use ticketrail_core::{Command, Destination, join_group, split_group};
 use ticketrail_proto::error::{Problem, Problems, Reason};
 
 use super::changes::{Subject, TopologyChange};
 use super::declared::DeclaredTopology;
+use super::groups::each_group;
 use super::known::Known;
 use super::plan::{Key, behind_alternates, binding_at, exchange_at, key, queue_at};
 use super::planned_change::PlannedChange;
 
-/// The changes that delete all that is known and not declared: bindings, exchanges, queues, with messages or without. What is declared
+/// The changes that delete all that is known and not declared: bindings, exchanges, groups, queues, with messages or without. What is declared
 /// must not lead to these. A queue that a consumer has for itself stays, and what leads to it from an exchange that does.
 ///
 /// # Errors
@@ -60,8 +61,8 @@ pub(super) fn delete_others(
             ));
         }
     }
-    for (name, there) in &known.queues {
-        if there.exclusive || stay.queues.contains(name.as_str()) {
+    for (name, there) in known.groups.iter().chain(&known.queues) {
+        if there.exclusive || stay.queues.contains(name.as_str()) || stay.groups.contains(name) {
             continue;
         }
         let command = Command::DeleteQueue(DeleteQueue {
@@ -91,16 +92,29 @@ pub(super) fn check_empty(plan: &[PlannedChange]) -> Result<(), Problem> {
     else {
         return Ok(());
     };
-    let message = format!(
-        "the queue `{queue}` is not declared and has messages ({messages}): purge it first, or declare it"
-    );
-    let problem = Problem::new(Reason::QueueNotEmpty, message);
+    let (queue, group) = split_group(queue);
+    let problem = match group {
+        None => {
+            let message = format!(
+                "the queue `{queue}` is not declared and has messages ({messages}): purge it first, or declare it"
+            );
+            Problem::new(Reason::QueueNotEmpty, message)
+        }
+        Some(group) => {
+            let message = format!(
+                "group `{group}` of `{queue}` is not declared and has messages to work on ({messages}): delete it first, or declare it"
+            );
+            Problem::new(Reason::QueueNotEmpty, message).with("group", group)
+        }
+    };
     Err(problem.with("queue", queue).with("messages", messages))
 }
 
 /// Names of what stays.
 struct Staying<'a> {
     queues: BTreeSet<&'a str>,
+    /// Joined names.
+    groups: BTreeSet<String>,
     exchanges: BTreeSet<&'a str>,
 }
 
@@ -109,6 +123,9 @@ impl<'a> Staying<'a> {
         let (queues, exchanges) = (declared.queues.iter(), declared.exchanges.iter());
         Self {
             queues: queues.map(|(name, _)| name.as_str()).collect(),
+            groups: each_group(declared)
+                .map(|(_, stream, group)| join_group(stream, &group.name))
+                .collect(),
             exchanges: exchanges.map(|(name, _)| name.as_str()).collect(),
         }
     }
@@ -123,12 +140,15 @@ impl<'a> Staying<'a> {
                 problems.add(Problem::invalid_field(field, must));
             }
         };
-        for (place, (_, settings)) in declared.queues.iter().enumerate() {
+        let queues = declared.queues.iter().enumerate();
+        let queues = queues.map(|(place, (_, settings))| (queue_at(place), settings));
+        let groups = each_group(declared).map(|(at, _, group)| (at, &group.settings));
+        for (at, settings) in queues.chain(groups) {
             let Some(target) = &settings.dead_letter else {
                 continue;
             };
             let exchange = &target.exchange;
-            let field = || format!("{}.settings.dead_letter", queue_at(place));
+            let field = || format!("{at}.settings.dead_letter");
             // A target that is not there yet is nobody's loss.
             match target.to_queue() {
                 Some(queue) if known.queues.contains_key(queue) => {

@@ -1,4 +1,4 @@
-//! What must be done so that a namespace is as declared, in an order in which each change finds what it needs: queues, exchanges with
+//! What must be done so that a namespace is as declared, in an order in which each change finds what it needs: queues, groups, exchanges with
 //! their alternate ones before them, bindings, labels; what is deleted comes last.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,12 +7,14 @@ use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateQueue, UpdateExchange, UpdateQueue,
 };
 use ticketrail_core::{
-    Binding, BindingRule, Command, Destination, ExchangeSettings, QueueSettings, Rejection,
+    Binding, BindingRule, Command, Destination, ExchangeSettings, QueueKind, QueueSettings,
+    Rejection,
 };
 use ticketrail_proto::error::{Problem, Problems};
 
 use super::changes::Subject;
 use super::declared::DeclaredTopology;
+use super::groups::group_changes;
 use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
 use super::others::delete_others;
@@ -35,6 +37,7 @@ pub(super) fn plan(
         queues,
         exchanges,
         bindings,
+        groups: _,
         labels: _,
     } = declared;
     let mut problems = Problems::default();
@@ -46,6 +49,7 @@ pub(super) fn plan(
     check_once(names, at, &mut problems);
     check_once(bindings.iter().map(key), binding_at, &mut problems);
     let mut changes = queue_changes(namespace, queues, known, &mut problems);
+    changes.extend(group_changes(namespace, declared, known, &mut problems));
     changes.extend(exchange_changes(
         namespace,
         exchanges,
@@ -90,7 +94,7 @@ pub(super) fn key(binding: &Binding) -> Key<'_> {
     )
 }
 
-fn check_once<K: Ord>(
+pub(super) fn check_once<K: Ord>(
     declared: impl Iterator<Item = K>,
     at: impl Fn(usize) -> String,
     problems: &mut Problems,
@@ -130,7 +134,18 @@ fn queue_changes(
             problems.add(Problem::invalid_field(format!("{at}.name"), must));
             continue;
         }
-        check_limits(there, settings, &at, problems);
+        if there.settings.kind != settings.kind {
+            let must = format!(
+                "{}, as that of `{name}` is and stays; for another kind delete the queue and apply this again",
+                words::queue_kind(there.settings.kind).to_uppercase()
+            );
+            problems.add(Problem::invalid_field(format!("{at}.settings.kind"), must));
+            continue;
+        }
+        // A stream cuts what is over a lower limit.
+        if settings.kind == QueueKind::Work {
+            check_limits(there, settings, &at, problems);
+        }
         let (changed, told) = words::queue_changes(&there.settings, settings);
         if !told.is_empty() {
             let command = Command::UpdateQueue(UpdateQueue {

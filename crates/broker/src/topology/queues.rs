@@ -204,6 +204,8 @@ impl Broker {
     ) -> Result<u64, Problem> {
         let waiting = self.replica().with_state(|state| {
             let view = state.queue(namespace_or_default(namespace), queue);
+            // A group has no messages of its own, and cannot be purged.
+            let view = view.filter(|view| view.group.is_none());
             view.map_or(0, |view| view.ready + view.delayed + view.parked)
         });
         if waiting <= PURGE_SPANS_MAX as u64 {

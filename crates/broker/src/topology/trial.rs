@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use ticketrail_core::command::{
-    Bootstrap, CreateBinding, CreateExchange, CreateNamespace, CreateQueue, SetVersion,
-    UpdateExchange,
+    Bootstrap, CreateBinding, CreateExchange, CreateGroup, CreateNamespace, CreateQueue,
+    SetVersion, UpdateExchange,
 };
 use ticketrail_core::{
-    Command, Destination, Entry, ExchangeSettings, Outcome, Rejection, STATE_VERSION, Stamps, State,
+    Command, Destination, Entry, ExchangeSettings, Outcome, Rejection, STATE_VERSION, Stamps,
+    State, StreamPosition, split_group,
 };
 use ticketrail_proto::error::{Problem, Problems, Reason, nearest_name};
 
@@ -31,7 +32,7 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
         !planned.deletes() && !matches!(planned.command, Command::UpdateLabels(_))
     };
     let made = || plan.iter().filter(is_tried);
-    commands.extend(made().map(|planned| planned.command.clone()));
+    commands.extend(made().map(|planned| without_messages(&planned.command)));
     let stamps = Stamps::default();
     let tried = State::new().apply(1, &Entry { stamps, commands }, &());
     let tried = tried.map_err(|halt| {
@@ -60,6 +61,15 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
         }
     }
     problems.check()
+}
+
+/// The streams of the trial have no messages. The plan has judged positions by the real ones.
+fn without_messages(command: &Command) -> Command {
+    let mut command = command.clone();
+    if let Command::CreateGroup(create) = &mut command {
+        create.start = StreamPosition::Earliest;
+    }
+    command
 }
 
 /// Whether it is a queue, and its name.
@@ -102,6 +112,16 @@ fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
         Command::CreateQueue(CreateQueue {
             namespace: namespace(),
             queue: queue.clone(),
+            settings: there.settings.clone(),
+        })
+    }));
+    commands.extend(known.groups.iter().map(|(name, there)| {
+        let (stream, group) = split_group(name);
+        Command::CreateGroup(CreateGroup {
+            namespace: namespace(),
+            stream: stream.to_owned(),
+            group: group.unwrap_or_default().to_owned(),
+            start: StreamPosition::Earliest,
             settings: there.settings.clone(),
         })
     }));
@@ -159,7 +179,7 @@ fn refused(
         }
         Rejection::QueueNotFound { queue, .. } => {
             let made = made.filter_map(|subject| match subject {
-                Subject::Queue(name) => Some(name),
+                Subject::Queue(name) if split_group(name).1.is_none() => Some(name),
                 _ => None,
             });
             let names = known.queues.keys().chain(made);

@@ -1,10 +1,11 @@
 //! Settings in words that a person reads.
 
 use ticketrail_core::{
-    DeadLetter, ExchangeType, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff,
+    DeadLetter, Deduplication, ExchangeType, OnKeyFailure, OnReject, Overflow, QueueChanges,
+    QueueKind, QueueSettings, Rate, RetryBackoff,
 };
 use ticketrail_proto::error::public_field;
-use ticketrail_proto::v1;
+use ticketrail_proto::public;
 
 use super::changes::SettingChange;
 
@@ -54,6 +55,12 @@ pub(super) fn queue_changes(
         single_active_consumer: has("single_active_consumer")
             .then_some(wanted.single_active_consumer),
         idle_expiry_ms: has("idle_expiry_ms").then_some(wanted.idle_expiry_ms),
+        max_age_ms: has("max_age_ms").then_some(wanted.max_age_ms),
+        on_key_failure: has("on_key_failure").then_some(wanted.on_key_failure),
+        deduplication: has("deduplication").then_some(wanted.deduplication),
+        // A window that only repeats the default must go, too, where the mode has none.
+        deduplication_window_ms: (has("deduplication_window_ms") || has("deduplication"))
+            .then_some(wanted.deduplication_window_ms),
         paused: None,
     };
     let told = differs.iter().filter_map(|name| {
@@ -66,7 +73,7 @@ pub(super) fn queue_changes(
     (changes, told.collect())
 }
 
-/// None for what is not declared: whether a queue is paused.
+/// None for whether a queue is paused, which is not declared, and for its kind, which never changes.
 fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
     // Without `..`: a new setting needs an arm below.
     let QueueSettings {
@@ -82,6 +89,11 @@ fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
         rate,
         single_active_consumer,
         idle_expiry_ms,
+        kind: _,
+        max_age_ms,
+        on_key_failure,
+        deduplication,
+        deduplication_window_ms,
         paused: _,
     } = *settings;
     Some(match name {
@@ -94,6 +106,7 @@ fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
             OnReject::Park => "park".to_owned(),
         },
         "message_ttl_ms" => or_none(message_ttl_ms, duration),
+        "max_age_ms" => or_none(max_age_ms, duration),
         "idle_expiry_ms" => or_none(idle_expiry_ms, duration),
         "max_messages" => or_none(max_messages, |max| max.to_string()),
         "max_bytes" => or_none(max_bytes, bytes),
@@ -107,8 +120,26 @@ fn queue_setting(name: &str, settings: &QueueSettings) -> Option<String> {
             true => "on".to_owned(),
             false => "off".to_owned(),
         },
+        "on_key_failure" => match on_key_failure {
+            OnKeyFailure::GoOn => "go_on".to_owned(),
+            OnKeyFailure::Hold => "hold".to_owned(),
+        },
+        "deduplication" => match deduplication {
+            Deduplication::Window => "window".to_owned(),
+            Deduplication::UntilDone => "until_done".to_owned(),
+        },
+        "deduplication_window_ms" => {
+            deduplication_window_ms.map_or_else(|| DEFAULT.to_owned(), duration)
+        }
         _ => return None,
     })
+}
+
+pub(super) fn queue_kind(kind: QueueKind) -> &'static str {
+    match kind {
+        QueueKind::Work => "work",
+        QueueKind::Stream => "stream",
+    }
 }
 
 fn or_none<T>(setting: Option<T>, words: impl Fn(T) -> String) -> String {
@@ -150,7 +181,7 @@ pub(super) fn label_change(key: &str, there: Option<&str>, wanted: &str) -> Sett
 
 /// A type as it is written in a request.
 pub(super) fn exchange_type(kind: ExchangeType) -> String {
-    v1::ExchangeType::from(kind).word().to_uppercase()
+    public::exchange_type(kind).word().to_uppercase()
 }
 
 /// The shortest exact form: `1h30m`, `250ms`, `0s`.
@@ -226,6 +257,11 @@ mod tests {
             rate: Some(Rate(2_500)),
             single_active_consumer: true,
             idle_expiry_ms: Some(86_400_000),
+            kind: QueueKind::Work,
+            max_age_ms: None,
+            on_key_failure: OnKeyFailure::Hold,
+            deduplication: Deduplication::Window,
+            deduplication_window_ms: Some(600_000),
             paused: false,
         };
         let (changes, told) = queue_changes(&there, &wanted);
@@ -249,6 +285,8 @@ mod tests {
                 ("messages_per_second", "none", "2.5"),
                 ("single_active_consumer", "off", "on"),
                 ("idle_expiry", "none", "1d"),
+                ("on_key_failure", "go_on", "hold"),
+                ("deduplication_window", "default", "10m"),
                 ("dead_letter", "none", "dead"),
             ]
         );

@@ -33,6 +33,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         lease_ms: None,
         client: None,
         consumer_name: String::new(),
+        key_prefetch: 1,
     });
     let term = node.broker.leadership().borrow().term;
     let command = encode_command(&attach, None, &[]);

@@ -11,6 +11,7 @@ mod publishing;
 mod queues;
 mod receiving;
 mod routing;
+mod streams;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -263,6 +264,8 @@ fn messages(count: usize) -> Vec<NewMessage> {
         priority: limits::PRIORITY_DEFAULT,
         timing: Timing::default(),
         message: Bytes::from_static(b"x"),
+        key: None,
+        deduplication_id: None,
         given: None,
         essence: None,
     };
@@ -323,6 +326,7 @@ fn consume(session: Option<SessionId>, auto_ack: bool) -> ConsumeRequest {
         consumer_name: String::new(),
         program: String::new(),
         exclusive: false,
+        key_prefetch: 1,
     }
 }
 
@@ -339,5 +343,6 @@ fn receive_one() -> ReceiveRequest {
         client: None,
         consumer_name: String::new(),
         program: String::new(),
+        key_prefetch: 1,
     }
 }

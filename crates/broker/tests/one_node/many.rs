@@ -154,7 +154,10 @@ async fn letters_behind_more_than_a_call_looks_at_are_counted_found_and_sent() {
     })
     .await;
     for _ in 0..104 {
-        node.publish(1_000).await;
+        // Real messages, since a replacement reads the key of the letter.
+        let batch = vec![halved("", "q", 0); 1_000];
+        let published = node.broker.publish("", None, batch, soon());
+        assert!(published.await.unwrap().refused.is_empty());
     }
     node.until_ready("dead", 103_000).await;
     let last = node.ids("q").await[0].0 - 1;

@@ -26,6 +26,7 @@ async fn a_repeated_attempt_whose_leases_are_over_is_answered_at_once() {
         client: None,
         consumer_name: String::new(),
         program: String::new(),
+        key_prefetch: 1,
     };
     let (_, first) = node.broker.receive(ask(), soon()).await.unwrap();
     let receipt = SettleRange {
@@ -69,6 +70,7 @@ async fn a_receiver_that_hears_of_its_leases_when_they_are_over_gets_others() {
         client: None,
         consumer_name: String::new(),
         program: String::new(),
+        key_prefetch: 1,
     };
     let mut receiving = Box::pin(node.broker.receive(request, Instant::now() + PATIENCE));
     assert!((&mut receiving).now_or_never().is_none(), "it asks the log");
@@ -164,6 +166,7 @@ async fn what_does_not_fit_into_an_answer_is_ready_again_and_was_not_delivered()
             client: None,
             consumer_name: String::new(),
             program: String::new(),
+            key_prefetch: 1,
         };
         let (_, received) = node.broker.receive(request, soon()).await.unwrap();
         assert!(received.iter().all(|delivery| delivery.delivery_count == 1));

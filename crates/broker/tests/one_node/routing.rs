@@ -238,6 +238,7 @@ async fn who_waits_for_a_queue_that_serves_one_at_a_time_writes_nothing() {
         client: None,
         consumer_name: String::new(),
         program: String::new(),
+        key_prefetch: 1,
     };
     let first = node.broker.receive(receive(Duration::ZERO), soon()).await;
     let (_, first) = first.unwrap();

@@ -29,12 +29,14 @@ const EVENTS_SPARE: usize = 1_024;
 pub struct ConsumeRequest {
     /// The queue's namespace; empty: the default one.
     pub namespace: String,
-    /// The queue's name.
+    /// The queue's name; the joined name for a consumer group.
     pub queue: String,
     /// Most unsettled deliveries.
     pub prefetch: u32,
     /// Most bytes of these; `None`: any.
     pub prefetch_bytes: Option<u64>,
+    /// Most unsettled deliveries of one key; at least 1.
+    pub key_prefetch: u32,
     /// Consumers of a higher one come first while they have credit.
     pub priority: i32,
     /// `None`: the queue's.
@@ -75,6 +77,7 @@ impl Deliverer {
             owner,
             prefetch: request.prefetch,
             prefetch_bytes: request.prefetch_bytes,
+            key_prefetch: request.key_prefetch,
             lease_ms: request
                 .lease
                 .map(|lease| u64::try_from(lease.as_millis()).unwrap_or(u64::MAX)),
@@ -138,6 +141,7 @@ impl Deliverer {
             told,
             later: VecDeque::new(),
             auto_ack: request.auto_ack,
+            prefetches_keys: request.key_prefetch > 1,
             acknowledging: None,
             wait: None,
             ended: false,

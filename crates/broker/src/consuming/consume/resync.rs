@@ -1,6 +1,7 @@
 //! A consumer compares the grants that wait in it with the state: after a snapshot, and when they have waited for long.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 use ticketrail_core::{Fence, Grant, State};
 use tokio::time::Instant;
@@ -51,6 +52,19 @@ impl Consumer {
         let at = Instant::now();
         let waiting = Waiting::of(&self.grants);
         self.wait_with(held, Seen { lease_now, at }, |fence| waiting.get(fence));
+    }
+
+    /// The fences of the leases that the session has now, ascending. None while events wait here: these may tell how others ended.
+    #[must_use]
+    pub fn leased(&self) -> Option<Vec<RangeInclusive<Fence>>> {
+        let ConsumerHandle { session, .. } = self.handle;
+        let replica = &self.handle.deliverer.log.replica;
+        let is_told = || self.events.is_empty() && self.later.is_empty();
+        let held = replica.with_state(|state| is_told().then(|| state.held(session)))?;
+        let fences = |grant: &Grant| grant.first_fence..=last_fence(grant);
+        let mut leased: Vec<_> = held.iter().map(fences).collect();
+        leased.sort_unstable_by_key(|fences| *fences.start());
+        Some(leased)
     }
 
     /// From now on that part of what the session holds waits to be delivered which is `wanted`, and whether it was sent before.

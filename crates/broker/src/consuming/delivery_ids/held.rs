@@ -1,4 +1,5 @@
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 use ticketrail_core::{Fence, Offset};
 
@@ -142,6 +143,31 @@ impl Held {
         Some(settled)
     }
 
+    /// Takes all deliveries for settled whose fences are not among those that are `leased`, which ascend; their ids. A stream is not told of
+    /// what a transaction or another call settles.
+    pub fn settled_elsewhere(&mut self, leased: &[RangeInclusive<Fence>]) -> Vec<u64> {
+        let is_leased = |fence: Fence| {
+            let place = leased.partition_point(|fences| *fences.end() < fence);
+            leased
+                .get(place)
+                .is_some_and(|fences| fences.contains(&fence))
+        };
+        let each = |run: &DeliveryRun| (run.first_id..=run.last_id()).zip(run.first_fence.0..);
+        let deliveries = self.unsettled.values().flat_map(each);
+        let ended = deliveries.filter(|(_, fence)| !is_leased(Fence(*fence)));
+        let ids: Vec<u64> = ended.map(|(id, _)| id).collect();
+        self.end(&ids);
+        ids
+    }
+
+    fn end(&mut self, ids: &[u64]) {
+        for &id in ids {
+            self.take(id, id)
+                .into_iter()
+                .for_each(|run| self.remember(run));
+        }
+    }
+
     fn put(&mut self, run: DeliveryRun) {
         if let Some(by_fence) = &mut self.by_fence {
             by_fence.insert(run.first_fence, run.first_id);
@@ -170,11 +196,7 @@ impl Held {
                 ids.extend(id(from)..id(upto));
             }
         }
-        for &id in &ids {
-            self.take(id, id)
-                .into_iter()
-                .for_each(|run| self.remember(run));
-        }
+        self.end(&ids);
         ids
     }
 
@@ -323,6 +345,15 @@ mod tests {
         assert_eq!(held.lost(Offset(13), 8), [4, 5, 6]);
         assert_eq!(held.unsettled(), 4);
         assert_eq!(held.lost(Offset(13), 8), Vec::<u64>::new());
+        assert_eq!(held.leases(4, 4, true), Some(vec![run(4, 1, 13, 103)]));
+    }
+
+    #[test]
+    fn what_is_no_longer_leased_was_settled_elsewhere() {
+        let mut held = held();
+        let leased = [Fence(101)..=Fence(102), Fence(106)..=Fence(110)];
+        assert_eq!(held.settled_elsewhere(&leased), [1, 4, 5, 6]);
+        assert_eq!(held.unsettled(), 3);
         assert_eq!(held.leases(4, 4, true), Some(vec![run(4, 1, 13, 103)]));
     }
 

@@ -65,6 +65,7 @@ impl Node {
             client: None,
             exclusive: false,
             consumer_name: String::new(),
+            key_prefetch: 1,
         }));
     }
 

@@ -40,6 +40,7 @@ fn of_no_kind(key: &str) -> v1::Header {
 /// Message 7, which `jobs` gave up at 2 s because its time was over, after a consumer of `orders` had rejected it.
 fn letter() -> Peeked {
     let death = |queue: &str, reason, at| Death {
+        offset: None,
         queue: queue.to_owned(),
         reason,
         count: 1,

@@ -155,8 +155,13 @@ impl SearchAgenda {
     }
 }
 
+/// The messages of a consumer group are those of its stream, and are found there, once.
 fn messages(view: &QueueView<'_>) -> u64 {
-    view.ready + view.delayed + view.in_flight + view.parked
+    match (view.stream, view.group) {
+        (Some(stream), _) => stream.kept(),
+        (_, Some(_)) => 0,
+        (None, None) => view.ready + view.delayed + view.in_flight + view.parked,
+    }
 }
 
 fn is_wanted(view: &QueueView<'_>, namespace: Option<&str>) -> bool {

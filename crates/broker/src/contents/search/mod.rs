@@ -174,7 +174,9 @@ impl<'a> SearchScope<'a> {
 
     fn contains(self, view: &QueueView<'_>) -> bool {
         let is_other_queue = matches!(self, Self::Queue(_, queue) if queue != view.name);
-        !is_other_queue && self.namespace().is_none_or(|name| name == view.namespace)
+        view.group.is_none()
+            && !is_other_queue
+            && self.namespace().is_none_or(|name| name == view.namespace)
     }
 }
 

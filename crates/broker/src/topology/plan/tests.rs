@@ -65,6 +65,7 @@ fn known(there: &DeclaredTopology, messages: u64) -> Known {
         exchanges: there.exchanges.iter().cloned().collect(),
         bindings: there.bindings.clone(),
         labels: there.labels.clone(),
+        ..Known::default()
     }
 }
 

@@ -1,0 +1,192 @@
+//! Consumer groups are created, moved and counted.
+
+use ticketrail_core::command::{CreateGroup, SeekGroup};
+use ticketrail_core::{
+    Command, Offset, Outcome, QueueSettings, State, StreamPosition, WallTime, join_group,
+};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
+
+use super::place::{Place, Stream};
+use crate::broker::Broker;
+use crate::broker::state::Written;
+use crate::input::namespace::namespace_or_default;
+use crate::log::submit::unexpected;
+
+/// What a seek did, or would do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sought {
+    /// Where the group goes on.
+    pub offset: Offset,
+    /// The time of the message there; none at the end of the stream.
+    pub time: Option<WallTime>,
+    /// Where it would have gone on otherwise.
+    pub previous: Offset,
+    /// Messages that it was done with, and gets again.
+    pub replayed: u64,
+    /// Messages that it was not done with, and does not get.
+    pub skipped: u64,
+}
+
+impl Broker {
+    /// Makes a group, or finds it made with the same settings; whether it was made. `start` does not matter for one that exists, so a
+    /// program may go on declaring it when that place is cut.
+    ///
+    /// # Errors
+    /// No such namespace or stream; a bad name or setting; `start` is out of range; there with other settings; too many.
+    pub async fn create_group(
+        &self,
+        namespace: &str,
+        stream: &str,
+        group: &str,
+        start: Place,
+        settings: QueueSettings,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let create =
+            || self.look_and_create(namespace, stream, group, start, settings.clone(), deadline);
+        match create().await {
+            // Another call may have made or paused it between the look and the command. The log would call it a queue.
+            Err(problem) if problem.reason() == Reason::AlreadyExists => create().await,
+            answer => answer,
+        }
+    }
+
+    async fn look_and_create(
+        &self,
+        namespace: &str,
+        stream: &str,
+        group: &str,
+        start: Place,
+        mut settings: QueueSettings,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let namespace = namespace_or_default(namespace);
+        self.log().read_barrier(deadline).await?;
+        let (name, now) = (join_group(stream, group), self.log().wall_now());
+        let to_write = self.with_stream(namespace, stream, |stream| {
+            let start = stream.position(start, now);
+            let Some(there) = stream.state.queue(namespace, &name) else {
+                return start.map(Some);
+            };
+            // Whether granting is paused is not a matter of declaring.
+            settings.paused = there.settings.paused;
+            let differs = there.settings.differences(&settings);
+            if !differs.is_empty() {
+                return Err(Problem::group_exists(&differs));
+            }
+            // To declare it is to use it, which the log must know.
+            if settings.idle_expiry_ms.is_none() {
+                return Ok(None);
+            }
+            // If the group goes meanwhile, it must not be made anew at a place that nobody asked for.
+            Ok(Some(
+                start.unwrap_or(StreamPosition::Offset(Offset(u64::MAX))),
+            ))
+        })?;
+        let Some(start) = to_write else {
+            return Ok(Written {
+                position: None,
+                value: false,
+            });
+        };
+        let command = Command::CreateGroup(CreateGroup {
+            namespace: namespace.to_owned(),
+            stream: stream.to_owned(),
+            group: group.to_owned(),
+            start,
+            settings,
+        });
+        self.write(command, deadline, |outcome| match *outcome {
+            Outcome::Queue { created, .. } => Some(created),
+            _ => None,
+        })
+        .await
+    }
+
+    /// Moves a group. With `validate_only` it tells what that would do, and writes nothing.
+    ///
+    /// # Errors
+    /// No such namespace, stream or group; `to` is out of range; no leader in time; outcome unknown (a repetition moves it again).
+    pub async fn seek_group(
+        &self,
+        namespace: &str,
+        stream: &str,
+        group: &str,
+        to: Place,
+        validate_only: bool,
+        deadline: Instant,
+    ) -> Result<Written<Sought>, Problem> {
+        let (namespace, name) = (namespace_or_default(namespace), join_group(stream, group));
+        self.read_queue(namespace, &name, deadline, |_, _| ())
+            .await?;
+        let now = self.log().wall_now();
+        let (id, to) = self.with_stream(namespace, stream, |stream| {
+            Ok((stream.id, stream.position(to, now)?))
+        })?;
+        let (position, outcome) = if validate_only {
+            let outcome = self
+                .replica()
+                .with_state(|state| state.preview_seek(namespace, &name, to));
+            (
+                None,
+                outcome.map_err(|rejection| self.log().problem(&rejection))?,
+            )
+        } else {
+            let namespace = namespace.to_owned();
+            let command = Command::SeekGroup(SeekGroup {
+                namespace,
+                name,
+                to,
+            });
+            let (position, outcome) = self.log().submit(&command, &[], deadline).await?;
+            (Some(position), outcome)
+        };
+        let Outcome::Sought {
+            offset,
+            previous,
+            replayed,
+            skipped,
+        } = outcome
+        else {
+            return Err(unexpected(&outcome));
+        };
+        let first = self
+            .replica()
+            .with_state(|state| state.peek(id, None, offset, 1).pop());
+        let first = first.filter(|first| first.offset == offset);
+        let value = Sought {
+            offset,
+            time: first.map(|first| first.published_at),
+            previous,
+            replayed,
+            skipped,
+        };
+        Ok(Written { position, value })
+    }
+
+    /// The number of a stream's groups; 0 if there is no such queue, and for what this node knows as a work queue, which costs no wait.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn group_count(
+        &self,
+        namespace: &str,
+        queue: &str,
+        deadline: Instant,
+    ) -> Result<u32, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let is_work_queue = |state: &State| {
+            state
+                .queue(namespace, queue)
+                .is_some_and(|view| view.stream.is_none())
+        };
+        if self.replica().with_state(is_work_queue) {
+            return Ok(0);
+        }
+        let count =
+            |state: &State| Stream::named(state, namespace, queue).map(|stream| stream.kept.groups);
+        let count = self.read(deadline, count).await?.unwrap_or_default();
+        Ok(u32::try_from(count).unwrap_or(u32::MAX))
+    }
+}

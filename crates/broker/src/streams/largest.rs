@@ -1,0 +1,96 @@
+//! Which streams fill a disk. No consumer makes a stream smaller, so whoever is refused for a short disk is told whose retention to lower.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::{QueueId, State};
+use ticketrail_raft::Replica;
+use tokio::time::sleep;
+
+use crate::overload::{Admission, Blocked, Bound};
+
+/// Streams that are named.
+const NAMED_MAX: usize = 3;
+/// Further ones are named only within so many bytes: clients take few kilobytes of headers, and a refusal is in them twice.
+const WORDS_BYTES_MAX: usize = 400;
+/// Queues that are looked at while the state is held, and the pause in which apply has its turn.
+const LOOK_QUEUES: usize = 1_000;
+const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
+/// They are measured so often while a disk is short.
+const MEASURE_EVERY: Duration = Duration::from_secs(2);
+
+/// A stream with its bytes, namespace and name. The largest comes first.
+type Measured = (Reverse<u64>, String, String);
+
+/// Keeps the admission informed while a disk of the cluster is short.
+pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
+    let mut blocked = admission.blocked();
+    let is_disk =
+        |blocked: &Option<Blocked>| blocked.is_some_and(|blocked| blocked.bound == Bound::Disk);
+    while blocked.wait_for(is_disk).await.is_ok() {
+        let mut is_told = false;
+        while is_disk(&blocked.borrow()) {
+            let streams = in_words(&largest(&replica).await);
+            if !is_told && !streams.is_empty() {
+                is_told = true;
+                tracing::warn!(
+                    streams,
+                    "a disk is short, and these streams keep the most: lower their retention, or purge them"
+                );
+            }
+            admission.streams_measured(streams);
+            sleep(MEASURE_EVERY).await;
+        }
+        admission.streams_measured(String::new());
+    }
+}
+
+async fn largest(replica: &Replica) -> Vec<Measured> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        after = replica.with_state(|state| look(state, after, &mut found));
+        found.sort_unstable();
+        found.truncate(NAMED_MAX);
+        if after.is_none() {
+            return found;
+        }
+        sleep(BETWEEN_LOOKS).await;
+    }
+}
+
+/// Adds the streams among the queues after an id; the last of these, if there may be more.
+fn look(state: &State, after: Option<QueueId>, found: &mut Vec<Measured>) -> Option<QueueId> {
+    for (seen, view) in (1..).zip(state.queues_in_order(after)) {
+        if let Some(stream) = view.stream.filter(|stream| stream.bytes > 0) {
+            found.push((
+                Reverse(stream.bytes),
+                view.namespace.to_owned(),
+                view.name.to_owned(),
+            ));
+        }
+        if seen == LOOK_QUEUES {
+            return Some(view.id);
+        }
+    }
+    None
+}
+
+fn in_words(streams: &[Measured]) -> String {
+    let one = |(Reverse(bytes), namespace, name): &Measured| {
+        let size = match bytes >> 20 {
+            0 => "under 1".to_owned(),
+            mib => mib.to_string(),
+        };
+        format!("`{name}` in namespace `{namespace}` ({size} MiB)")
+    };
+    let mut each = streams.iter().map(one);
+    let mut words = each.next().unwrap_or_default();
+    for next in each {
+        if words.len() + next.len() > WORDS_BYTES_MAX {
+            break;
+        }
+        words = format!("{words}, {next}");
+    }
+    words
+}

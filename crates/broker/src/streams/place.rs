@@ -1,0 +1,129 @@
+//! A position in a stream as a client says it. The log knows no times: the node that takes the call finds the offset.
+
+use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, WallTime};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use crate::broker::Broker;
+use crate::input::namespace::namespace_or_default;
+
+/// A time may be so far ahead, since a client's clock is not the cluster's. One that is further ahead is a mistake, such as a wrong zone.
+const AHEAD_MS_MAX: u64 = 60_000;
+
+/// See the top of the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// One that the log knows.
+    At(StreamPosition),
+    /// The first message that came at this time or later, or the end.
+    Time(WallTime),
+}
+
+/// A stream at one moment.
+#[derive(Clone, Copy)]
+pub(crate) struct Stream<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) id: QueueId,
+    pub(crate) kept: StreamView,
+    namespace: &'a str,
+    name: &'a str,
+}
+
+impl<'a> Stream<'a> {
+    /// None if there is no such queue, or it is a work queue.
+    pub(crate) fn named(state: &'a State, namespace: &str, name: &str) -> Option<Self> {
+        let view = state.queue(namespace, name)?;
+        let kept = view.stream?;
+        Some(Self {
+            state,
+            id: view.id,
+            kept,
+            namespace: view.namespace,
+            name: view.name,
+        })
+    }
+
+    /// The offset that a place has now. `now` is the time of day.
+    pub(crate) fn offset(self, place: Place, now: WallTime) -> Result<Offset, Problem> {
+        let (first, end) = (self.kept.first_offset, self.kept.end_offset);
+        let what = match place {
+            Place::At(StreamPosition::Earliest) => return Ok(first),
+            Place::At(StreamPosition::Latest) => return Ok(end),
+            Place::At(StreamPosition::Offset(at)) if at < first => format!("offset {at} was cut"),
+            Place::At(StreamPosition::Offset(at)) if at > end => {
+                format!("offset {at} is beyond the end")
+            }
+            Place::At(StreamPosition::Offset(at)) => return Ok(at),
+            Place::Time(time) if is_ahead(time, now) => AHEAD.to_owned(),
+            Place::Time(time) => match self.state.offset_at_time(self.namespace, self.name, time) {
+                Ok(at) => return Ok(at),
+                Err(_) => "messages from this time on were cut".to_owned(),
+            },
+        };
+        Err(Problem::position_out_of_range(&what, first.0, end.0))
+    }
+
+    /// The same for a command. The ends of the stream may move until it is applied, so they stay words.
+    pub(crate) fn position(self, place: Place, now: WallTime) -> Result<StreamPosition, Problem> {
+        match place {
+            Place::At(end @ (StreamPosition::Earliest | StreamPosition::Latest)) => Ok(end),
+            _ => self.offset(place, now).map(StreamPosition::Offset),
+        }
+    }
+}
+
+const AHEAD: &str = "the time is more than a minute ahead";
+
+fn is_ahead(time: WallTime, now: WallTime) -> bool {
+    time > now.plus_ms(AHEAD_MS_MAX)
+}
+
+impl Place {
+    /// Its position in a stream that is about to be created.
+    pub(crate) fn in_new_stream(self, now: WallTime) -> Result<StreamPosition, Problem> {
+        let what = match self {
+            Self::At(StreamPosition::Offset(at)) if at > Offset(0) => {
+                format!("offset {at} is beyond the end")
+            }
+            Self::At(position) => return Ok(position),
+            Self::Time(time) if is_ahead(time, now) => AHEAD.to_owned(),
+            Self::Time(_) => return Ok(StreamPosition::Earliest),
+        };
+        Err(Problem::position_out_of_range(&what, 0, 0))
+    }
+}
+
+impl Broker {
+    /// The incarnation of a stream. Afterwards this node's state has everything that was confirmed before the call.
+    ///
+    /// # Errors
+    /// No such namespace or stream; it is a work queue; no leader in time.
+    pub async fn find_stream(
+        &self,
+        namespace: &str,
+        stream: &str,
+        deadline: Instant,
+    ) -> Result<QueueId, Problem> {
+        self.log().read_barrier(deadline).await?;
+        self.with_stream(namespace, stream, |stream| Ok(stream.id))
+    }
+
+    /// Looks at a stream as this node has it.
+    pub(super) fn with_stream<T>(
+        &self,
+        namespace: &str,
+        name: &str,
+        look: impl FnOnce(Stream<'_>) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let found =
+            self.replica()
+                .with_state(|state| match Stream::named(state, namespace, name) {
+                    Some(stream) => Some(look(stream)),
+                    None => state
+                        .queue(namespace, name)
+                        .map(|_| Err(Problem::not_a_stream(namespace, name))),
+                });
+        found.unwrap_or_else(|| Err(self.log().not_found(namespace, name)))
+    }
+}

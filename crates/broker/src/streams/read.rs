@@ -1,0 +1,247 @@
+//! Reading a stream without a group: no lease, and nothing in the log. Any node answers from its own state and disk.
+//!
+//! Old messages come through the cache of those who browse, so that they take nothing from deliveries, and at the pace of backlogs.
+
+use std::time::Duration;
+
+use ticketrail_core::{MessageState, Offset, Peeked, QueueId, StreamPosition, StreamView};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep_until};
+
+use super::place::Place;
+use crate::bodies::{Copied, Cost, NotRead};
+use crate::broker::Broker;
+use crate::consuming::deliver::answer_bytes;
+use crate::contents::peek::PeekedMessage;
+use crate::contents::reader::{LOOK_MESSAGES, READ_BYTES_MAX, TURN_BYTES};
+use crate::hub::bell::Bell;
+use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
+use crate::input::namespace::namespace_or_default;
+use crate::overload::Share;
+use crate::runtime::half_way;
+
+/// Asks for messages of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadStream<'a> {
+    /// The stream's namespace; empty: the default one.
+    pub namespace: &'a str,
+    /// Its name.
+    pub stream: &'a str,
+    /// The incarnation that it must have.
+    pub incarnation: Option<QueueId>,
+    /// Where to begin.
+    pub start: Place,
+    /// Most messages.
+    pub max_messages: usize,
+    /// How long to wait for the first one at the end of the stream.
+    pub wait: Duration,
+}
+
+/// Messages of a stream that fit into one answer.
+#[derive(Debug)]
+pub struct StreamPage {
+    /// The stream's incarnation.
+    pub stream: QueueId,
+    /// By their offsets, without a gap.
+    pub messages: Vec<PeekedMessage>,
+    /// Where to go on.
+    pub next_offset: Offset,
+    /// The oldest message that the stream kept when they were chosen.
+    pub first_offset: Offset,
+    /// Its end at that moment.
+    pub end_offset: Offset,
+    /// To be held until the client has the messages.
+    pub share: Option<Share>,
+}
+
+impl Broker {
+    /// Reads messages of a stream. It sees all that was confirmed before the call. At the end of the stream it waits up to `wait`, but
+    /// not once this node stops.
+    ///
+    /// # Errors
+    /// No such namespace or stream, or another incarnation; `start` is out of range; no leader in time; overloaded by other answers, or
+    /// by a disk that does not read in time.
+    pub async fn read_stream(
+        &self,
+        mut request: ReadStream<'_>,
+        deadline: Instant,
+    ) -> Result<StreamPage, Problem> {
+        let until = deadline.min(Instant::now() + request.wait);
+        self.log().read_barrier(deadline).await?;
+        let page = self.empty_page(&request)?;
+        request.incarnation = Some(page.stream);
+        if request.start == Place::At(StreamPosition::Latest) {
+            request.start = Place::At(StreamPosition::Offset(page.next_offset));
+        }
+        loop {
+            let mut page = self.wait_for_messages(&request, until).await?;
+            if page.is_at_end() {
+                return Ok(page);
+            }
+            self.fill(&mut page, request.max_messages, deadline).await?;
+            if !page.messages.is_empty() {
+                return Ok(page);
+            }
+            // Its first message was cut meanwhile. The next look says so, or finds the new beginning.
+            if Instant::now() >= deadline {
+                return Err(NotRead::Late.told());
+            }
+            yield_now().await;
+        }
+    }
+
+    /// The page at `start`, before any message is read.
+    fn empty_page(&self, request: &ReadStream<'_>) -> Result<StreamPage, Problem> {
+        let now = self.log().wall_now();
+        self.with_stream(request.namespace, request.stream, |stream| {
+            if request.incarnation.is_some_and(|id| id != stream.id) {
+                return Err(created_again(request));
+            }
+            let StreamView {
+                first_offset,
+                end_offset,
+                ..
+            } = stream.kept;
+            Ok(StreamPage {
+                stream: stream.id,
+                messages: Vec::new(),
+                next_offset: stream.offset(request.start, now)?,
+                first_offset,
+                end_offset,
+                share: None,
+            })
+        })
+    }
+
+    /// The same, as soon as there is a message to read, time is up, or the node stops.
+    async fn wait_for_messages(
+        &self,
+        request: &ReadStream<'_>,
+        until: Instant,
+    ) -> Result<StreamPage, Problem> {
+        let mut page = self.empty_page(request)?;
+        if !page.is_at_end() || Instant::now() >= until {
+            return Ok(page);
+        }
+        let bell = Bell::of(&self.log().hub, page.stream);
+        loop {
+            let rung = bell.rung();
+            page = self.empty_page(request)?;
+            if !page.is_at_end() {
+                return Ok(page);
+            }
+            tokio::select! {
+                biased;
+                () = sleep_until(until) => return Ok(page),
+                () = self.farewell_begun() => return Ok(page),
+                () = rung => {}
+            }
+        }
+    }
+
+    /// Reads messages onto a page, within the budgets of answers and at the pace of backlogs.
+    async fn fill(
+        &self,
+        page: &mut StreamPage,
+        most: usize,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (admission, until) = (self.admission(), half_way(deadline));
+        let Some(first) = self.look_ahead(page, 1).pop() else {
+            return Ok(());
+        };
+        let mut from_disk = match self.replica().cached_body(first.body.position.index) {
+            Some(_) => None,
+            None => Some(admission.answer_from_disk(until).await?),
+        };
+        let mut share = admission.answer(until).await?;
+        let (bytes, is_cold) = self.read_bodies(page, most, until).await?;
+        for share in from_disk.iter_mut().chain([&mut share]) {
+            share.shrink_to(bytes);
+        }
+        page.share = Some(share);
+        if is_cold {
+            let cost = Cost::of(page.messages.iter().map(|kept| &kept.message));
+            let rate = admission.config().backlog_bytes_per_second;
+            if let Some(due) = self
+                .log()
+                .hub
+                .pace()
+                .pause(page.stream, cost, rate, Instant::now())
+            {
+                sleep_until(due.min(until)).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds messages until one does not fit, is cut, or cannot be read. The next call meets that one first, and tells what is wrong
+    /// with it. Returns what they take of an answer, and whether any came from the disk.
+    async fn read_bodies(
+        &self,
+        page: &mut StreamPage,
+        most: usize,
+        until: Instant,
+    ) -> Result<(usize, bool), Problem> {
+        let mut browser = self.browsed().browser(until);
+        let (mut bytes, mut turn_at) = (ANSWER_SPARE_BYTES, TURN_BYTES);
+        let mut looked = Vec::new().into_iter();
+        while page.messages.len() < most && !page.is_at_end() && browser.bytes() < READ_BYTES_MAX {
+            if looked.len() == 0 {
+                looked = self
+                    .look_ahead(page, most - page.messages.len())
+                    .into_iter();
+            }
+            let Some(peeked) = looked.next() else { break };
+            let copied = match browser
+                .message(page.stream, peeked.offset, peeked.body)
+                .await
+            {
+                Ok(Some(stored)) => Copied::of(stored),
+                Err(not_read) if page.messages.is_empty() => return Err(not_read.told()),
+                Ok(None) | Err(_) => break,
+            };
+            let published = copied.exchange.len() + copied.routing_key.len();
+            let with_it = bytes + answer_bytes(&copied.message, published, &peeked.deaths);
+            if with_it > ANSWER_BYTES_MAX && !page.messages.is_empty() {
+                break;
+            }
+            (bytes, page.next_offset) = (with_it, peeked.offset.plus(1));
+            page.messages.push(PeekedMessage::of(peeked, copied));
+            if browser.bytes() >= turn_at {
+                turn_at = browser.bytes() + TURN_BYTES;
+                yield_now().await;
+            }
+        }
+        Ok((bytes, browser.is_cold()))
+    }
+
+    /// Some of the messages that follow those of a page; none if the next one is cut.
+    fn look_ahead(&self, page: &StreamPage, most: usize) -> Vec<Peeked> {
+        let (from, only) = (page.next_offset, Some(MessageState::Kept));
+        let mut found = self
+            .replica()
+            .with_state(|state| state.peek(page.stream, only, from, most.min(LOOK_MESSAGES)));
+        if found.first().is_some_and(|first| first.offset != from) {
+            found.clear();
+        }
+        found
+    }
+}
+
+impl StreamPage {
+    fn is_at_end(&self) -> bool {
+        self.next_offset >= self.end_offset
+    }
+}
+
+fn created_again(request: &ReadStream<'_>) -> Problem {
+    let (namespace, stream) = (namespace_or_default(request.namespace), request.stream);
+    let message = format!(
+        "stream `{stream}` of namespace `{namespace}` was deleted and created again, so its offsets have begun anew; read it without `incarnation`"
+    );
+    Problem::new(Reason::QueueNotFound, message)
+        .with("namespace", namespace)
+        .with("queue", stream)
+}

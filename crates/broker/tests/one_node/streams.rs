@@ -1,0 +1,225 @@
+//! Streams: who waits for them, what a seek and a cut do to consumers, and the words for a full disk.
+
+use std::time::Duration;
+
+use ticketrail_broker::{
+    ConsumeRequest, ConsumerEvent, Place, ReadStream, ReceiveRequest, Urgency,
+};
+use ticketrail_core::command::{SettleKind, SettleRange};
+use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition, join_group};
+use ticketrail_proto::error::Reason;
+
+use crate::{Node, PATIENCE, ack, consume, delivered, eventually, receive_one, soon};
+
+const EARLIEST: Place = Place::At(StreamPosition::Earliest);
+
+impl Node {
+    /// `q` is a stream that keeps 20 messages, with the groups `a` and `b`.
+    async fn with_stream() -> Self {
+        let node = Self::start().await;
+        let stream = QueueSettings {
+            kind: QueueKind::Stream,
+            max_messages: Some(20),
+            ..QueueSettings::default()
+        };
+        let broker = &node.broker;
+        broker.delete_queue("", "q", false, soon()).await.unwrap();
+        broker.create_queue("", "q", stream, soon()).await.unwrap();
+        for group in ["a", "b"] {
+            let created =
+                broker.create_group("", "q", group, EARLIEST, QueueSettings::default(), soon());
+            assert!(created.await.unwrap().value);
+        }
+        node
+    }
+
+    async fn long_polls(&self, count: usize) {
+        eventually("the long polls", async || {
+            (self.broker.figures().long_polls == count).then_some(())
+        })
+        .await;
+    }
+}
+
+/// It waits longer than the test does.
+fn long_poll(group: &str) -> ReceiveRequest {
+    ReceiveRequest {
+        queue: join_group("q", group),
+        wait: 2 * PATIENCE,
+        ..receive_one()
+    }
+}
+
+fn follow() -> ReadStream<'static> {
+    ReadStream {
+        namespace: "",
+        stream: "q",
+        incarnation: None,
+        start: Place::At(StreamPosition::Latest),
+        max_messages: 10,
+        wait: 2 * PATIENCE,
+    }
+}
+
+/// Runs long polls beside what shall end them, and fails if they outlast it.
+async fn woken<T>(polls: impl Future<Output = T>, cause: impl Future<Output = ()>) -> T {
+    let both = tokio::time::timeout(PATIENCE, async { tokio::join!(polls, cause) });
+    both.await.expect("they are woken").0
+}
+
+#[tokio::test]
+async fn long_polls_are_woken_by_the_stream_and_by_their_group() {
+    let node = Node::with_stream().await;
+    let (broker, never) = (&node.broker, soon() + 3 * PATIENCE);
+    let all = async {
+        tokio::join!(
+            broker.receive(long_poll("a"), never),
+            broker.receive(long_poll("b"), never),
+            broker.read_stream(follow(), never)
+        )
+    };
+    let publish = async {
+        node.long_polls(3).await;
+        node.publish(1).await;
+    };
+    let (a, b, read) = woken(all, publish).await;
+    let (a, b, read) = (a.unwrap().1, b.unwrap().1, read.unwrap());
+    assert_eq!((a.len(), b.len(), read.messages.len()), (1, 1, 1));
+
+    let release = async {
+        node.long_polls(1).await;
+        let kind = SettleKind::Release { delay_ms: 0 };
+        broker
+            .settle(
+                vec![SettleRange { kind, ..ack(&a[0]) }],
+                Urgency::Now,
+                soon(),
+            )
+            .await
+            .unwrap();
+    };
+    // Answers take from a budget that has room for two.
+    drop((b, read));
+    let again = woken(broker.receive(long_poll("a"), never), release).await;
+    assert_eq!(again.unwrap().1[0].offset, Offset(0));
+
+    let seek = async {
+        node.long_polls(1).await;
+        broker
+            .seek_group("", "q", "b", EARLIEST, false, soon())
+            .await
+            .unwrap();
+    };
+    let replayed = woken(broker.receive(long_poll("b"), never), seek).await;
+    assert_eq!(replayed.unwrap().1[0].offset, Offset(0));
+
+    let both = async {
+        tokio::join!(
+            broker.receive(long_poll("a"), never),
+            broker.read_stream(follow(), never)
+        )
+    };
+    let delete = async {
+        node.long_polls(2).await;
+        broker.delete_queue("", "q", false, soon()).await.unwrap();
+    };
+    let (received, read) = woken(both, delete).await;
+    let reason = received.unwrap_err().reason();
+    assert!(
+        matches!(reason, Reason::QueueNotFound | Reason::GroupNotFound),
+        "{reason:?}"
+    );
+    assert_eq!(read.unwrap_err().reason(), Reason::QueueNotFound);
+    assert_eq!(broker.figures().long_polls, 0);
+}
+
+#[tokio::test]
+async fn a_reader_writes_nothing_and_ends_its_wait_when_the_node_stops() {
+    let node = Node::with_stream().await;
+    node.publish(3).await;
+    let broker = &node.broker;
+    let commands = || broker.figures().other_commands.counts.iter().sum::<u64>();
+    let before = commands();
+    let all = ReadStream {
+        start: EARLIEST,
+        wait: Duration::ZERO,
+        ..follow()
+    };
+    let page = broker.read_stream(all, soon()).await.unwrap();
+    assert_eq!((page.messages.len(), page.next_offset), (3, Offset(3)));
+    let stop = async {
+        node.long_polls(1).await;
+        broker.begin_farewell();
+    };
+    let page = woken(broker.read_stream(follow(), soon() + 3 * PATIENCE), stop)
+        .await
+        .unwrap();
+    assert_eq!((page.messages.len(), page.next_offset), (0, Offset(3)));
+    assert_eq!(commands(), before);
+}
+
+#[tokio::test]
+async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
+    let node = Node::with_stream().await;
+    node.publish(15).await;
+    let request = ConsumeRequest {
+        queue: join_group("q", "a"),
+        ..consume(None, false)
+    };
+    // The first ten are granted, and wait on this node.
+    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    let to = Place::At(StreamPosition::Offset(Offset(12)));
+    let sought = node.broker.seek_group("", "q", "a", to, false, soon());
+    assert_eq!(sought.await.unwrap().value.skipped, 12);
+    let mut offsets = Vec::new();
+    while offsets.len() < 3 {
+        match tokio::time::timeout(PATIENCE, consumer.next())
+            .await
+            .unwrap()
+        {
+            ConsumerEvent::Deliveries(batch) => {
+                offsets.extend(batch.iter().map(|one| one.offset.0))
+            }
+            ConsumerEvent::LeasesLost { .. } => {}
+            ConsumerEvent::Ended(end) => panic!("{end:?}"),
+        }
+    }
+    assert_eq!(offsets, [12, 13, 14]);
+}
+
+#[tokio::test]
+async fn leased_messages_are_delivered_after_their_cut() {
+    let node = Node::with_stream().await;
+    node.publish(10).await;
+    let request = ConsumeRequest {
+        queue: join_group("q", "a"),
+        ..consume(None, false)
+    };
+    let mut consumer = node.broker.consume(request, soon()).await.unwrap();
+    node.publish(20).await;
+    let cut = ReadStream {
+        start: Place::At(StreamPosition::Offset(Offset(9))),
+        ..follow()
+    };
+    let cut = node.broker.read_stream(cut, soon()).await;
+    assert_eq!(cut.unwrap_err().reason(), Reason::PositionOutOfRange);
+    assert_eq!(delivered(&mut consumer, 10).await, Vec::from_iter(0..10));
+}
+
+#[tokio::test]
+async fn a_refusal_for_a_short_disk_names_the_largest_streams() {
+    let node = Node::with_stream().await;
+    node.publish_large([600_000, 600_000]).await;
+    let admission = node.broker.admission();
+    admission.disk_measured(0, 1 << 40);
+    eventually("the name of the stream", async || {
+        let refusal = admission.check_publish().unwrap_err();
+        refusal
+            .message()
+            .contains("`q` in namespace `default` (1 MiB)")
+            .then_some(())
+    })
+    .await;
+    let purged = node.broker.purge_queue("", "q", false, soon()).await;
+    assert_eq!(purged.unwrap().value, 2);
+}
