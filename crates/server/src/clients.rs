@@ -99,6 +99,8 @@ impl Client {
 
     /// It sends a batch of messages, to a namespace whose name is checked.
     pub(crate) fn sends(&self, namespace: &str, items: &[PublishItem]) {
+        // A transaction publishes, too.
+        self.publishes.store(true, Ordering::Relaxed);
         let namespace = namespace_or_default(namespace);
         self.lock().note(namespace, items, Instant::now());
     }

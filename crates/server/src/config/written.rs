@@ -107,8 +107,8 @@ pub struct WrittenLog {
 pub struct WrittenMetrics {
     /// Address of `/metrics`, `/healthz` and `/readyz`, over plain HTTP: `host:port` (default off).
     pub listen: Option<String>,
-    /// Number of queues that have their own series. The oldest queues get them, and all others are summed up
-    /// (default 1,000; 0 to 20,000).
+    /// Number of queues that have their own series. The oldest queues get them, and all others are summed up.
+    /// As many streams and as many groups get series, too (default 1,000; 0 to 20,000).
     pub queues_max: Option<usize>,
 }
 

@@ -103,6 +103,7 @@ impl Consumer {
         let (deadline, client) = (Deadline::of(&request), Connected::of(&request));
         let request = request.into_inner();
         let asked = receive_request(&request, client)?;
+        // Those of a group name its stream, as a settlement does.
         let receipts = Receipts::new(self.0.cluster_id, &request.namespace, &request.queue);
         self.0.check_serving()?;
         let _place = self.0.broker.admission().place(Bound::LongPolls)?;
@@ -198,10 +199,7 @@ impl Consumer {
 }
 
 fn receive_request(request: &v1::ReceiveRequest, client: Connected) -> Checked<ReceiveRequest> {
-    check::queue(&request.namespace, &request.queue, "queue")?;
-    if !request.group.is_empty() {
-        return Err(Problem::not_yet("group"));
-    }
+    let queue = check::queue_or_group(&request.namespace, &request.queue, &request.group)?;
     let max_messages = request.max_messages.unwrap_or(1);
     if !(1..=core::RECEIVE_MESSAGES_MAX).contains(&max_messages) {
         let must = format!("1..{}, it is {max_messages}", core::RECEIVE_MESSAGES_MAX);
@@ -224,8 +222,9 @@ fn receive_request(request: &v1::ReceiveRequest, client: Connected) -> Checked<R
     check::at_most(name_bytes, limits::CONSUMER_NAME_BYTES_MAX, "consumer_name")?;
     Ok(ReceiveRequest {
         namespace: request.namespace.clone(),
-        queue: request.queue.clone(),
+        queue,
         max_messages,
+        key_prefetch: convert::key_prefetch(request.key_prefetch)?,
         wait: wait.unwrap_or_default(),
         batch_wait: batch_wait.unwrap_or_default(),
         lease,

@@ -5,6 +5,7 @@ use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{
     QueueWorkers, Worker, WorkerQuery, WorkerScope, check, namespace_or_default,
 };
+use ticketrail_core::{QueueView, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -21,10 +22,15 @@ pub(super) async fn list(
     request: &v1::ListConsumersRequest,
     deadline: Instant,
 ) -> Checked<Response<v1::ListConsumersResponse>> {
-    let query = WorkerQuery {
-        per_queue: per_queue(request)?,
-        scope: scope(node, request, deadline).await?,
-    };
+    let name = name(request)?;
+    let asked = asked_per_queue(request)?;
+    let scope = scope(node, request, &name, deadline).await?;
+    let is_one = matches!(scope, WorkerScope::Queue(_));
+    let per_queue = asked.unwrap_or(match is_one {
+        true => limits::CONSUMERS_LISTED_MAX,
+        false => limits::CONSUMERS_LISTED_DEFAULT,
+    });
+    let query = WorkerQuery { scope, per_queue };
     // A silent node leaves half of a short deadline for the answer.
     let now = Instant::now();
     let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);
@@ -47,6 +53,9 @@ pub(super) async fn list(
     let mut bytes = ANSWER_SPARE_BYTES + answer.encoded_len();
     let take = |workers| {
         let queue = queue_to_proto(workers);
+        if !request.queue.is_empty() && queue.queue != request.queue {
+            return true; // It is no group of the stream that was asked for.
+        }
         let with_it = bytes + limits::FIELD_BYTES + queue.encoded_len();
         let fits = with_it <= ANSWER_BYTES_MAX;
         if fits {
@@ -57,25 +66,35 @@ pub(super) async fn list(
     };
     let is_complete = node.broker.merge_workers(&query, reports, take).await;
     answer.truncated = !is_complete;
-    if !request.queue.is_empty() && answer.queues.is_empty() {
+    if is_one && answer.queues.is_empty() {
         // It was deleted while the nodes were asked.
         let namespace = namespace_or_default(&request.namespace);
-        return Err(Problem::queue_not_found(namespace, &request.queue));
+        return Err(Problem::queue_not_found(namespace, name));
     }
     share.shrink_to(bytes);
     Ok(AnswerShare::with(answer, Some(share)))
 }
 
-fn per_queue(request: &v1::ListConsumersRequest) -> Checked<u32> {
+/// The name of the queue or group that is asked for; empty for none.
+fn name(request: &v1::ListConsumersRequest) -> Checked<String> {
+    match (request.queue.as_str(), request.group.as_str()) {
+        ("", "") => Ok(String::new()),
+        ("", _) => Err(Problem::invalid_field(
+            "queue",
+            "given with `group`: it is the stream of that group",
+        )),
+        (queue, group) => check::queue_or_group(&request.namespace, queue, group),
+    }
+}
+
+fn asked_per_queue(request: &v1::ListConsumersRequest) -> Checked<Option<u32>> {
     let max = limits::CONSUMERS_LISTED_MAX;
     match request.consumers_per_queue {
-        None if request.queue.is_empty() => Ok(limits::CONSUMERS_LISTED_DEFAULT),
-        None => Ok(max),
-        Some(asked) if asked <= max => Ok(asked),
-        Some(asked) => {
+        Some(asked) if asked > max => {
             let must = format!("0..{max}, it is {asked}");
             Err(Problem::invalid_field("consumers_per_queue", must))
         }
+        asked => Ok(asked),
     }
 }
 
@@ -83,6 +102,7 @@ fn per_queue(request: &v1::ListConsumersRequest) -> Checked<u32> {
 async fn scope(
     node: &Node,
     request: &v1::ListConsumersRequest,
+    name: &str,
     deadline: Instant,
 ) -> Checked<WorkerScope> {
     let (namespace, queue) = (&request.namespace, &request.queue);
@@ -95,11 +115,15 @@ async fn scope(
         return node.broker.read(deadline, |_| WorkerScope::All).await;
     }
     if !queue.is_empty() {
-        check::queue(namespace, queue, "queue")?;
-        let id = node
+        let scope = |_: &State, view: QueueView<'_>| match view.stream {
+            // Its consumers are those of its groups.
+            Some(_) => WorkerScope::Namespace(view.namespace.to_owned()),
+            None => WorkerScope::Queue(view.id),
+        };
+        return node
             .broker
-            .read_queue(namespace, queue, deadline, |_, view| view.id);
-        return id.await.map(WorkerScope::Queue);
+            .read_queue(namespace, name, deadline, scope)
+            .await;
     }
     check::namespace(namespace)?;
     let namespace = namespace_or_default(namespace);
@@ -118,9 +142,11 @@ fn queue_to_proto(queue: QueueWorkers) -> v1::QueueConsumers {
         until: Some(convert::timestamp(worker.seen_at)),
         ..worker_to_proto(worker)
     };
+    let (name, group) = convert::queue_and_group(&queue.name);
     v1::QueueConsumers {
         namespace: queue.namespace,
-        queue: queue.name,
+        queue: name,
+        group,
         incarnation: queue.queue.0,
         stream_count: count(queue.streams),
         receiver_count: count(queue.receivers),

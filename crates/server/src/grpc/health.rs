@@ -22,10 +22,12 @@ const SERVING: &[&str] = &[
     "",
     "ticketrail.v1.PublisherService",
     "ticketrail.v1.ConsumerService",
+    "ticketrail.v1.TransactionService",
     "ticketrail.v1.TopologyService",
     "ticketrail.v1.QueueAdminService",
     "ticketrail.v1.DeadLetterService",
     "ticketrail.v1.MessageService",
+    "ticketrail.v1.StreamService",
     "ticketrail.v1.ClusterService",
 ];
 

@@ -20,8 +20,12 @@ pub(super) async fn list(
     request: Request<v1::ListLeasesRequest>,
 ) -> Checked<v1::ListLeasesResponse> {
     let (request, deadline) = node.taken(request)?;
-    let v1::ListLeasesRequest { namespace, queue } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let v1::ListLeasesRequest {
+        namespace,
+        queue,
+        group,
+    } = request;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let found = node.broker.lease_holders(&namespace, &queue, deadline);
     let LeaseHolders { now, holders } = found.await?;
     let holder_count = u32::try_from(holders.len()).unwrap_or(u32::MAX);
@@ -64,8 +68,9 @@ pub(super) async fn end(
         namespace,
         queue,
         holder,
+        group,
     } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let holder = chosen(holder)?;
     let written = node
         .broker

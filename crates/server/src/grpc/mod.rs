@@ -21,7 +21,9 @@ mod queue_admin;
 mod removal;
 mod server;
 mod stream;
+mod stream_service;
 mod topology;
+mod transaction;
 
 pub(crate) use health::{health, watch as watch_health};
 pub(crate) use server::{peer_server, routes};

@@ -8,7 +8,7 @@ use ticketrail_broker::{
 use ticketrail_core::view::{MessageState, Peeked};
 use ticketrail_core::{LeaseTime, Offset, QueueId, State};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
@@ -25,7 +25,7 @@ impl Consumer {
         self.0.check_forward(&request)?;
         let deadline = Deadline::of(&request);
         let request = request.into_inner();
-        check::queue(&request.namespace, &request.queue, "queue")?;
+        let name = check::queue_or_group(&request.namespace, &request.queue, &request.group)?;
         let size = convert::page_size(request.page_size, limits::PEEK_PAGE_DEFAULT)?;
         let states = states(&request.states)?;
         let messages = MessageFilter::new(request.filter.clone())?;
@@ -34,7 +34,7 @@ impl Consumer {
             messages: &messages,
             dead_letters_only: request.dead_letters_only,
         };
-        let tag = tag(&request, &messages);
+        let tag = tag(&request, &name, &messages);
         let mut from = peek_from(&request, &tag)?;
         let broker = &self.0.broker;
         let lease_now = broker.replica().with_state(State::lease_now);
@@ -50,8 +50,7 @@ impl Consumer {
             if count == 0 {
                 break Some(from);
             }
-            let (namespace, queue) = (&request.namespace, &request.queue);
-            let part = broker.peek(namespace, queue, filter, from, count, deadline);
+            let part = broker.peek(&request.namespace, &name, filter, from, count, deadline);
             let PeekedPart {
                 queue,
                 messages,
@@ -108,8 +107,9 @@ fn states(asked: &[i32]) -> Checked<Vec<MessageState>> {
             Ok(v1::MessageState::Delayed) => MessageState::Delayed,
             Ok(v1::MessageState::InFlight) => MessageState::InFlight,
             Ok(v1::MessageState::Parked) => MessageState::Parked,
+            Ok(v1::MessageState::Kept) => MessageState::Kept,
             Ok(v1::MessageState::Unspecified) | Err(_) => {
-                let must = format!("READY, DELAYED, IN_FLIGHT or PARKED, it is {state}");
+                let must = format!("READY, DELAYED, IN_FLIGHT, PARKED or KEPT, it is {state}");
                 return Err(Problem::invalid_field(format!("states[{place}]"), must));
             }
         };
@@ -117,11 +117,17 @@ fn states(asked: &[i32]) -> Checked<Vec<MessageState>> {
     }
     states.sort_unstable();
     states.dedup();
+    // The delayed messages of a stream are numbered apart, so one page cannot have both.
+    if states.contains(&MessageState::Kept) && states.contains(&MessageState::Delayed) {
+        let must =
+            "without DELAYED where it has KEPT: a delayed message has no offset in its stream yet";
+        return Err(Problem::invalid_field("states", must));
+    }
     Ok(states)
 }
 
 /// Ties a page token to its queue and filter.
-fn tag(request: &v1::PeekRequest, messages: &MessageFilter) -> String {
+fn tag(request: &v1::PeekRequest, name: &str, messages: &MessageFilter) -> String {
     let mut states = request.states.clone();
     states.sort_unstable();
     states.dedup();
@@ -131,7 +137,7 @@ fn tag(request: &v1::PeekRequest, messages: &MessageFilter) -> String {
         let filter = convert::filter_tag(messages);
         asked += &format!("/{}/{filter}", request.dead_letters_only);
     }
-    convert::page_tag(&request.namespace, &request.queue, &asked)
+    convert::page_tag(&request.namespace, name, &asked)
 }
 
 fn peek_from(request: &v1::PeekRequest, tag: &str) -> Checked<Offset> {
@@ -195,6 +201,7 @@ pub(super) fn peeked_to_proto(
         MessageState::Delayed => v1::MessageState::Delayed,
         MessageState::InFlight => v1::MessageState::InFlight,
         MessageState::Parked => v1::MessageState::Parked,
+        MessageState::Kept => v1::MessageState::Kept,
     };
     let remaining = |due: LeaseTime| Duration::from_millis(due.0.saturating_sub(lease_now.0));
     let deaths = convert::deaths(&peeked.deaths, &exchange, &routing_key);
@@ -214,6 +221,6 @@ pub(super) fn peeked_to_proto(
         expires_at: peeked.expires_at.map(convert::timestamp),
         redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
         corrected_from,
-        failures: peeked.failures.map(Into::into),
+        failures: peeked.failures.map(public::failures),
     })
 }

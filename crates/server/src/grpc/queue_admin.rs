@@ -35,11 +35,13 @@ impl QueueAdminService for QueueAdmin {
         check::queue(&namespace, &queue, "queue")?;
         let mut removal = removal.of(&namespace, Some(&queue));
         let broker = &self.0.broker;
+        let groups = broker.group_count(&namespace, &queue, deadline).await?;
         let purging = broker.purge_queue(&namespace, &queue, include_delayed, deadline);
         let written = removal.outcome(purging).await?;
         removal.tell_messages(written.value);
         Ok(Response::new(v1::PurgeQueueResponse {
             purged: written.value,
+            groups,
             position: written.position.map(convert::commit_position),
         }))
     }
@@ -50,8 +52,12 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::GetQueueStatsResponse>, Status> {
         self.0.check_forward(&request)?;
         let deadline = Deadline::of(&request);
-        let v1::GetQueueStatsRequest { namespace, queue } = request.into_inner();
-        check::queue(&namespace, &queue, "queue")?;
+        let v1::GetQueueStatsRequest {
+            namespace,
+            queue,
+            group,
+        } = request.into_inner();
+        let queue = check::queue_or_group(&namespace, &queue, &group)?;
         let stats = self
             .0
             .broker
@@ -70,7 +76,12 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::PauseQueueResponse>, Status> {
         self.0.check_forward(&request)?;
         let deadline = Deadline::of(&request);
-        let v1::PauseQueueRequest { namespace, queue } = request.into_inner();
+        let v1::PauseQueueRequest {
+            namespace,
+            queue,
+            group,
+        } = request.into_inner();
+        let queue = check::queue_or_group(&namespace, &queue, &group)?;
         let position = self.set_paused(&namespace, &queue, true, deadline).await?;
         Ok(Response::new(v1::PauseQueueResponse { position }))
     }
@@ -81,7 +92,12 @@ impl QueueAdminService for QueueAdmin {
     ) -> Result<Response<v1::ResumeQueueResponse>, Status> {
         self.0.check_forward(&request)?;
         let deadline = Deadline::of(&request);
-        let v1::ResumeQueueRequest { namespace, queue } = request.into_inner();
+        let v1::ResumeQueueRequest {
+            namespace,
+            queue,
+            group,
+        } = request.into_inner();
+        let queue = check::queue_or_group(&namespace, &queue, &group)?;
         let position = self.set_paused(&namespace, &queue, false, deadline).await?;
         Ok(Response::new(v1::ResumeQueueResponse { position }))
     }
@@ -109,7 +125,6 @@ impl QueueAdmin {
         paused: bool,
         deadline: Instant,
     ) -> Checked<Option<v1::CommitPosition>> {
-        check::queue(namespace, queue, "queue")?;
         let changes = QueueChanges {
             paused: Some(paused),
             ..QueueChanges::default()
@@ -159,5 +174,14 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, broker: &Broker) -> v1::
             .map(|published| duration_to_proto(age(published))),
         paused: view.settings.paused,
         failing: view.failing,
+        kept: view.stream.map_or(0, |stream| stream.kept()),
+        cut: counters.cut,
+        replayed: counters.replayed,
+        skipped: counters.skipped,
+        waiting_for_key: view.waiting_for_key,
+        keys: view.keys,
+        held_keys: view.held_keys,
+        deduplication_ids: view.deduplication_ids,
+        deduplicated: counters.deduplicated,
     }
 }

@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ticketrail_broker::namespace_or_default;
+use ticketrail_broker::{Sought, namespace_or_default};
 use ticketrail_proto::error::{Problem, Reason};
 use tonic::Request;
 
@@ -20,6 +20,7 @@ pub(super) struct Removal {
     did: &'static str,
     namespace: String,
     name: Option<String>,
+    group: Option<String>,
     /// It went to the cluster, and no sure answer has come.
     is_unknown: bool,
 }
@@ -32,6 +33,7 @@ impl Removal {
             did,
             namespace: String::new(),
             name: None,
+            group: None,
             is_unknown: false,
         }
     }
@@ -40,6 +42,12 @@ impl Removal {
     pub(super) fn of(mut self, namespace: &str, name: Option<&str>) -> Self {
         namespace_or_default(namespace).clone_into(&mut self.namespace);
         self.name = name.map(str::to_owned);
+        self
+    }
+
+    /// The consumer group of that stream; empty for none.
+    pub(super) fn in_group(mut self, group: &str) -> Self {
+        self.group = (!group.is_empty()).then(|| group.to_owned());
         self
     }
 
@@ -69,12 +77,31 @@ impl Removal {
         self.write("", None, Some(job));
     }
 
+    /// A group is moved. The line says from where, so that an operator can move it back.
+    pub(super) fn tell_seek(&self, sought: &Sought) {
+        let client = self.client.as_deref();
+        tracing::info!(
+            namespace = self.namespace,
+            name = self.name,
+            group = self.group,
+            from = sought.previous.0,
+            to = sought.offset.0,
+            replayed = sought.replayed,
+            skipped = sought.skipped,
+            client = client.map(|client| tracing::field::display(client.address)),
+            program = client.map(Client::program),
+            "a client {}",
+            self.did
+        );
+    }
+
     fn write(&self, perhaps: &str, messages: Option<u64>, job: Option<u64>) {
         let client = self.client.as_deref();
         let address: Option<SocketAddr> = client.map(|client| client.address);
         tracing::info!(
             namespace = self.namespace,
             name = self.name,
+            group = self.group,
             messages,
             job,
             client = address.map(tracing::field::display),

@@ -9,7 +9,9 @@ use ticketrail_proto::v1::dead_letter_service_server::DeadLetterServiceServer;
 use ticketrail_proto::v1::message_service_server::MessageServiceServer;
 use ticketrail_proto::v1::publisher_service_server::PublisherServiceServer;
 use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
+use ticketrail_proto::v1::stream_service_server::StreamServiceServer;
 use ticketrail_proto::v1::topology_service_server::TopologyServiceServer;
+use ticketrail_proto::v1::transaction_service_server::TransactionServiceServer;
 use tonic::transport::Server;
 use tonic::transport::server::Router;
 use tonic_health::pb::health_server::{Health, HealthServer};
@@ -22,7 +24,9 @@ use super::dead_letters::DeadLetters;
 use super::messages::Messages;
 use super::publisher::Publisher;
 use super::queue_admin::QueueAdmin;
+use super::stream_service::Streams;
 use super::topology::Topology;
+use super::transaction::Transactions;
 use crate::limits;
 use crate::node::SharedNode;
 use crate::run::RunError;
@@ -51,10 +55,12 @@ pub(crate) fn routes(
         })
         .add_service(service!(PublisherServiceServer, Publisher))
         .add_service(service!(ConsumerServiceServer, Consumer))
+        .add_service(service!(TransactionServiceServer, Transactions))
         .add_service(service!(TopologyServiceServer, Topology))
         .add_service(service!(QueueAdminServiceServer, QueueAdmin))
         .add_service(service!(DeadLetterServiceServer, DeadLetters))
         .add_service(service!(MessageServiceServer, Messages))
+        .add_service(service!(StreamServiceServer, Streams))
         .add_service(service!(ClusterServiceServer, Cluster))
         .add_service(health);
     if reflection {

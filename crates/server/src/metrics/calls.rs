@@ -15,6 +15,7 @@ use tonic::codegen::http::HeaderMap;
 use tonic::{Code, Status};
 
 use super::full_queues::FullQueues;
+use super::transactions::TransactionCounts;
 
 /// Codes that gRPC has, 0 to 16.
 const CODES: usize = 17;
@@ -31,6 +32,8 @@ pub(crate) struct Calls {
     refusals: Vec<AtomicU64>,
     /// Messages that a full queue refused.
     pub(crate) full_queues: FullQueues,
+    /// Transactions, by their result.
+    pub(crate) transactions: TransactionCounts,
 }
 
 #[derive(Debug, Default)]
@@ -66,6 +69,7 @@ impl Default for Calls {
             methods: paths.into_iter().map(method).collect(),
             refusals: Reason::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
             full_queues: FullQueues::default(),
+            transactions: TransactionCounts::default(),
         }
     }
 }

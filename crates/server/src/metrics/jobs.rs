@@ -85,6 +85,8 @@ mod tests {
             }],
             takes: None,
             request: None,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         })
     }
 
@@ -98,6 +100,7 @@ mod tests {
             attempt: b"a".to_vec(),
             client: None,
             consumer_name: String::new(),
+            key_prefetch: 1,
         };
         let reject = SettleRange {
             queue: ORDERS,

@@ -1,13 +1,14 @@
 //! What was lost in the last quarter of an hour. Only queues that lost something have series, also beyond `metrics.queues_max`.
 
 use ticketrail_broker::{Loss, Losses};
+use ticketrail_core::split_group;
 
 use super::names as n;
 use super::scrape::OTHERS;
 use super::text::Text;
 
 pub(super) fn write(losses: &Losses, text: &mut Text) {
-    let mut unroutable = 0;
+    let (mut unroutable, mut of_groups) = (0, Vec::new());
     text.begin(&n::QUEUE_RECENT_LOSSES);
     for ((loss, name), count) in losses {
         let how = match loss {
@@ -19,11 +20,18 @@ pub(super) fn write(losses: &Losses, text: &mut Text) {
                 continue;
             }
         };
-        let labels = match name {
-            Some((namespace, queue)) => [namespace.as_str(), queue.as_str(), how],
-            None => ["", OTHERS, how],
+        let (namespace, (queue, group)) = match name {
+            Some((namespace, name)) => (namespace.as_str(), split_group(name)),
+            None => ("", (OTHERS, None)),
         };
-        text.sample(&n::QUEUE_RECENT_LOSSES, &labels, count);
+        match group {
+            Some(group) => of_groups.push(([namespace, queue, group, how], count)),
+            None => text.sample(&n::QUEUE_RECENT_LOSSES, &[namespace, queue, how], count),
+        }
+    }
+    text.begin(&n::GROUP_RECENT_LOSSES);
+    for (labels, count) in of_groups {
+        text.sample(&n::GROUP_RECENT_LOSSES, &labels, count);
     }
     text.one(&n::RECENT_UNROUTABLE, unroutable);
 }

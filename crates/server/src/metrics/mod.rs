@@ -8,6 +8,7 @@
 
 mod calls;
 mod connections;
+mod deduplication;
 mod exchanges;
 mod full_queues;
 mod http;
@@ -15,12 +16,15 @@ mod jobs;
 mod losses;
 pub(crate) mod names;
 mod node;
+mod numbers;
 mod process;
 mod queues;
 mod replica;
 mod scrape;
+mod streams;
 mod targets;
 mod text;
+mod transactions;
 mod workers;
 
 pub(crate) use calls::Calls;

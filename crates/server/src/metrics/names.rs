@@ -48,7 +48,7 @@ macro_rules! metrics {
 metrics! {
     // The queues; the same on every node, to within its lag.
     QUEUE_READY = Gauge "ticketrail_queue_ready" ["namespace", "queue"]
-        "Messages that can be delivered now.";
+        "Messages that can be delivered now, or as soon as their key is free.";
     QUEUE_IN_FLIGHT = Gauge "ticketrail_queue_in_flight" ["namespace", "queue"]
         "Messages that are leased.";
     QUEUE_DELAYED = Gauge "ticketrail_queue_delayed" ["namespace", "queue"]
@@ -95,16 +95,26 @@ metrics! {
         "Messages removed by purges.";
     QUEUE_MOVED = Counter "ticketrail_queue_moved_total" ["namespace", "queue"]
         "Messages that an operator or a program redrove from this queue, deleted or cancelled.";
+    QUEUE_KEYS = Gauge "ticketrail_queue_keys" ["namespace", "queue"]
+        "Keys that have a message in the queue; at 1,000,000 a message with another key is refused.";
+    QUEUE_WAITING_FOR_KEY = Gauge "ticketrail_queue_waiting_for_key" ["namespace", "queue"]
+        "Ready messages that wait for an earlier message of their key; more workers do not help them.";
+    QUEUE_HELD_KEYS = Gauge "ticketrail_queue_held_keys" ["namespace", "queue"]
+        "Keys that a parked message holds, until somebody redrives, replaces, moves or deletes it.";
+    QUEUE_DEDUPLICATION_IDS = Gauge "ticketrail_queue_deduplication_ids" ["namespace", "queue"]
+        "Deduplication ids that the queue remembers.";
+    QUEUE_DEDUPLICATED = Counter "ticketrail_queue_deduplicated_total" ["namespace", "queue"]
+        "Messages that were not stored, because the queue remembered their deduplication id.";
     QUEUE_RECENT_LOSSES = Gauge "ticketrail_queue_recent_losses" ["namespace", "queue", "how"]
         "Messages that were `dead_lettered`, `dropped` or `expired` in the last 15 minutes; absent if there were none.";
     RECENT_UNROUTABLE = Gauge "ticketrail_recent_unroutable" []
         "Messages that reached no queue in the last 15 minutes.";
     QUEUES = Gauge "ticketrail_queues" []
-        "Queues in the cluster.";
+        "Work queues and streams in the cluster.";
     QUEUES_SHOWN = Gauge "ticketrail_queues_shown" []
         "Queues with series of their own; all others are summed up as queue `tr.other`.";
     MESSAGES = Gauge "ticketrail_messages" ["state"]
-        "Messages of all queues in this state.";
+        "Messages of all work queues in this state.";
     DEAD_LETTER_JOBS = Gauge "ticketrail_dead_letter_jobs" ["state"]
         "Jobs on dead letters that have not ended: running, waiting for a full queue, or paused.";
     EXCHANGES = Gauge "ticketrail_exchanges" []
@@ -117,12 +127,96 @@ metrics! {
         "Messages published to this exchange that reached no queue and were dropped; for up to 1,000 exchanges that have any.";
     PRODUCERS = Gauge "ticketrail_producers" []
         "Idempotent producers that the cluster remembers.";
+    DEDUPLICATION_IDS = Gauge "ticketrail_deduplication_ids" []
+        "Deduplication ids that the cluster remembers.";
+    NAMESPACE_DEDUPLICATION_IDS = Gauge "ticketrail_namespace_deduplication_ids" ["namespace"]
+        "Deduplication ids that the queues and streams of a namespace remember; for the 100 namespaces that have the most.";
+    DEDUPLICATION_IDS_MAX = Gauge "ticketrail_deduplication_ids_max" ["scope"]
+        "Deduplication ids that the `cluster`, or one `namespace`, may remember; a message with a further id is refused.";
     ATTACHED_SESSIONS = Gauge "ticketrail_attached_sessions" []
         "Consumer sessions of the whole cluster.";
 
+    // Streams and their groups; `queue` is the stream.
+    STREAM_MESSAGES = Gauge "ticketrail_stream_messages" ["namespace", "queue"]
+        "Messages that the stream keeps.";
+    STREAM_DELAYED = Gauge "ticketrail_stream_delayed" ["namespace", "queue"]
+        "Messages that wait for their delivery time, and have no offset yet.";
+    STREAM_BYTES = Gauge "ticketrail_stream_bytes" ["namespace", "queue"]
+        "Bytes of the kept and the delayed messages, each counted once.";
+    STREAM_OLDEST_AGE = Gauge "ticketrail_stream_oldest_age_seconds" ["namespace", "queue"]
+        "Age of the oldest message that the stream keeps; 0 if it keeps none.";
+    STREAM_RETENTION_BYTES = Gauge "ticketrail_stream_retention_bytes" ["namespace", "queue"]
+        "Bytes at which the stream stops growing: `max_bytes`, or `max_messages` of its mean size if that is less; absent without these limits.";
+    STREAM_RETENTION_SECONDS = Gauge "ticketrail_stream_retention_seconds" ["namespace", "queue"]
+        "The `max_age` of the stream; absent without that limit.";
+    STREAM_GROUPS = Gauge "ticketrail_stream_groups" ["namespace", "queue"]
+        "Consumer groups of the stream.";
+    STREAM_PUBLISHED = Counter "ticketrail_stream_published_total" ["namespace", "queue"]
+        "Messages stored by publishes.";
+    STREAM_PUBLISHED_BYTES = Counter "ticketrail_stream_published_bytes_total" ["namespace", "queue"]
+        "Bytes of the messages stored by publishes.";
+    STREAM_MOVED_IN = Counter "ticketrail_stream_moved_in_total" ["namespace", "queue"]
+        "Messages that came from other queues: dead letters, and those that an operator moved.";
+    STREAM_CUT = Counter "ticketrail_stream_cut_total" ["namespace", "queue"]
+        "Messages removed by retention, whether they were read or not.";
+    STREAM_PURGED = Counter "ticketrail_stream_purged_total" ["namespace", "queue"]
+        "Messages removed by purges.";
+    STREAM_DEDUPLICATION_IDS = Gauge "ticketrail_stream_deduplication_ids" ["namespace", "queue"]
+        "Deduplication ids that the stream remembers.";
+    STREAM_DEDUPLICATED = Counter "ticketrail_stream_deduplicated_total" ["namespace", "queue"]
+        "Messages that were not stored, because the stream remembered their deduplication id.";
+    GROUP_LAG = Gauge "ticketrail_group_lag_messages" ["namespace", "queue", "group"]
+        "Messages that the group is not done with: ready, leased or waiting for a retry.";
+    GROUP_LAG_SECONDS = Gauge "ticketrail_group_lag_seconds" ["namespace", "queue", "group"]
+        "Time since the oldest of these messages came to the stream; 0 if there is none.";
+    GROUP_RETENTION_USED = Gauge "ticketrail_group_retention_used_ratio" ["namespace", "queue", "group"]
+        "Share of the stream's nearest limit that the oldest of these messages has used up; at 1 it is cut.";
+    GROUP_IN_FLIGHT = Gauge "ticketrail_group_in_flight" ["namespace", "queue", "group"]
+        "Messages that are leased.";
+    GROUP_DELAYED = Gauge "ticketrail_group_delayed" ["namespace", "queue", "group"]
+        "Messages that wait for a retry.";
+    GROUP_PARKED = Gauge "ticketrail_group_parked" ["namespace", "queue", "group"]
+        "Messages that were given up and stay in the group until retention cuts them.";
+    GROUP_FAILING = Gauge "ticketrail_group_failing" ["namespace", "queue", "group"]
+        "Messages that have failed at least twice in this group, and are not given up.";
+    GROUP_KEYS = Gauge "ticketrail_group_keys" ["namespace", "queue", "group"]
+        "Keys that have a message before the group's position that the group is not done with.";
+    GROUP_WAITING_FOR_KEY = Gauge "ticketrail_group_waiting_for_key" ["namespace", "queue", "group"]
+        "Messages before the group's position that wait for an earlier message of their key.";
+    GROUP_HELD_KEYS = Gauge "ticketrail_group_held_keys" ["namespace", "queue", "group"]
+        "Keys that a parked message holds.";
+    GROUP_PAUSED = Gauge "ticketrail_group_paused" ["namespace", "queue", "group"]
+        "1 while the group is paused and delivers nothing.";
+    GROUP_WORKERS = Gauge "ticketrail_group_workers" ["namespace", "queue", "group"]
+        "Workers of the group that this node serves, counted as for a queue.";
+    GROUP_DELIVERED = Counter "ticketrail_group_delivered_total" ["namespace", "queue", "group"]
+        "Deliveries, including repeated ones.";
+    GROUP_REDELIVERED = Counter "ticketrail_group_redelivered_total" ["namespace", "queue", "group"]
+        "Deliveries of messages that had been delivered before, other than by a replay.";
+    GROUP_ACKNOWLEDGED = Counter "ticketrail_group_acknowledged_total" ["namespace", "queue", "group"]
+        "Messages acknowledged.";
+    GROUP_DEAD_LETTERED_OUT = Counter "ticketrail_group_dead_lettered_out_total" ["namespace", "queue", "group"]
+        "Messages given up and copied to the dead-letter target.";
+    GROUP_DROPPED = Counter "ticketrail_group_dropped_total" ["namespace", "queue", "group"]
+        "Messages that were rejected without a dead-letter target.";
+    GROUP_EXPIRED = Counter "ticketrail_group_expired_total" ["namespace", "queue", "group"]
+        "Messages that the group passed over because their own time to live had ended.";
+    GROUP_CUT = Counter "ticketrail_group_cut_total" ["namespace", "queue", "group"]
+        "Messages that retention or a purge removed before the group was done with them.";
+    GROUP_REPLAYED = Counter "ticketrail_group_replayed_total" ["namespace", "queue", "group"]
+        "Messages that a seek gave to the group again.";
+    GROUP_SKIPPED = Counter "ticketrail_group_skipped_total" ["namespace", "queue", "group"]
+        "Messages that a seek took from the group before it was done with them.";
+    GROUP_RECENT_LOSSES = Gauge "ticketrail_group_recent_losses" ["namespace", "queue", "group", "how"]
+        "Messages that were `dead_lettered`, `dropped` or `expired` in the last 15 minutes; absent if there were none.";
+    GROUPS = Gauge "ticketrail_groups" []
+        "Consumer groups in the cluster.";
+    GROUPS_SHOWN = Gauge "ticketrail_groups_shown" []
+        "Groups with series of their own; all others are summed up as group `tr.other`.";
+
     // What clients get from this node.
     CONFIRM_SECONDS = Histogram "ticketrail_confirm_seconds" []
-        "Time from the arrival of a publish frame at this node to its confirm: on a majority's disks and applied.";
+        "Time from the arrival of a publish frame, or of a transaction with messages, at this node to its confirm: on a majority's disks and applied.";
     SETTLE_SECONDS = Histogram "ticketrail_settle_seconds" []
         "Time from the arrival of a settlement at this node to its answer.";
     COMMAND_SECONDS = Histogram "ticketrail_command_seconds" []
@@ -133,6 +227,8 @@ metrics! {
         "Calls and streams that are open.";
     REFUSALS = Counter "ticketrail_refusals_total" ["reason"]
         "Calls, streams and single messages that were refused, by reason.";
+    TRANSACTIONS = Counter "ticketrail_transactions_total" ["result"]
+        "Transactions that this node answered as `committed`, `duplicate` or `refused`; `failed` counts other errors, except those in the request's fields.";
     FULL_QUEUE_REFUSALS = Counter "ticketrail_full_queue_refusals_total" ["namespace", "queue"]
         "Messages that this node refused because their queue was full.";
     CONNECTIONS = Gauge "ticketrail_connections" ["listener"]

@@ -177,6 +177,7 @@ fn clients(watched: &Watched, text: &mut Text) {
     for (reason, count) in calls.refusals() {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);
     }
+    calls.transactions.write(text);
     text.begin(&n::FULL_QUEUE_REFUSALS);
     for ((namespace, queue), count) in calls.full_queues.each() {
         text.sample(&n::FULL_QUEUE_REFUSALS, &[&namespace, &queue], count);

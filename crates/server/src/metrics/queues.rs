@@ -1,77 +1,90 @@
 //! The queues' numbers: gathered a few queues at a time, so that the state is never held for long, and
-//! shown for a bounded number of queues, the oldest; all others are summed up.
+//! shown for a bounded number of queues, the oldest; all others are summed up. Streams and groups are bounded alike, each by themselves.
 
 use std::time::{Duration, Instant};
 
 use ticketrail_broker::{Broker, WorkerCounts};
-use ticketrail_core::row::Counters;
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{QueueId, State};
+use ticketrail_core::{QueueId, State, split_group};
 
+use super::deduplication::DeduplicationIds;
 use super::jobs::Jobs;
 use super::names::{self, Metric};
+use super::numbers::{Numbers, seconds_since};
 use super::scrape::OTHERS;
-use super::workers;
+use super::streams::Lag;
 use crate::limits;
-
-/// One queue's numbers, or those of many added up.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Numbers {
-    pub(super) ready: u64,
-    pub(super) in_flight: u64,
-    pub(super) delayed: u64,
-    pub(super) parked: u64,
-    /// Of these, those that wait for their dead-letter target.
-    waiting_dead_letters: u64,
-    bytes: u64,
-    consumers: u64,
-    /// On this node alone.
-    pub(super) workers: WorkerCounts,
-    failing: u64,
-    paused: u64,
-    /// Milliseconds since 1970.
-    oldest_ready: Option<u64>,
-    /// Milliseconds of lease time.
-    oldest_lease_age: u64,
-    counters: Counters,
-}
 
 /// A queue that has series of its own.
 #[derive(Debug)]
 pub(super) struct Shown {
-    pub(super) namespace: String,
-    pub(super) name: String,
-    pub(super) numbers: Numbers,
+    namespace: String,
+    /// Of a group, the joined name.
+    name: String,
+    numbers: Numbers,
 }
 
-impl Shown {
-    fn labelled(&self) -> ([&str; 2], &Numbers) {
-        ([&self.namespace, &self.name], &self.numbers)
+/// All work queues, or all streams, or all groups.
+#[derive(Debug, Default)]
+pub(super) struct Series {
+    /// The oldest ones.
+    pub(super) shown: Vec<Shown>,
+    /// The sum of those that are not shown, if there are any.
+    pub(super) others: Option<Numbers>,
+    pub(super) count: usize,
+}
+
+impl Series {
+    /// The numbers of each that has series, and of the sum of the others: with namespace, queue and, for a metric that takes it, group.
+    pub(super) fn labelled(&self) -> impl Iterator<Item = ([&str; 3], &Numbers)> {
+        let shown = self.shown.iter().map(|shown| {
+            let (queue, group) = split_group(&shown.name);
+            let labels = [shown.namespace.as_str(), queue, group.unwrap_or_default()];
+            (labels, &shown.numbers)
+        });
+        shown.chain(self.others.as_ref().map(|sum| (["", OTHERS, OTHERS], sum)))
+    }
+
+    fn add(&mut self, view: &QueueView<'_>, numbers: &Numbers, shown_max: usize) {
+        self.count += 1;
+        match &mut self.others {
+            _ if self.shown.len() < shown_max => self.shown.push(Shown {
+                namespace: view.namespace.to_owned(),
+                name: view.name.to_owned(),
+                numbers: *numbers,
+            }),
+            Some(sum) => sum.add(numbers),
+            None => self.others = Some(*numbers),
+        }
     }
 }
 
 /// All queues at about the same time.
 #[derive(Debug, Default)]
 pub(super) struct Queues {
-    /// The oldest ones.
-    pub(super) shown: Vec<Shown>,
-    /// The sum of those that are not shown, if there are any.
-    pub(super) others: Option<Numbers>,
-    /// The sum of all.
+    pub(super) work: Series,
+    pub(super) streams: Series,
+    pub(super) groups: Series,
+    /// The sum of all work queues.
     pub(super) all: Numbers,
-    pub(super) count: u64,
+    /// The time of day at which it began, in milliseconds.
+    pub(super) now_ms: u64,
     pub(super) unroutable: u64,
     pub(super) producers: usize,
     pub(super) sessions: usize,
     pub(super) jobs: Jobs,
+    pub(super) deduplication_ids: DeduplicationIds,
     /// The longest that the state was held.
     pub(super) held: Duration,
 }
 
 impl Queues {
-    /// Gathers, with series for up to `shown_max` queues.
+    /// Gathers, with series for up to `shown_max` of each kind.
     pub(super) async fn gather(broker: &Broker, shown_max: usize) -> Self {
-        let mut queues = Self::default();
+        let mut queues = Self {
+            now_ms: broker.wall_now_ms(),
+            ..Self::default()
+        };
         let mut after = None;
         loop {
             let page = broker.replica().with_state(|state| {
@@ -88,12 +101,6 @@ impl Queues {
         }
     }
 
-    /// The labels and the numbers of each queue that has series, and of the sum of the others.
-    pub(super) fn labelled(&self) -> impl Iterator<Item = ([&str; 2], &Numbers)> {
-        let shown = self.shown.iter().map(Shown::labelled);
-        shown.chain(self.others.as_ref().map(|sum| (["", OTHERS], sum)))
-    }
-
     /// The next queues; the last one's id unless these were all.
     fn page(
         &mut self,
@@ -107,6 +114,7 @@ impl Queues {
             self.producers = state.producers();
             self.sessions = state.sessions().count();
             self.jobs = Jobs::of(state);
+            self.deduplication_ids = DeduplicationIds::of(state);
         }
         let mut last = None;
         let views = state.queues_in_order(after);
@@ -124,6 +132,20 @@ impl Queues {
         workers: WorkerCounts,
         shown_max: usize,
     ) {
+        if let Some(group) = view.group {
+            // A stream that is being deleted may be gone before its groups.
+            let stream = state.queue_by_id(group.stream);
+            let lag = stream.and_then(|stream| Lag::of(view, &stream, self.now_ms));
+            let numbers = Numbers {
+                lag: lag.unwrap_or_default(),
+                workers,
+                ..Numbers::of(view)
+            };
+            return self.groups.add(view, &numbers, shown_max);
+        }
+        if view.stream.is_some() {
+            return self.streams.add(view, &Numbers::of(view), shown_max);
+        }
         let oldest_lease = match view.in_flight {
             0 => None,
             _ => state.oldest_lease(view.id),
@@ -135,123 +157,14 @@ impl Queues {
             ..Numbers::of(view)
         };
         self.all.add(&numbers);
-        self.count += 1;
-        if self.shown.len() < shown_max {
-            self.shown.push(Shown {
-                namespace: view.namespace.to_owned(),
-                name: view.name.to_owned(),
-                numbers,
-            });
-        } else {
-            self.others.get_or_insert_default().add(&numbers);
-        }
-    }
-}
-
-impl Numbers {
-    fn of(view: &QueueView<'_>) -> Self {
-        let has_target = view.settings.dead_letter.is_some();
-        Self {
-            ready: view.ready,
-            in_flight: view.in_flight,
-            delayed: view.delayed,
-            parked: view.parked,
-            waiting_dead_letters: if has_target { view.parked } else { 0 },
-            bytes: view.bytes,
-            consumers: view.consumers,
-            workers: WorkerCounts::default(),
-            failing: view.failing,
-            paused: u64::from(view.settings.paused),
-            oldest_ready: view.oldest_ready.map(|published| published.0),
-            oldest_lease_age: 0,
-            counters: *view.counters,
-        }
-    }
-
-    fn add(&mut self, other: &Self) {
-        let oldest = [self.oldest_ready, other.oldest_ready];
-        self.oldest_ready = oldest.into_iter().flatten().min();
-        self.oldest_lease_age = self.oldest_lease_age.max(other.oldest_lease_age);
-        self.ready += other.ready;
-        self.in_flight += other.in_flight;
-        self.delayed += other.delayed;
-        self.parked += other.parked;
-        self.waiting_dead_letters += other.waiting_dead_letters;
-        self.bytes = self.bytes.saturating_add(other.bytes);
-        self.consumers += other.consumers;
-        workers::add(&mut self.workers, &other.workers);
-        self.failing += other.failing;
-        self.paused += other.paused;
-        for (sum, more) in each(&mut self.counters)
-            .into_iter()
-            .zip(each(&mut { other.counters }))
-        {
-            *sum = sum.saturating_add(*more);
-        }
-    }
-}
-
-fn each(counters: &mut Counters) -> [&mut u64; 13] {
-    // Destructured, so that a counter that is added cannot be forgotten here.
-    let Counters {
-        published,
-        published_bytes,
-        dead_lettered_in,
-        redriven_in,
-        granted,
-        redelivered,
-        leases_expired,
-        acknowledged,
-        dead_lettered_out,
-        expired,
-        dropped,
-        purged,
-        moved,
-    } = counters;
-    [
-        published,
-        published_bytes,
-        dead_lettered_in,
-        redriven_in,
-        granted,
-        redelivered,
-        leases_expired,
-        acknowledged,
-        dead_lettered_out,
-        expired,
-        dropped,
-        purged,
-        moved,
-    ]
-}
-
-/// The counters of a sum of queues that come and go. A sum that fell would look like a restart and be
-/// counted once more as a whole; so only what is added from look to look counts.
-#[derive(Debug, Default)]
-pub(super) struct Growing {
-    last: Counters,
-    total: Counters,
-}
-
-impl Growing {
-    /// Puts growing counters in the place of those of the sum.
-    pub(super) fn grow(&mut self, sum: &mut Numbers) {
-        let now = sum.counters;
-        let last = &mut { self.last };
-        let current = each(&mut { now }).map(|now| *now);
-        let totals = each(&mut self.total).into_iter().zip(each(last));
-        for ((total, last), now) in totals.zip(current) {
-            *total = total.saturating_add(now.saturating_sub(*last));
-        }
-        self.last = now;
-        sum.counters = self.total;
+        self.work.add(view, &numbers, shown_max);
     }
 }
 
 /// Reads one value of a queue, at a time of day in milliseconds.
 type Value = fn(&Numbers, u64) -> f64;
 
-/// The metrics that each queue has.
+/// The metrics that each work queue has.
 pub(super) const OF_EACH: &[(&Metric, Value)] = &[
     (&names::QUEUE_READY, |n, _| n.ready as f64),
     (&names::QUEUE_IN_FLIGHT, |n, _| n.in_flight as f64),
@@ -262,8 +175,7 @@ pub(super) const OF_EACH: &[(&Metric, Value)] = &[
     }),
     (&names::QUEUE_BYTES, |n, _| n.bytes as f64),
     (&names::QUEUE_OLDEST_READY_AGE, |n, now_ms| {
-        let age = n.oldest_ready.map(|at| now_ms.saturating_sub(at));
-        age.unwrap_or_default() as f64 / 1e3
+        seconds_since(n.oldest_ready, now_ms)
     }),
     (&names::QUEUE_CONSUMERS, |n, _| n.consumers as f64),
     (&names::QUEUE_FAILING, |n, _| n.failing as f64),
@@ -298,47 +210,33 @@ pub(super) const OF_EACH: &[(&Metric, Value)] = &[
     (&names::QUEUE_DROPPED, |n, _| n.counters.dropped as f64),
     (&names::QUEUE_PURGED, |n, _| n.counters.purged as f64),
     (&names::QUEUE_MOVED, |n, _| n.counters.moved as f64),
+    (&names::QUEUE_KEYS, |n, _| n.keys as f64),
+    (&names::QUEUE_WAITING_FOR_KEY, |n, _| {
+        n.waiting_for_key as f64
+    }),
+    (&names::QUEUE_HELD_KEYS, |n, _| n.held_keys as f64),
+    (&names::QUEUE_DEDUPLICATION_IDS, |n, _| {
+        n.deduplication_ids as f64
+    }),
+    (&names::QUEUE_DEDUPLICATED, |n, _| {
+        n.counters.deduplicated as f64
+    }),
 ];
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketrail_core::command::{Bootstrap, CreateQueue, Publish, PublishRun, Timing};
-    use ticketrail_core::{Command, Entry, QueueSettings, Stamps};
+    use ticketrail_core::command::{
+        Bootstrap, CreateGroup, CreateQueue, Publish, PublishRun, SetVersion, Timing,
+    };
+    use ticketrail_core::{
+        Command, Entry, QueueKind, QueueSettings, STATE_VERSION, Stamps, StreamPosition,
+    };
 
-    fn published(count: u64) -> Numbers {
-        let mut numbers = Numbers::default();
-        numbers.counters.published = count;
-        numbers
-    }
+    use super::super::streams::{OF_GROUPS, OF_STREAMS};
 
-    #[test]
-    fn the_counters_of_a_sum_never_fall() {
-        let mut growing = Growing::default();
-        let mut shown = Vec::new();
-        for sum in [10, 15, 4, 6] {
-            let mut numbers = published(sum);
-            growing.grow(&mut numbers);
-            shown.push(numbers.counters.published);
-        }
-        assert_eq!(shown, [10, 15, 15, 17]);
-    }
-
-    #[test]
-    fn a_sum_has_the_oldest_age_of_all() {
-        let with = |oldest_ready| Numbers {
-            oldest_ready,
-            ready: 1,
-            ..Numbers::default()
-        };
-        let mut sum = Numbers::default();
-        for oldest in [Some(5), None, Some(3)] {
-            sum.add(&with(oldest));
-        }
-        assert_eq!((sum.oldest_ready, sum.ready), (Some(3), 3));
-    }
-
-    fn state_of(queues: usize) -> State {
+    /// Ten messages for each queue. Each has these groups, and so is a stream that keeps 8 messages, if there are any.
+    fn state_of(queues: usize, groups: &[&str]) -> State {
         let mut state = State::new();
         let mut index = 0;
         let mut apply = |commands| {
@@ -352,6 +250,12 @@ mod tests {
             cluster_id: 1,
             hash_seed: 1,
         })]);
+        let mut settings = QueueSettings::default();
+        if !groups.is_empty() {
+            let version = STATE_VERSION;
+            apply(vec![Command::SetVersion(SetVersion { version })]);
+            (settings.kind, settings.max_messages) = (QueueKind::Stream, Some(8));
+        }
         for k in 0..queues {
             let queue = format!("queue {k}");
             let runs = vec![PublishRun {
@@ -364,23 +268,102 @@ mod tests {
                 timing: Timing::default(),
             }];
             let namespace = "default".to_owned();
-            apply(vec![
-                Command::CreateQueue(CreateQueue {
+            apply(vec![Command::CreateQueue(CreateQueue {
+                namespace: namespace.clone(),
+                queue: queue.clone(),
+                settings: settings.clone(),
+            })]);
+            for group in groups {
+                apply(vec![Command::CreateGroup(CreateGroup {
                     namespace: namespace.clone(),
-                    queue,
+                    stream: queue.clone(),
+                    group: (*group).to_owned(),
+                    start: StreamPosition::Earliest,
                     settings: QueueSettings::default(),
-                }),
-                Command::Publish(Publish {
-                    namespace,
-                    producer: None,
-                    atomic: false,
-                    runs,
-                    takes: None,
-                    request: None,
-                }),
-            ]);
+                })]);
+            }
+            apply(vec![Command::Publish(Publish {
+                namespace,
+                producer: None,
+                atomic: false,
+                runs,
+                takes: None,
+                request: None,
+                keys: Vec::new(),
+                deduplication_ids: Vec::new(),
+            })]);
         }
         state
+    }
+
+    #[test]
+    fn streams_and_groups_have_series_of_their_own_and_are_bounded() {
+        let (state, mut queues) = (state_of(3, &["billing", "audit"]), Queues::default());
+        queues.page(&state, None, 2, |_| WorkerCounts::default());
+        assert_eq!((queues.work.count, queues.all.ready), (0, 0));
+        let samples = |wanted: &Metric| {
+            let (series, metrics) = match wanted.labels.len() {
+                2 => (&queues.streams, OF_STREAMS),
+                _ => (&queues.groups, OF_GROUPS),
+            };
+            let found = metrics
+                .iter()
+                .find(|(metric, _)| metric.name == wanted.name);
+            let all = series.labelled().filter_map(|(labels, numbers)| {
+                let value = found.unwrap().1(numbers, 0)?;
+                Some(format!(
+                    "{} {value}",
+                    labels[1..wanted.labels.len()].join("/")
+                ))
+            });
+            all.collect::<Vec<_>>().join(", ")
+        };
+        for (metric, expected) in [
+            (&names::STREAM_MESSAGES, "queue 0 8, queue 1 8, tr.other 8"),
+            (&names::STREAM_CUT, "queue 0 2, queue 1 2, tr.other 2"),
+            (
+                &names::STREAM_RETENTION_BYTES,
+                "queue 0 80, queue 1 80, tr.other 80",
+            ),
+            (&names::STREAM_RETENTION_SECONDS, ""),
+            (
+                &names::GROUP_LAG,
+                "queue 0/billing 8, queue 0/audit 8, tr.other/tr.other 32",
+            ),
+            (
+                &names::GROUP_CUT,
+                "queue 0/billing 2, queue 0/audit 2, tr.other/tr.other 8",
+            ),
+            (
+                &names::GROUP_RETENTION_USED,
+                "queue 0/billing 1, queue 0/audit 1, tr.other/tr.other 1",
+            ),
+        ] {
+            assert_eq!(samples(metric), expected, "{}", metric.name);
+        }
+    }
+
+    #[test]
+    fn ten_thousand_groups_are_gathered_in_short_holds_and_have_few_series() {
+        let groups: Vec<String> = (0..10_000).map(|k| format!("group {k}")).collect();
+        let groups: Vec<&str> = groups.iter().map(String::as_str).collect();
+        let state = state_of(1, &groups);
+        let (mut queues, mut after) = (Queues::default(), None);
+        loop {
+            let before = queues.groups.count;
+            after = queues.page(&state, after, 1_000, |_| WorkerCounts::default());
+            assert!(queues.groups.count - before <= limits::QUEUES_PER_HOLD);
+            if after.is_none() {
+                break;
+            }
+        }
+        assert_eq!((queues.streams.count, queues.groups.count), (1, 10_000));
+        assert_eq!(queues.groups.labelled().count(), 1_001);
+        let (_, lag) = OF_GROUPS
+            .iter()
+            .find(|(metric, _)| metric.name == names::GROUP_LAG.name)
+            .unwrap();
+        assert_eq!(lag(&queues.groups.others.unwrap(), 0), Some(9_000.0 * 8.0));
     }
 
     /// `TICKETRAIL_SCRAPE_QUEUES=100000` and `--release --nocapture` for the figures of the docs.
@@ -388,7 +371,7 @@ mod tests {
     fn all_queues_are_counted_once_and_the_oldest_shown() {
         let count = std::env::var("TICKETRAIL_SCRAPE_QUEUES");
         let count = count.map_or(1_700, |text| text.parse().unwrap());
-        let state = state_of(count);
+        let state = state_of(count, &[]);
         let start = Instant::now();
         let (mut queues, mut after, mut held) = (Queues::default(), None, Duration::ZERO);
         loop {
@@ -401,17 +384,18 @@ mod tests {
         let all = start.elapsed();
         println!("{count} queues gathered in {all:?}, the state held for {held:?} at most");
         assert_eq!(
-            (queues.count, queues.all.ready),
-            (count as u64, count as u64 * 10)
+            (queues.work.count, queues.all.ready),
+            (count, count as u64 * 10)
         );
         let names: Vec<_> = queues
+            .work
             .shown
             .iter()
             .map(|shown| shown.name.clone())
             .collect();
         let oldest: Vec<_> = (0..1_000).map(|k| format!("queue {k}")).collect();
         assert_eq!(names, oldest);
-        let others = queues.others.unwrap();
+        let others = queues.work.others.unwrap();
         assert_eq!(others.counters.published, (count as u64 - 1_000) * 10);
     }
 }

@@ -12,8 +12,10 @@ use super::Connections;
 use super::exchanges::Exchanges;
 use super::names as n;
 use super::node::{self, Machine};
+use super::numbers::{Growing, Numbers};
 use super::process::Process;
-use super::queues::{Growing, Numbers, OF_EACH, Queues};
+use super::queues::{OF_EACH, Queues};
+use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
 use super::workers;
@@ -35,7 +37,8 @@ pub(crate) struct Watched {
     pub(crate) scrapers: Arc<Connections>,
     /// Held by the answer that is under way.
     pub(super) turn: AsyncMutex<()>,
-    others: Mutex<Growing>,
+    /// Of work queues, streams and groups.
+    others: Mutex<[Growing; 3]>,
     pub(super) targets: Targets,
 }
 
@@ -77,15 +80,13 @@ impl Watched {
         let replica = self.node.broker.replica();
         let mut queues = Queues::gather(&self.node.broker, self.queues_max).await;
         let exchanges = Exchanges::gather(replica).await;
-        let now_ms = self.node.broker.wall_now_ms();
-        if let Some(others) = &mut queues.others {
-            let mut growing = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-            growing.grow(others);
-        }
+        let now_ms = queues.now_ms;
+        self.grow_others(&mut queues);
         let mut text = Text::default();
         node::write(self, &machine, &mut text);
         sums(&queues, &mut text);
         queues.jobs.write(&mut text);
+        queues.deduplication_ids.write(&mut text);
         text.one(&n::EXCHANGES, exchanges.count);
         text.one(&n::BINDINGS, exchanges.bindings);
         text.begin(&n::EXCHANGE_UNROUTABLE);
@@ -97,19 +98,40 @@ impl Watched {
         text.one(&n::SCRAPE_SECONDS, start.elapsed().as_secs_f64());
         for (metric, value) in OF_EACH {
             text.begin(metric);
-            for (labels, numbers) in queues.labelled() {
-                text.sample(metric, &labels, value(numbers, now_ms));
+            for (labels, numbers) in queues.work.labelled() {
+                text.sample(metric, &labels[..2], value(numbers, now_ms));
                 send_if_full(&mut text, pieces).await?;
             }
         }
         for (metric, samples) in workers::OF_EACH {
             text.begin(metric);
-            for (labels, numbers) in queues.labelled() {
-                samples(&mut text, labels, &numbers.workers, now_ms);
+            for ([namespace, queue, _], numbers) in queues.work.labelled() {
+                samples(&mut text, [namespace, queue], &numbers.workers, now_ms);
                 send_if_full(&mut text, pieces).await?;
             }
         }
+        for (series, metrics) in [(&queues.streams, OF_STREAMS), (&queues.groups, OF_GROUPS)] {
+            for (metric, value) in metrics {
+                text.begin(metric);
+                for (labels, numbers) in series.labelled() {
+                    if let Some(value) = value(numbers, now_ms) {
+                        text.sample(metric, &labels[..metric.labels.len()], value);
+                    }
+                    send_if_full(&mut text, pieces).await?;
+                }
+            }
+        }
         send(&mut text, pieces).await
+    }
+
+    fn grow_others(&self, queues: &mut Queues) {
+        let mut growing = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = [&mut queues.work, &mut queues.streams, &mut queues.groups];
+        for (series, growing) in all.into_iter().zip(growing.iter_mut()) {
+            if let Some(others) = &mut series.others {
+                growing.grow(others);
+            }
+        }
     }
 
     /// What takes system calls, on a thread that may wait.
@@ -144,8 +166,11 @@ fn sums(queues: &Queues, text: &mut Text) {
     ] {
         text.sample(&n::MESSAGES, &[state], count);
     }
-    text.one(&n::QUEUES, queues.count);
-    text.one(&n::QUEUES_SHOWN, queues.shown.len());
+    let (work, streams) = (&queues.work, &queues.streams);
+    text.one(&n::QUEUES, work.count + streams.count);
+    text.one(&n::QUEUES_SHOWN, work.shown.len() + streams.shown.len());
+    text.one(&n::GROUPS, queues.groups.count);
+    text.one(&n::GROUPS_SHOWN, queues.groups.shown.len());
     text.one(&n::UNROUTABLE, queues.unroutable);
     text.one(&n::PRODUCERS, queues.producers);
     text.one(&n::ATTACHED_SESSIONS, queues.sessions);

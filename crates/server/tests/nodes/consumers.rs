@@ -194,6 +194,7 @@ async fn lists_have_the_queues_that_were_asked_for(cluster: &Cluster) {
     cluster.consumer(0).receive(shows_only).await.unwrap();
     let listed = async |namespace: &str, all_namespaces, consumers_per_queue| {
         let request = v1::ListConsumersRequest {
+            group: String::new(),
             namespace: namespace.to_owned(),
             queue: String::new(),
             all_namespaces,

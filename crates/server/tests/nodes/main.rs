@@ -12,6 +12,8 @@ mod example_config;
 mod exclusive;
 mod failing_disk;
 mod failures;
+mod groups;
+mod keys_and_transactions;
 mod leases;
 mod leave;
 mod limits;

@@ -260,6 +260,8 @@ async fn reflection_shows_the_public_services_only() {
         "QueueAdminService",
         "DeadLetterService",
         "MessageService",
+        "StreamService",
+        "TransactionService",
         "ClusterService",
     ] {
         assert!(

@@ -300,6 +300,56 @@ async fn draining_stops_deliveries_and_releases() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_release_does_not_overtake_an_earlier_credit_or_drain() {
+    let cluster = Cluster::start(1).await;
+    cluster.queue("orders").await;
+    cluster.publish(0, 0..3).await;
+    let (mut consume, _) = Consume::open(&cluster, 0, open(3)).await;
+    assert_eq!(consume.deliveries(3).await.len(), 3);
+    let credit = |prefetch| {
+        consume_request::Frame::Credit(v1::ConsumeCredit {
+            prefetch,
+            prefetch_bytes: None,
+        })
+    };
+
+    // Credits are committed one by one, so the last one is still waiting when the release comes.
+    for prefetch in (1..=10).rev() {
+        consume.send(credit(prefetch)).await;
+    }
+    consume.settle(1, 3, v1::SettleKind::Release).await;
+    let stats = cluster.stats(0, "orders").await;
+    assert_eq!((stats.ready, stats.in_flight), (2, 1));
+    assert_eq!(bodies(&consume.deliveries(1).await), ["0"]);
+
+    for _ in 0..10 {
+        consume.send(credit(1)).await;
+    }
+    let drain = consume_request::Frame::Drain(v1::ConsumeDrain::default());
+    consume.send(drain).await;
+    let release = v1::SettleRange {
+        first_delivery_id: 4,
+        last_delivery_id: 4,
+        kind: v1::SettleKind::Release as i32,
+        ..Default::default()
+    };
+    let release = consume_request::Frame::Settlement(v1::ConsumeSettlement {
+        ranges: vec![release],
+        items: vec![],
+    });
+    consume.send(release).await;
+    // One of each, in either order.
+    for _ in 0..2 {
+        match consume.next().await {
+            consume_response::Frame::Drained(_) | consume_response::Frame::Settled(_) => {}
+            other => panic!("not drained or settled but {other:?}"),
+        }
+    }
+    let stats = cluster.stats(0, "orders").await;
+    assert_eq!((stats.ready, stats.in_flight), (3, 0));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_takes_at_most_once_acknowledges_by_taking() {
     let cluster = Cluster::start(1).await;
     cluster.queue("orders").await;

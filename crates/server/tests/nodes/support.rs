@@ -13,7 +13,9 @@ use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
+use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
+use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
 use ticketrail_server::{
     Listeners, RunError, WrittenConfig, WrittenLimits, WrittenStop, WrittenTracing, run_on,
 };
@@ -236,6 +238,14 @@ impl Cluster {
 
     pub(crate) fn messages(&self, place: usize) -> MessageServiceClient<Channel> {
         MessageServiceClient::new(self.channel(place))
+    }
+
+    pub(crate) fn streams(&self, place: usize) -> StreamServiceClient<Channel> {
+        StreamServiceClient::new(self.channel(place))
+    }
+
+    pub(crate) fn transactions(&self, place: usize) -> TransactionServiceClient<Channel> {
+        TransactionServiceClient::new(self.channel(place))
     }
 
     pub(crate) fn cluster(&self, place: usize) -> ClusterServiceClient<Channel> {

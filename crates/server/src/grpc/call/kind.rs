@@ -8,6 +8,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         "PublisherService/Publish"
         | "DeadLetterService/ReplaceDeadLetter"
         | "MessageService/ReplaceMessage" => CallKind::Publish,
+        "TransactionService/Transact" => CallKind::Transact,
         "PublisherService/PublishStream" => CallKind::PublishStream,
         "ConsumerService/Consume" => CallKind::Consume,
         "ConsumerService/Receive" => CallKind::Receive,
@@ -31,6 +32,10 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "DeadLetterService/ListJobs"
         | "MessageService/SearchMessages"
         | "MessageService/ListMessageEvents"
+        | "MessageService/ListKeys"
+        | "StreamService/GetGroup"
+        | "StreamService/ListGroups"
+        | "StreamService/ReadStream"
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
         | "ClusterService/Backup" => CallKind::Read,
@@ -66,7 +71,13 @@ mod tests {
                 "/ticketrail.v1.DeadLetterService/ReplaceDeadLetter",
                 CallKind::Publish,
             ),
+            (
+                "/ticketrail.v1.TransactionService/Transact",
+                CallKind::Transact,
+            ),
             ("/ticketrail.v1.ClusterService/Backup", CallKind::Read),
+            ("/ticketrail.v1.StreamService/ReadStream", CallKind::Read),
+            ("/ticketrail.v1.StreamService/SeekGroup", CallKind::Topology),
             ("/ticketrail.v1.NoService/NoMethod", CallKind::Topology),
         ] {
             assert_eq!(kind_of(path), Some(kind), "{path}");

@@ -4,28 +4,31 @@
 //! holds what its credit allows in the replicated state and next to nothing in this process.
 
 mod open;
+mod phase;
+mod settle;
 
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
 use std::task::Poll;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
-use ticketrail_broker::delivery_ids::{Batch, Gathered, Settlements};
+use ticketrail_broker::delivery_ids::{Gathered, Settlements};
 use ticketrail_broker::{
     Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle, Delivery, MessageShare, Receipts,
-    Settled, Urgency, namespace_or_default,
+    Urgency, namespace_or_default,
 };
-use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits as core;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{self, consume_request, consume_response};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tonic::Streaming;
 
 use self::open::{open, prefetch, prefetch_bytes};
+use self::phase::{Done, Phase};
+use self::settle::tell_settled;
 use super::call::MessageShares;
 use super::consumer::Connected;
 use super::convert::{self, Checked};
@@ -81,6 +84,8 @@ fn frame(frame: consume_response::Frame) -> v1::ConsumeResponse {
 struct QueueName {
     namespace: String,
     queue: String,
+    /// Empty for a work queue.
+    group: String,
 }
 
 /// What the client wants to have unsettled at most.
@@ -88,56 +93,6 @@ struct QueueName {
 struct Credit {
     messages: u32,
     bytes: Option<u64>,
-}
-
-/// Where a stream is in its life.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    /// Messages come.
-    Delivering,
-    /// Asked to stop; what was granted before is still to be delivered.
-    Draining { stopped: bool },
-    /// Asked to stop and to give everything back.
-    Releasing,
-    /// Nothing comes any more.
-    Drained { released: bool },
-    /// This node stops: no grant shall follow, and what was not given out goes back.
-    Leaving,
-    /// The client was sent elsewhere; what it holds may still be settled here.
-    Left,
-}
-
-impl Phase {
-    fn is_drained(self) -> bool {
-        matches!(self, Self::Drained { .. })
-    }
-
-    /// The client did not ask to stop before.
-    fn may_drain(self) -> bool {
-        matches!(self, Self::Delivering | Self::Leaving | Self::Left)
-    }
-}
-
-/// What a command of this stream did.
-enum Done {
-    Settled {
-        batch: Batch,
-        /// How many messages it named.
-        messages: u64,
-        /// `None`: all that it named is forgotten, so there was nothing to ask.
-        settled: Option<Settled>,
-    },
-    Credit,
-    /// No grant follows; so many leases were released.
-    Stopped {
-        released: Option<u32>,
-    },
-    /// No grant follows, because this node stops; whether the session is still this stream's.
-    Leaving {
-        is_ours: bool,
-    },
-    /// What was not given out is back in the queue, or will come back by its grace.
-    Left,
 }
 
 struct Session {
@@ -153,10 +108,20 @@ struct Session {
     settling: u64,
     /// It let leases end, and has not settled anything since.
     has_lapsed: bool,
+    /// It was sent a message with a key, so each acknowledgement may let another message go.
+    has_keys: bool,
     /// What a collector was told of and hears of again when it is settled.
     delivered: Delivered,
     /// On their way to the log, answered in this order.
     commands: FuturesOrdered<BoxFuture<'static, Checked<Done>>>,
+    /// A `credit` or `drain` is on its way to the log, and the frames behind it stay unread. It may wait for its turn or be proposed again,
+    /// so a settlement could overtake it, and what that frees would be granted by the old credit.
+    is_steering: bool,
+    /// It may hold several messages of a key. A lost command is proposed again, and a later one could overtake it. So its settlements
+    /// go to the log one after the other, and the frames that arrive meanwhile go together.
+    settles_in_order: bool,
+    /// With `settles_in_order`: says that the last settlement is committed.
+    last_committed: Option<oneshot::Receiver<()>>,
     phase: Phase,
     /// What the frames of the client take of the budgets.
     shares: Option<MessageShares>,
@@ -168,13 +133,14 @@ impl Session {
         node: SharedNode,
         receipts: Receipts,
         name: QueueName,
-        (credit, auto_ack): (Credit, bool),
+        (credit, auto_ack, settles_in_order): (Credit, bool, bool),
     ) -> Self {
         Self {
             handle: consumer.handle.clone(),
             settlements: Settlements::new(consumer.handle.queue()),
             settling: 0,
             has_lapsed: false,
+            has_keys: false,
             consumer,
             node,
             receipts,
@@ -183,6 +149,9 @@ impl Session {
             credit,
             delivered: Delivered::default(),
             commands: FuturesOrdered::new(),
+            is_steering: false,
+            settles_in_order,
+            last_committed: None,
             phase: Phase::Delivering,
             shares: None,
         }
@@ -204,8 +173,11 @@ impl Session {
             if self.has_left(outbox) {
                 return Err(self.node.shutting_down().into());
             }
-            let takes_frames =
-                open && !outbox.is_full() && self.commands.len() < limits::SETTLEMENTS_WAITING_MAX;
+            let takes_frames = open
+                && !self.is_steering
+                && (!self.settles_in_order || self.commands.is_empty())
+                && !outbox.is_full()
+                && self.commands.len() < limits::SETTLEMENTS_WAITING_MAX;
             let grants = !matches!(
                 self.phase,
                 Phase::Releasing | Phase::Drained { .. } | Phase::Leaving
@@ -324,6 +296,9 @@ impl Session {
     }
 
     fn deliver(&mut self, deliveries: Vec<Delivery>, outbox: &mut Out) -> Checked<()> {
+        if self.settlements.held.unsettled() > 2 * u64::from(self.credit.messages) {
+            self.forget_settled_elsewhere();
+        }
         let held = &mut self.settlements.held;
         let first_id = held.next_id();
         for delivery in &deliveries {
@@ -334,6 +309,7 @@ impl Session {
             held.leases(first_id, held.next_id() - 1, true);
         }
         let deliveries = convert::deliveries(&self.receipts, deliveries, first_id)?;
+        self.has_keys = self.has_keys || deliveries.iter().any(has_key);
         let delivered = self.node.spans.deliver(&self.name.queue, &deliveries);
         if !self.auto_ack {
             self.delivered.add(delivered);
@@ -343,10 +319,21 @@ impl Session {
         Ok(())
     }
 
+    /// A worker that finishes each message by a transaction never settles on its stream, whose deliveries would pile up.
+    fn forget_settled_elsewhere(&mut self) {
+        if let Some(leased) = self.consumer.leased() {
+            let ids = self.settlements.held.settled_elsewhere(&leased);
+            self.delivered.forget(&ids);
+        }
+    }
+
     fn ended(&self, end: ConsumerEnd) -> Problem {
         let queue = || {
             let namespace = namespace_or_default(&self.name.namespace);
-            Problem::queue_not_found(namespace, &self.name.queue)
+            match self.name.group.as_str() {
+                "" => Problem::queue_not_found(namespace, &self.name.queue),
+                group => Problem::group_not_found(namespace, &self.name.queue, group, None),
+            }
         };
         match end {
             ConsumerEnd::Session(SessionEnd::QueueDeleted) => queue(),
@@ -412,68 +399,6 @@ impl Session {
         self.shares.as_ref().and_then(MessageShares::next)
     }
 
-    /// Hands gathered settlements to the broker, with what their frames take of the budgets and what is
-    /// told of them to a collector.
-    fn settle(&mut self, mut gathered: Gathered, shares: Vec<MessageShare>, settling: Settling) {
-        let (shares, mut settling) = (Arc::new(shares), Some(settling));
-        let redelivered = gathered.has_redelivered();
-        let reasons = Arc::new(gathered.take_reasons());
-        let commands = gathered.into_commands();
-        let last = commands.len().saturating_sub(1);
-        let messages =
-            |ranges: &[SettleRange]| ranges.iter().map(|range| u64::from(range.count)).sum();
-        self.settling += commands
-            .iter()
-            .map(|(_, ranges)| messages(ranges))
-            .sum::<u64>();
-        for (place, (batch, ranges)) in commands.into_iter().enumerate() {
-            let (handle, shares) = (self.handle.clone(), Arc::clone(&shares));
-            let reasons = Arc::clone(&reasons);
-            let settling = settling.take_if(|_| place == last);
-            let urgency = self.urgency(&ranges, redelivered);
-            let messages = messages(&ranges);
-            self.commands.push_back(Box::pin(async move {
-                let _shares = shares;
-                if ranges.is_empty() {
-                    return Ok(Done::Settled {
-                        batch,
-                        messages,
-                        settled: None,
-                    });
-                }
-                let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
-                let settled = handle.settle_with_reasons(ranges, &reasons, urgency, deadline);
-                let settled = settled.await;
-                if let Some(settling) = settling {
-                    settling.done(settled.as_ref().map(drop));
-                }
-                Ok(Done::Settled {
-                    batch,
-                    messages,
-                    settled: Some(settled?),
-                })
-            }));
-        }
-    }
-
-    /// Acknowledgements hold no delivery up while the consumer has credit to spare: then whatever is ready was
-    /// handed out before they came. Who waits for the answer does so a few milliseconds longer. Where an
-    /// acknowledgement lets another message go, as in a queue that keeps the order of groups, it must not wait: a message that was
-    /// delivered before may have been granted alone, who let leases end gets one message at a time, and where bytes bound the credit,
-    /// the next message may wait for these.
-    fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
-        let next_waits = std::mem::take(&mut self.has_lapsed) || redelivered;
-        let out = self.settlements.held.unsettled() + self.settling;
-        let spares = 2 * out <= u64::from(self.credit.messages)
-            && self.credit.bytes.is_none()
-            && self.phase == Phase::Delivering;
-        let acks = ranges.iter().all(|range| range.kind == SettleKind::Ack);
-        match spares && acks && !next_waits {
-            true => Urgency::WithOthers,
-            false => Urgency::Now,
-        }
-    }
-
     /// A frame that is no settlement.
     fn steer(&mut self, frame: Option<consume_request::Frame>) -> Checked<()> {
         let handle = self.handle.clone();
@@ -484,6 +409,7 @@ impl Session {
                 let bytes = prefetch_bytes(credit.prefetch_bytes, "credit.prefetch_bytes")?;
                 if self.phase == Phase::Delivering {
                     self.credit = Credit { messages, bytes };
+                    self.is_steering = true;
                     self.commands.push_back(Box::pin(async move {
                         handle.set_prefetch(messages, bytes, deadline).await?;
                         Ok(Done::Credit)
@@ -495,8 +421,10 @@ impl Session {
                     true => Phase::Releasing,
                     false => Phase::Draining { stopped: false },
                 };
+                self.forget_settled_elsewhere();
                 let unsettled =
                     u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
+                self.is_steering = true;
                 self.commands.push_back(Box::pin(async move {
                     if drain.release_unsettled {
                         handle.close(deadline).await?;
@@ -520,6 +448,9 @@ impl Session {
 
     /// What a command did.
     fn did(&mut self, done: Done, outbox: &mut Out) {
+        if matches!(done, Done::Credit | Done::Stopped { .. }) {
+            self.is_steering = false;
+        }
         match done {
             Done::Settled {
                 batch,
@@ -553,7 +484,7 @@ impl Session {
     }
 
     /// The client is gone: what it settled last is still brought through. One that cancelled its call, or whose program ended in order, has closed
-    /// its side; a connection that broke has not.
+    /// its side; a connection that broke has not. Here no settlement waits for a credit: time is short, and nobody takes deliveries any more.
     async fn farewell(mut self, mut frames: Frames) {
         let mut open = true;
         while open && let Some(Ok(frame)) = frame_at_hand(&mut frames) {
@@ -576,6 +507,12 @@ impl Session {
     }
 }
 
+fn has_key(delivery: &v1::Delivery) -> bool {
+    let message = delivery.message.as_ref();
+    let properties = message.and_then(|message| message.properties.as_ref());
+    properties.is_some_and(|properties| !properties.group_key.is_empty())
+}
+
 /// The next event; with `last`, `None` once none is left that was granted before. Cancel safe.
 async fn next_event(consumer: &mut Consumer, last: bool) -> Option<ConsumerEvent> {
     poll_fn(|cx| {
@@ -587,19 +524,4 @@ async fn next_event(consumer: &mut Consumer, last: bool) -> Option<ConsumerEvent
         }
     })
     .await
-}
-
-/// Adds an answer to the one that waits to be written, or puts it behind what waits.
-fn tell_settled(told: v1::ConsumeSettled, outbox: &mut Out) {
-    if let Some(v1::ConsumeResponse {
-        frame: Some(consume_response::Frame::Settled(waiting)),
-    }) = outbox.last_mut()
-        && waiting.exceptions.len() < core::SETTLE_RANGES_MAX
-    {
-        waiting.through_settlement = told.through_settlement;
-        waiting.exceptions.extend(told.exceptions);
-        waiting.position = told.position.or(waiting.position);
-        return;
-    }
-    outbox.push(frame(consume_response::Frame::Settled(told)));
 }

@@ -27,6 +27,10 @@ pub(super) async fn open(
     let Some(consume_request::Frame::Open(mut open)) = first.and_then(|first| first.frame) else {
         return Err(first_frame_missing());
     };
+    if open.exclusive && !open.group.is_empty() {
+        let must = "empty with `exclusive`, which creates a work queue; for a temporary group set its `idle_expiry`";
+        return Err(Problem::invalid_field("open.group", must));
+    }
     if open.exclusive && (open.queue.is_empty() || !open.session_id.is_empty()) {
         // A session that has ended is told so, not that its queue is gone with it.
         let own = exclusive_queue(node, &open).await?;
@@ -34,7 +38,7 @@ pub(super) async fn open(
             open.queue = own;
         }
     }
-    let request = consume_request(&open, client).map_err(|problem| problem.inside("open"))?;
+    let mut request = consume_request(&open, client).map_err(|problem| problem.inside("open"))?;
     let receipts = Receipts::new(node.cluster_id, &open.namespace, &open.queue);
     let credit = Credit {
         messages: request.prefetch,
@@ -44,14 +48,17 @@ pub(super) async fn open(
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
     if let Some(session) = asked_session {
         // Asked first, because attaching would make it, and hand it messages.
-        let is_there = |state: &State, _: QueueView<'_>| state.session(session).is_some();
+        let find = |state: &State, _: QueueView<'_>| state.session(session);
         let read = node
             .broker
-            .read_queue(&open.namespace, &open.queue, deadline, is_there);
-        if !read.await? {
+            .read_queue(&open.namespace, &request.queue, deadline, find);
+        let Some(found) = read.await? else {
             return Err(Problem::from(&Rejection::SessionNotFound));
-        }
+        };
+        // The state grants by the value of the first stream.
+        request.key_prefetch = found.key_prefetch;
     }
+    let settles_in_order = request.key_prefetch > 1;
     let consumer = node.broker.consume(request, deadline).await?;
     if asked_session.is_some() && !consumer.resumed {
         // It ended in between and was made just now: it holds nothing that anyone has seen.
@@ -75,13 +82,14 @@ pub(super) async fn open(
     let name = QueueName {
         namespace: open.namespace,
         queue: open.queue,
+        group: open.group,
     };
     let session = Session::new(
         consumer,
         node.clone(),
         receipts,
         name,
-        (credit, open.auto_ack),
+        (credit, open.auto_ack, settles_in_order),
     );
     Ok((session, opened))
 }
@@ -95,7 +103,8 @@ async fn exclusive_queue(node: &SharedNode, open: &v1::ConsumeOpen) -> Checked<S
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
     let name = node.broker.read(deadline, |state| {
         let queue = state.session(session)?.queue;
-        Some(state.queue_by_id(queue)?.name.to_owned())
+        let (name, _) = convert::queue_and_group(state.queue_by_id(queue)?.name);
+        Some(name)
     });
     name.await?
         .ok_or_else(|| Problem::from(&Rejection::SessionNotFound))
@@ -110,8 +119,7 @@ fn queue_lease(node: &SharedNode, queue: QueueId) -> Option<Duration> {
 }
 
 fn consume_request(open: &v1::ConsumeOpen, client: Connected) -> Checked<ConsumeRequest> {
-    check::queue(&open.namespace, &open.queue, "queue")?;
-    check::not_yet(!open.group.is_empty(), "group")?;
+    let queue = check::queue_or_group(&open.namespace, &open.queue, &open.group)?;
     let name_bytes = open.consumer_name.len();
     check::at_most(name_bytes, limits::CONSUMER_NAME_BYTES_MAX, "consumer_name")?;
     // Frames never wait to be filled here, which is within every wait that may be asked for.
@@ -128,12 +136,13 @@ fn consume_request(open: &v1::ConsumeOpen, client: Connected) -> Checked<Consume
     };
     Ok(ConsumeRequest {
         namespace: open.namespace.clone(),
-        queue: open.queue.clone(),
+        queue,
         prefetch: prefetch(
             open.prefetch.unwrap_or(limits::PREFETCH_DEFAULT),
             "prefetch",
         )?,
         prefetch_bytes: prefetch_bytes(open.prefetch_bytes, "prefetch_bytes")?,
+        key_prefetch: convert::key_prefetch(open.key_prefetch)?,
         priority: priority(open.consumer_priority.unwrap_or_default())?,
         lease: lease_ms.map(Duration::from_millis),
         session,

@@ -1,11 +1,13 @@
 use bytes::Bytes;
 use ticketrail_broker::{Delivery, Receipts, read_message};
 use ticketrail_core::limits::DEATHS_MAX;
+use ticketrail_core::limits::KEY_PREFETCH_MAX;
 use ticketrail_core::{Death, DeathReason, Position, WallTime};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::correction_of;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
-use super::{Checked, duration_to_proto};
+use super::{Checked, duration_to_proto, queue_and_group};
 
 /// Deliveries as a client gets them; `delivery_id` is that of the first, 0 for none.
 pub(crate) fn deliveries(
@@ -44,7 +46,9 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
         corrected_from: corrected_from(&delivery.message),
         message: Some(read_message(delivery.message)?),
         deaths,
-        failures: delivery.failures.map(|failures| (*failures).into()),
+        failures: delivery
+            .failures
+            .map(|failures| public::failures(*failures)),
         redelivered_to_session: delivery.resent,
     })
 }
@@ -52,7 +56,7 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Checked<v1::Delivery> {
 /// The dead letter that a stored message replaced, if any.
 pub(crate) fn corrected_from(stored: &[u8]) -> Option<v1::CorrectedFrom> {
     correction_of(stored).map(|correction| v1::CorrectedFrom {
-        queue: correction.queue,
+        queue: queue_and_group(&correction.queue).0,
         offset: correction.offset,
         message_id: correction.message_id,
     })
@@ -86,8 +90,10 @@ pub(crate) fn deaths(deaths: &[Death], exchange: &str, routing_key: &str) -> Vec
             Some(first) if first.queue == death.queue => (exchange, routing_key),
             _ => ("", death.routing_key.as_str()),
         };
+        let (queue, group) = queue_and_group(&death.queue);
         v1::DeathRecord {
-            queue: death.queue.clone(),
+            queue,
+            group,
             reason: death_reason(death.reason) as i32,
             count: death.count,
             first_time: Some(timestamp(death.first_time)),
@@ -110,6 +116,16 @@ pub(crate) fn death_reason(reason: DeathReason) -> v1::DeathReason {
     }
 }
 
+/// How many messages of one key a consumer asks for.
+pub(crate) fn key_prefetch(asked: Option<u32>) -> Checked<u32> {
+    let asked = asked.unwrap_or(1);
+    if !(1..=KEY_PREFETCH_MAX).contains(&asked) {
+        let must = format!("1..{KEY_PREFETCH_MAX}, it is {asked}");
+        return Err(Problem::invalid_field("key_prefetch", must));
+    }
+    Ok(asked)
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -126,6 +142,7 @@ mod tests {
         let latest = WallTime(u64::MAX);
         let name = "x".repeat(255);
         let death = Death {
+            offset: None,
             queue: name.clone(),
             reason: DeathReason::MaxDeliveries,
             count: u64::MAX,

@@ -8,7 +8,7 @@ use ticketrail_core::{
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::{header_value_bytes, header_value_of};
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
 use super::{Checked, WireLabels, timestamp};
 
@@ -98,7 +98,7 @@ pub(super) fn exchange_settings_to_proto(
     alternate_exchange: Option<&str>,
 ) -> v1::ExchangeSettings {
     v1::ExchangeSettings {
-        r#type: v1::ExchangeType::from(kind).into(),
+        r#type: public::exchange_type(kind).into(),
         alternate_exchange: alternate_exchange.unwrap_or_default().to_owned(),
     }
 }

@@ -2,7 +2,7 @@ use ticketrail_broker::MessageFilter;
 use ticketrail_core::{JobId, JobRow, JobState, JobTask};
 use ticketrail_proto::v1;
 
-use super::{rate_to_proto, target_to_proto, timestamp};
+use super::{queue_and_group, rate_to_proto, target_to_proto, timestamp};
 
 /// A job as a client sees it.
 pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
@@ -18,6 +18,7 @@ pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
         JobState::Cancelled => v1::JobState::Cancelled,
     };
     let filter = MessageFilter::decode(&row.filter);
+    let (queue, group) = queue_and_group(&row.queue_name);
     v1::Job {
         id: id.0,
         kind: kind as i32,
@@ -33,7 +34,8 @@ pub(crate) fn job(id: JobId, row: JobRow, progress: f64) -> v1::Job {
         created_at: Some(timestamp(row.created_at)),
         ended_at: row.ended_at.map(timestamp),
         namespace: row.namespace,
-        queue: row.queue_name,
+        queue,
+        group,
     }
 }
 
@@ -71,6 +73,7 @@ mod tests {
         };
         let told = job(JobId(7), row.clone(), 0.5);
         let expected = v1::Job {
+            group: String::new(),
             id: 7,
             namespace: "default".to_owned(),
             queue: "late".to_owned(),

@@ -9,6 +9,7 @@ mod exchange;
 mod job;
 mod labels;
 mod names;
+mod position;
 mod publish;
 mod queue;
 mod rate;
@@ -18,7 +19,7 @@ mod time;
 mod topology;
 
 pub(crate) use delivery::{
-    commit_position, corrected_from, death_reason, deaths, deliveries, timestamp,
+    commit_position, corrected_from, death_reason, deaths, deliveries, key_prefetch, timestamp,
 };
 pub(crate) use exchange::{
     binding, binding_to_proto, changed_alternate, exchange_settings, exchange_to_proto, headers,
@@ -28,12 +29,15 @@ pub(crate) use job::job;
 pub(crate) use labels::{WireLabels, labels, labels_to_proto, removed_labels};
 pub(crate) use names::{
     bad_token, filter_tag, id_to_proto, next_page_token, page_size, page_tag, page_token,
-    producer_id, session_id,
+    producer_id, queue_and_group, session_id,
 };
+pub(crate) use position::position;
 pub(crate) use publish::{
-    confirm, expectation, item_results, known_by, messages, named_producer, refuse, trace,
+    confirm, expectation, item_results, known_by, messages, named_producer, refuse, results, trace,
 };
-pub(crate) use queue::{changes, etag, revision, settings, settings_to_proto};
+pub(crate) use queue::{
+    changes, etag, group_settings, group_settings_to_proto, revision, settings, settings_to_proto,
+};
 pub(crate) use rate::{rate, rate_to_proto};
 pub(crate) use settle::{
     extension, failure_reason, items, kind, last_of, outcome, ranges, settled,

@@ -1,12 +1,18 @@
 use bytes::Bytes;
 use ticketrail_broker::{MessageFilter, check, namespace_or_default};
-use ticketrail_core::{ProducerId, SessionId};
+use ticketrail_core::{ProducerId, SessionId, split_group};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::queue_tag;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Checked;
 use crate::limits;
+
+/// The fields `queue` and `group` of an answer, from the one name by which the broker knows a queue or a group.
+pub(crate) fn queue_and_group(name: &str) -> (String, String) {
+    let (queue, group) = split_group(name);
+    (queue.to_owned(), group.unwrap_or_default().to_owned())
+}
 
 /// A producer's id.
 pub(crate) fn producer_id(bytes: &[u8], field: &str) -> Checked<ProducerId> {

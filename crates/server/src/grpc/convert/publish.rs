@@ -124,11 +124,16 @@ pub(crate) fn item_results(
     if !published.refused.is_empty() {
         return Err(batch_refused(&published.refused, refusal));
     }
+    Ok(results(&published.accepted, count))
+}
+
+/// A result for each of `count` accepted messages.
+pub(crate) fn results(accepted: &[AcceptedRange], count: usize) -> Vec<v1::PublishResult> {
     let mut results = Vec::with_capacity(count);
-    for range in &published.accepted {
+    for range in accepted {
         results.extend((0..range.count).map(|place| result(range, place)));
     }
-    Ok(results)
+    results
 }
 
 fn batch_refused(refused: &[RefusedItem], refusal: impl Fn(&Rejection) -> Problem) -> Problem {

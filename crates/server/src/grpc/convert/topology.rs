@@ -1,14 +1,14 @@
 use prost::Message as _;
 use ticketrail_broker::check::new_name;
-use ticketrail_broker::{ChangeKind, DeclaredTopology, Subject, TopologyChange};
-use ticketrail_core::{Labels, QueueSettings};
+use ticketrail_broker::{ChangeKind, DeclaredGroup, DeclaredTopology, Subject, TopologyChange};
+use ticketrail_core::{Labels, QueueKind, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1;
 
 use super::exchange::exchange_settings_to_proto;
 use super::{
-    Checked, binding, binding_to_proto, exchange_settings, labels, labels_to_proto, settings,
-    settings_to_proto,
+    Checked, binding, binding_to_proto, exchange_settings, group_settings, group_settings_to_proto,
+    labels, labels_to_proto, position, queue_and_group, settings, settings_to_proto,
 };
 use crate::limits;
 
@@ -37,6 +37,15 @@ pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> 
         let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));
         if let Some((settings, labels)) = problems.checked(checked) {
             labelled(Subject::Queue(queue.name.clone()), labels);
+            let groups = groups(
+                &queue.groups,
+                &settings,
+                &at("queues", place),
+                &mut problems,
+            );
+            if !groups.is_empty() {
+                declared.groups.insert(queue.name.clone(), groups);
+            }
             declared.queues.push((queue.name, settings));
         }
     }
@@ -63,6 +72,44 @@ pub(crate) fn topology(wire: Option<v1::Topology>) -> Checked<DeclaredTopology> 
     Ok(declared)
 }
 
+/// The groups of the queue at this path, which has these settings.
+fn groups(
+    wire: &[v1::DeclaredGroup],
+    queue: &QueueSettings,
+    at: &str,
+    problems: &mut Problems,
+) -> Vec<DeclaredGroup> {
+    if queue.kind != QueueKind::Stream && !wire.is_empty() {
+        let must = "empty for a work queue: only a queue of the kind STREAM has groups";
+        problems.add(Problem::invalid_field(format!("{at}.groups"), must));
+        return Vec::new();
+    }
+    let checked = |(place, wire)| {
+        let inside = |problem: Problem| problem.inside(&format!("{at}.groups[{place}]"));
+        problems.checked(group(wire).map_err(inside))
+    };
+    wire.iter().enumerate().filter_map(checked).collect()
+}
+
+fn group(wire: &v1::DeclaredGroup) -> Checked<DeclaredGroup> {
+    new_name(&wire.name, "name")?;
+    Ok(DeclaredGroup {
+        name: wire.name.clone(),
+        start: position(wire.start, "start")?,
+        settings: group_settings(wire.settings.as_ref())?,
+    })
+}
+
+/// A group that exists. If it is ever created from this, it misses nothing.
+fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
+    let kind = Some(v1::stream_position::Kind::Earliest(true));
+    v1::DeclaredGroup {
+        name: group.name.clone(),
+        start: Some(v1::StreamPosition { kind }),
+        settings: chosen(&group.settings, group_settings_to_proto(&group.settings)),
+    }
+}
+
 /// All that a namespace has, as [`topology`] takes it.
 pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topology> {
     let max = limits::TOPOLOGY_BYTES_MAX;
@@ -81,7 +128,12 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
     let queues = declared.queues.iter();
     let queues = queues.map(|(name, settings)| v1::DeclaredQueue {
         name: name.clone(),
-        settings: chosen(settings),
+        settings: chosen(settings, settings_to_proto(settings)),
+        groups: declared
+            .groups_of(name)
+            .iter()
+            .map(group_to_proto)
+            .collect(),
         labels: labels(Subject::Queue(name.clone())),
     });
     let exchanges = declared.exchanges.iter();
@@ -105,17 +157,19 @@ pub(crate) fn topology_to_proto(declared: &DeclaredTopology) -> Checked<v1::Topo
     };
     let bytes = wire.encoded_len();
     if bytes > max {
-        let what = format!("{bytes} bytes of queues, exchanges and bindings, at most {max}");
+        let what =
+            format!("{bytes} bytes of queues, groups, exchanges and bindings, at most {max}");
         return Err(Problem::topology_too_large(&what));
     }
     Ok(wire)
 }
 
 /// Settings but for those that are left open or have their default; absent where that leaves none.
-fn chosen(settings: &QueueSettings) -> Option<v1::QueueSettings> {
+fn chosen(settings: &QueueSettings, mut wire: v1::QueueSettings) -> Option<v1::QueueSettings> {
     let default = QueueSettings::default();
-    let mut wire = settings_to_proto(settings);
-    wire.kind = v1::QueueKind::Unspecified as i32;
+    if settings.kind == default.kind {
+        wire.kind = v1::QueueKind::Unspecified as i32;
+    }
     if settings.lease_ms == default.lease_ms {
         wire.lease_duration = None;
     }
@@ -127,6 +181,12 @@ fn chosen(settings: &QueueSettings) -> Option<v1::QueueSettings> {
     }
     if settings.on_reject == default.on_reject {
         wire.on_reject = v1::RejectPolicy::Unspecified as i32;
+    }
+    if settings.on_key_failure == default.on_key_failure {
+        wire.on_key_failure = v1::KeyFailurePolicy::Unspecified as i32;
+    }
+    if settings.deduplication == default.deduplication {
+        wire.deduplication = v1::DeduplicationMode::Unspecified as i32;
     }
     if settings.overflow == default.overflow {
         wire.overflow = v1::OverflowPolicy::Unspecified as i32;
@@ -141,9 +201,14 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         ChangeKind::Update => v1::ChangeKind::Update,
         ChangeKind::Delete => v1::ChangeKind::Delete,
     };
+    let mut group = String::new();
     let subject = match change.subject {
         Subject::Namespace => v1::topology_change::Subject::NamespaceItself(true),
-        Subject::Queue(name) => v1::topology_change::Subject::Queue(name),
+        Subject::Queue(name) => {
+            let queue;
+            (queue, group) = queue_and_group(&name);
+            v1::topology_change::Subject::Queue(queue)
+        }
         Subject::Exchange(name) => v1::topology_change::Subject::Exchange(name),
         Subject::Binding(binding) => {
             v1::topology_change::Subject::Binding(binding_to_proto(&binding))
@@ -160,6 +225,7 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         subject: Some(subject),
         settings: settings.collect(),
         messages: change.messages,
+        group,
     }
 }
 
@@ -262,7 +328,7 @@ mod tests {
         binding.bindings.push(v1::Binding::default());
         for (wire, field) in [
             (Some(name), "topology.queues[1].name"),
-            (Some(setting), "topology.queues[1].settings.kind"),
+            (Some(setting), "topology.queues[1].settings.keep_forever"),
             (Some(exchange), "topology.exchanges[0].settings.type"),
             (Some(binding), "topology.bindings[0].exchange"),
             (None, "topology"),

@@ -22,6 +22,7 @@ const BEFORE: &str = "before:";
 struct Start {
     namespace: String,
     queue: String,
+    group: String,
     task: JobTask,
     filter: Option<v1::MessageFilter>,
     rate: Option<Rate>,
@@ -37,6 +38,7 @@ pub(super) async fn redrive(
     let start = Start {
         namespace: request.namespace,
         queue: request.queue,
+        group: request.group,
         task: JobTask::Redrive { to },
         filter: request.filter,
         rate: convert::rate(request.messages_per_second, "messages_per_second")?,
@@ -52,6 +54,7 @@ pub(super) async fn delete(
     let start = Start {
         namespace: request.namespace,
         queue: request.queue,
+        group: request.group,
         task: JobTask::Delete,
         filter: request.filter,
         rate: None,
@@ -63,11 +66,12 @@ async fn begin(node: &Node, start: Start, deadline: Instant) -> Checked<v1::Job>
     let Start {
         namespace,
         queue,
+        group,
         task,
         filter,
         rate,
     } = start;
-    check::queue(&namespace, &queue, "queue")?;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let filter = MessageFilter::new(filter)?;
     let started = node
         .broker

@@ -3,7 +3,7 @@
 use ticketrail_broker::{DeadLetterGroup, MessageFilter, NewMessage, Replacing, check};
 use ticketrail_core::{MessageId, Offset, QueueId};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::grpc::convert::{self, Checked};
@@ -23,8 +23,9 @@ pub(super) async fn summarize(
         filter,
         page_token,
         by_failure,
+        group,
     } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let filter = MessageFilter::new(filter)?;
     let mut asked = convert::filter_tag(&filter);
     // Without it a token is that of release 0.2.0, so that pages go on while a cluster is upgraded.
@@ -63,8 +64,10 @@ fn place(page_token: &str, tag: &str) -> Checked<Option<Place>> {
 }
 
 fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
+    let (source_queue, source_group) = convert::queue_and_group(&group.source_queue);
     let mut wire = v1::DeadLetterGroup {
-        source_queue: group.source_queue,
+        source_queue,
+        source_group,
         reason: convert::death_reason(group.reason) as i32,
         count: group.count,
         first_time: Some(convert::timestamp(group.first_time)),
@@ -73,7 +76,7 @@ fn group_to_proto(group: DeadLetterGroup) -> v1::DeadLetterGroup {
     };
     if let Some(failure) = group.failure {
         let counted = |(reason, count)| v1::FailureReasonCount { reason, count };
-        wire.set_failure_kind(failure.kind.into());
+        wire.set_failure_kind(public::failure_kind(failure.kind));
         wire.failure_pattern = failure.pattern;
         wire.failure_reasons = failure.reasons.into_iter().map(counted).collect();
     }
@@ -95,8 +98,9 @@ pub(super) async fn replace(
         message,
         offset,
         keep_times,
+        group,
     } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let queue = check::queue_or_group(&namespace, &queue, &group)?;
     if message_id == 0 && offset.is_none() {
         return Err(Problem::invalid_field(
             "message_id",

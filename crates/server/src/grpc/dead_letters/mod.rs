@@ -40,7 +40,9 @@ impl DeadLetterService for DeadLetters {
     ) -> Answer<v1::DeleteDeadLettersResponse> {
         let asked = request.get_ref();
         let removal = Removal::by(&request, "started to delete dead letters");
-        let mut removal = removal.of(&asked.namespace, Some(&asked.queue));
+        let mut removal = removal
+            .of(&asked.namespace, Some(&asked.queue))
+            .in_group(&asked.group);
         let job = removal.outcome(jobs::delete(&self.0, request)).await?;
         removal.tell_job(job.id);
         let job = Some(job);

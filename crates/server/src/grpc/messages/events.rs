@@ -3,7 +3,7 @@
 use ticketrail_broker::{MessageEvent, MessageEventKind, check};
 use ticketrail_core::MessageId;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 use tonic::Request;
 
 use crate::grpc::convert::{self, Checked};
@@ -36,9 +36,11 @@ pub(super) async fn list(
 }
 
 fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
+    let (queue, group) = convert::queue_and_group(&event.queue);
     let mut wire = v1::MessageEvent {
         time: Some(convert::timestamp(event.time)),
-        queue: event.queue,
+        queue,
+        group,
         offset: event.offset.0,
         ..v1::MessageEvent::default()
     };
@@ -55,7 +57,7 @@ fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
         }
         MessageEventKind::Acknowledged => v1::MessageEventKind::Acknowledged,
         MessageEventKind::Failed(kind, reason) => {
-            wire.set_failure_kind(kind.into());
+            wire.set_failure_kind(public::failure_kind(kind));
             wire.failure_reason = reason;
             v1::MessageEventKind::Failed
         }
@@ -74,7 +76,8 @@ fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
             v1::MessageEventKind::Dropped
         }
         MessageEventKind::Moved(to_queue) => {
-            wire.to_queue = to_queue;
+            // A dead letter may go back to a group.
+            (wire.to_queue, _) = convert::queue_and_group(&to_queue);
             v1::MessageEventKind::Moved
         }
         MessageEventKind::Deleted => v1::MessageEventKind::Deleted,

@@ -1,7 +1,8 @@
-//! `ticketrail.v1.MessageService`: `search` finds messages, `events` tells their past, and `changes` deletes, moves and replaces them.
+//! `ticketrail.v1.MessageService`: `search` finds messages, `events` tells their past, `keys` lists the keys that wait, and `changes` deletes, moves and replaces them.
 
 mod changes;
 mod events;
+mod keys;
 mod search;
 
 use ticketrail_proto::v1;
@@ -29,6 +30,13 @@ impl MessageService for Messages {
         request: Request<v1::ListMessageEventsRequest>,
     ) -> Answer<v1::ListMessageEventsResponse> {
         Ok(Response::new(events::list(&self.0, request).await?))
+    }
+
+    async fn list_keys(
+        &self,
+        request: Request<v1::ListKeysRequest>,
+    ) -> Answer<v1::ListKeysResponse> {
+        Ok(keys::list(&self.0, request).await?)
     }
 
     async fn delete_messages(

@@ -1,6 +1,7 @@
 //! A namespace as a whole.
 
 use ticketrail_broker::{ApplyOptions, ChangeKind, Subject, TopologyChange, check};
+use ticketrail_core::split_group;
 use ticketrail_proto::v1;
 use tonic::Request;
 
@@ -51,7 +52,10 @@ fn deleted(changes: &[TopologyChange]) -> Option<String> {
             Subject::Namespace => {}
             Subject::Binding(_) => bindings += 1,
             _ if names.len() == DELETED_NAMED_MAX => others += 1,
-            Subject::Queue(name) => names.push(format!("queue {name}")),
+            Subject::Queue(name) => names.push(match split_group(name) {
+                (queue, None) => format!("queue {queue}"),
+                (stream, Some(group)) => format!("group {group} of {stream}"),
+            }),
             Subject::Exchange(name) => names.push(format!("exchange {name}")),
         }
     }

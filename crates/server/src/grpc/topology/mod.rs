@@ -13,8 +13,8 @@ use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{QueueSettings, State};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
 use ticketrail_proto::v1::topology_service_server::TopologyService;
+use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -235,6 +235,7 @@ impl TopologyService for Topology {
         let (namespace, name, if_empty) =
             (&request.namespace, &request.name, request.only_if_empty);
         let mut removal = removal.of(namespace, Some(name));
+        let groups = self.broker.group_count(namespace, name, deadline).await?;
         let deleting = self
             .broker
             .delete_queue(namespace, name, if_empty, deadline);
@@ -244,6 +245,7 @@ impl TopologyService for Topology {
             deleted_messages: written.value.messages,
             position: written.position.map(convert::commit_position),
             deleted_bindings: written.value.bindings,
+            deleted_groups: groups,
         }))
     }
 
@@ -390,11 +392,19 @@ fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
         active_consumer: None,
         first_failing: None,
         labels: WireLabels::new(),
+        stream: view.stream.map(|stream| v1::StreamState {
+            first_offset: stream.first_offset.0,
+            end_offset: stream.end_offset.0,
+            first_time: stream.first_time.map(convert::timestamp),
+            last_time: stream.last_time.map(convert::timestamp),
+            bytes: stream.bytes,
+            groups: u32::try_from(stream.groups).unwrap_or(u32::MAX),
+        }),
     };
     Found(queue, state.labels(&LabelsOf::Queue(view.id)))
 }
 
-fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {
+pub(super) fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {
     let active = state.session(view.active?)?;
     let client = active.client.map(|address| address.to_string());
     Some(v1::ActiveConsumer {
@@ -419,10 +429,10 @@ pub(super) fn page<T>(
     (page, token.unwrap_or_default())
 }
 
-fn first_failing(view: QueueView<'_>) -> Option<v1::FailingMessage> {
+pub(super) fn first_failing(view: QueueView<'_>) -> Option<v1::FailingMessage> {
     view.first_failing.map(|first| v1::FailingMessage {
         message_id: first.message_id.0,
         offset: first.offset.0,
-        failures: Some(first.failures().into()),
+        failures: Some(public::failures(first.failures())),
     })
 }

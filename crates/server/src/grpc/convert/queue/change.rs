@@ -1,11 +1,15 @@
-use ticketrail_core::{QueueChanges, QueueSettings, RetryBackoff};
+use std::collections::BTreeSet;
+
+use ticketrail_core::{Deduplication, QueueChanges, QueueKind, QueueSettings, RetryBackoff};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use super::backoff::{backoff, backoff_to_proto};
+use super::keys::{check_window, deduplication, on_key_failure, window};
+use super::kinds::{Kind, check_no_kind, check_retention, given, kind};
 use super::{
-    Checked, dead_letter, idle_expiry, later_fields, lease, limit, message_ttl, on_reject,
-    overflow, rate, target, target_to_proto,
+    Checked, dead_letter, idle_expiry, lease, limit, max_age, message_ttl, on_reject, overflow,
+    rate, target, target_to_proto,
 };
 
 /// What an update changes.
@@ -20,11 +24,64 @@ pub(crate) struct Change {
     exchange: Option<String>,
     /// Its new routing key, where that is; it may be that of each message.
     routing_key: Option<Option<String>>,
+    /// The settings that are named, as a whole or in part.
+    named: BTreeSet<String>,
+    /// The kind that the client takes the queue for.
+    kind: Option<QueueKind>,
+    keep_forever: bool,
 }
 
 impl Change {
     /// The changes of a queue that has these settings now.
     pub(crate) fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+        if self.kind.is_some_and(|kind| kind != now.kind) {
+            let must =
+                "the kind that the queue has, or absent: for another kind create another queue";
+            return Err(Problem::invalid_field("settings.kind", must));
+        }
+        Kind::from(now.kind).check(self.named.iter().map(String::as_str))?;
+        let mut changes = match now.kind {
+            QueueKind::Work => self.of_deliveries(now)?,
+            QueueKind::Stream => self.of_retention(now)?,
+        };
+        // Who turns to UNTIL_DONE need not also remove the window.
+        if changes.deduplication == Some(Deduplication::UntilDone) {
+            changes.deduplication_window_ms.get_or_insert(None);
+        }
+        let mode = changes.deduplication.unwrap_or(now.deduplication);
+        let has_window = changes.deduplication_window_ms.flatten().is_some();
+        check_window(now.kind, mode, has_window)?;
+        Ok(changes)
+    }
+
+    /// The same for a consumer group.
+    pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+        check_no_kind(self.kind)?;
+        Kind::Group.check(self.named.iter().map(String::as_str))?;
+        self.of_deliveries(now)
+    }
+
+    /// `keep_forever` removes all limits, and nothing else removes the last one.
+    fn of_retention(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+        let mut changes = self.whole.clone();
+        let mut has_limit = false;
+        for (change, now) in [
+            (&mut changes.max_age_ms, now.max_age_ms),
+            (&mut changes.max_bytes, now.max_bytes),
+            (&mut changes.max_messages, now.max_messages),
+        ] {
+            if self.keep_forever {
+                change.get_or_insert(None);
+            }
+            has_limit |= change.unwrap_or(now).is_some();
+        }
+        if self.named.iter().any(|name| name != "deduplication_window") {
+            check_retention(has_limit, self.keep_forever)?;
+        }
+        Ok(changes)
+    }
+
+    fn of_deliveries(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         let mut changes = self.whole.clone();
         if changes.retry_backoff.is_none() && !self.parts.is_empty() {
             let mut wire = match now.backoff() {
@@ -110,8 +167,9 @@ pub(crate) fn changes(
             "the names of the settings to change",
         ));
     }
-    later_fields(wire)?;
+    let kind = kind(wire)?;
     let mut change = Change {
+        kind,
         backoff: wire.retry_backoff.unwrap_or_default(),
         ..Change::default()
     };
@@ -140,6 +198,8 @@ pub(crate) fn changes(
             "max_bytes" => {
                 whole.max_bytes = Some(limit(wire.max_bytes, "settings.max_bytes")?);
             }
+            "max_age" => whole.max_age_ms = Some(max_age(wire)?),
+            "keep_forever" => change.keep_forever = wire.keep_forever,
             "overflow" => whole.overflow = Some(overflow(wire)?),
             "messages_per_second" => {
                 let speed = wire.messages_per_second;
@@ -148,9 +208,9 @@ pub(crate) fn changes(
             "single_active_consumer" => {
                 whole.single_active_consumer = Some(wire.single_active_consumer);
             }
-            later if LATER.contains(&later) => {
-                return Err(Problem::not_yet(format!("update_mask.paths[{place}]")));
-            }
+            "on_key_failure" => whole.on_key_failure = Some(on_key_failure(wire)?),
+            "deduplication" => whole.deduplication = Some(deduplication(wire)?),
+            "deduplication_window" => whole.deduplication_window_ms = Some(window(wire)?),
             part => {
                 let part = BackoffPart::named(part).ok_or_else(|| {
                     let must =
@@ -160,6 +220,8 @@ pub(crate) fn changes(
                 change.parts.push(part);
             }
         }
+        let setting = path.split('.').next();
+        change.named.extend(setting.map(str::to_owned));
     }
     unnamed(wire, paths)?;
     Ok(change)
@@ -169,29 +231,17 @@ pub(crate) fn changes(
 fn unnamed(wire: &v1::QueueSettings, paths: &[String]) -> Checked<()> {
     let is_named = |field: &str| paths.iter().any(|path| path == field);
     let names_part_of = |setting: &str| paths.iter().any(|path| path.starts_with(setting));
-    let mut set = vec![
-        ("lease_duration", wire.lease_duration.is_some()),
-        ("max_deliveries", wire.max_deliveries.is_some()),
-        ("on_reject", wire.on_reject != 0),
-        ("message_ttl", wire.message_ttl.is_some()),
-        ("idle_expiry", wire.idle_expiry.is_some()),
-        ("max_messages", wire.max_messages.is_some()),
-        ("max_bytes", wire.max_bytes.is_some()),
-        ("overflow", wire.overflow != 0),
-        ("messages_per_second", wire.messages_per_second.is_some()),
-        ("single_active_consumer", wire.single_active_consumer),
-    ];
+    let set = given(wire).map(|name| (name, !names_part_of(&format!("{name}."))));
+    let mut set: Vec<_> = set.collect();
     if let Some(backoff) = &wire.retry_backoff
         && !is_named("retry_backoff")
     {
-        set.push(("retry_backoff", !names_part_of("retry_backoff.")));
         let parts = BackoffPart::ALL.iter();
         set.extend(parts.map(|(name, part)| (*name, part.is_set(backoff))));
     }
     if let Some(target) = &wire.dead_letter
         && !is_named("dead_letter")
     {
-        set.push(("dead_letter", !names_part_of("dead_letter.")));
         set.push(("dead_letter.exchange", !target.exchange.is_empty()));
         set.push(("dead_letter.routing_key", target.routing_key.is_some()));
     }
@@ -203,8 +253,6 @@ fn unnamed(wire: &v1::QueueSettings, paths: &[String]) -> Checked<()> {
     }
     Ok(())
 }
-
-const LATER: &[&str] = &["deduplication_window"];
 
 #[cfg(test)]
 mod tests {
@@ -237,10 +285,6 @@ mod tests {
             (&[][..], "update_mask"),
             (&["kind", "max_deliveries"][..], "update_mask.paths[0]"),
             (&["max_deliveries", "paused"], "update_mask.paths[1]"),
-            (
-                &["max_deliveries", "deduplication_window"],
-                "update_mask.paths[1]",
-            ),
             (&["lease_duration"], "settings.max_deliveries"),
         ] {
             let problem = changes(Some(&wire), Some(&mask(paths))).unwrap_err();
@@ -385,6 +429,9 @@ mod tests {
             dead_letter: None,
             on_reject: 0,
             single_active_consumer: false,
+            on_key_failure: 0,
+            deduplication: 0,
+            deduplication_window: None,
             ..full()
         };
         let expected = QueueChanges {

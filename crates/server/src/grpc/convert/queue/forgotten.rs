@@ -35,14 +35,18 @@ fn a_mask_may_name_each_setting() {
     let advice = "Give it an arm in `changes` in crates/server/src/grpc/convert/queue/change.rs.";
     each_setting(advice, |setting| {
         let change = changes(Some(&setting.alone), Some(&mask(&setting.name)));
-        let changes = change.and_then(|change| change.of(&QueueSettings::default()));
+        let now = QueueSettings {
+            kind: settings(Some(&setting.alone)).unwrap().kind,
+            ..QueueSettings::default()
+        };
+        let changes = change.and_then(|change| change.of(&now));
         changes.is_ok_and(|changes| changes != QueueChanges::default())
     });
 }
 
 #[test]
 fn a_setting_that_the_mask_does_not_name_is_refused() {
-    let advice = "Give it a row in `unnamed` in crates/server/src/grpc/convert/queue/change.rs.";
+    let advice = "Give it a row in `given` in crates/server/src/grpc/convert/queue/kinds.rs.";
     each_setting(advice, |setting| {
         let other = match setting.name.as_str() {
             "overflow" => "on_reject",
@@ -59,10 +63,12 @@ fn a_refusal_has_the_public_name_of_each_setting() {
     each_setting(advice, |setting| {
         let wanted = settings(Some(&setting.alone)).unwrap();
         let differences = QueueSettings::default().differences(&wanted);
-        differences.into_iter().any(|name| {
-            let path = format!("settings.{name}").leak();
-            public_field(name) == setting.name
-                && public_field(path) == format!("settings.{}", setting.name)
-        })
+        // For the core, a stream without a limit keeps for ever.
+        setting.name == "keep_forever"
+            || differences.into_iter().any(|name| {
+                let path = format!("settings.{name}").leak();
+                public_field(name) == setting.name
+                    && public_field(path) == format!("settings.{}", setting.name)
+            })
     });
 }

@@ -1,20 +1,24 @@
-//! Settings of queues, there and back. What an update changes is in `change`.
+//! Settings of queues and groups, there and back. What an update changes is in `change`, and who has which settings in `kinds`.
+//! `keys` has the settings for keys and deduplication ids.
 
 mod backoff;
 mod change;
 #[cfg(test)]
 mod forgotten;
+mod keys;
+mod kinds;
 
 use std::time::Duration;
 
-use ticketrail_broker::check::not_yet;
 use ticketrail_core::limits as core;
-use ticketrail_core::{DeadLetter, OnReject, Overflow, QueueSettings};
+use ticketrail_core::{DeadLetter, OnReject, Overflow, QueueKind, QueueSettings};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::{public, v1};
 
 use self::backoff::{backoff, backoff_to_proto};
 pub(crate) use self::change::changes;
+use self::keys::{check_window, deduplication, on_key_failure, window};
+use self::kinds::{Kind, check_no_kind, check_retention, given, has_limit, kind};
 use super::{Checked, duration_to_proto, millis, rate, rate_to_proto, target, target_to_proto};
 
 /// A declaration; what is absent is left open. Never paused: that is not a setting.
@@ -22,8 +26,34 @@ pub(crate) fn settings(wire: Option<&v1::QueueSettings>) -> Checked<QueueSetting
     let Some(wire) = wire else {
         return Ok(QueueSettings::default());
     };
-    later_fields(wire)?;
+    let kind = kind(wire)?.unwrap_or(QueueKind::Work);
+    Kind::from(kind).check(given(wire))?;
+    let settings = values(wire, kind)?;
+    if kind == QueueKind::Stream {
+        check_retention(has_limit(&settings), wire.keep_forever)?;
+    }
+    Ok(settings)
+}
+
+/// The same for a consumer group.
+pub(crate) fn group_settings(wire: Option<&v1::QueueSettings>) -> Checked<QueueSettings> {
+    let Some(wire) = wire else {
+        return Ok(QueueSettings::default());
+    };
+    check_no_kind(kind(wire)?)?;
+    Kind::Group.check(given(wire))?;
+    values(wire, QueueKind::Work)
+}
+
+fn values(wire: &v1::QueueSettings, kind: QueueKind) -> Checked<QueueSettings> {
+    check_window(
+        kind,
+        deduplication(wire)?,
+        wire.deduplication_window.is_some(),
+    )?;
     Ok(QueueSettings {
+        kind,
+        max_age_ms: max_age(wire)?,
         lease_ms: lease(wire)?,
         max_deliveries: wire.max_deliveries,
         retry_backoff: wire.retry_backoff.as_ref().map(backoff).transpose()?,
@@ -36,23 +66,11 @@ pub(crate) fn settings(wire: Option<&v1::QueueSettings>) -> Checked<QueueSetting
         rate: rate(wire.messages_per_second, "settings.messages_per_second")?,
         single_active_consumer: wire.single_active_consumer,
         idle_expiry_ms: idle_expiry(wire)?,
+        on_key_failure: on_key_failure(wire)?,
+        deduplication: deduplication(wire)?,
+        deduplication_window_ms: window(wire)?,
         paused: false,
     })
-}
-
-fn later_fields(wire: &v1::QueueSettings) -> Checked<()> {
-    match v1::QueueKind::try_from(wire.kind) {
-        Ok(v1::QueueKind::Unspecified | v1::QueueKind::Work) => {}
-        Ok(v1::QueueKind::Stream) => return Err(Problem::not_yet("settings.kind")),
-        Err(_) => {
-            let must = format!("WORK or STREAM, it is {}", wire.kind);
-            return Err(Problem::invalid_field("settings.kind", must));
-        }
-    }
-    not_yet(
-        wire.deduplication_window.is_some(),
-        "settings.deduplication_window",
-    )
 }
 
 fn lease(wire: &v1::QueueSettings) -> Checked<u64> {
@@ -87,6 +105,11 @@ fn message_ttl(wire: &v1::QueueSettings) -> Checked<Option<u64>> {
     millis(wire.message_ttl.as_ref(), bounds, "settings.message_ttl")
 }
 
+fn max_age(wire: &v1::QueueSettings) -> Checked<Option<u64>> {
+    let bounds = core::AGE_MS_MIN..=core::AGE_MS_MAX;
+    millis(wire.max_age.as_ref(), bounds, "settings.max_age")
+}
+
 fn idle_expiry(wire: &v1::QueueSettings) -> Checked<Option<u64>> {
     let bounds = core::IDLE_EXPIRY_MS_MIN..=core::IDLE_EXPIRY_MS_MAX;
     millis(wire.idle_expiry.as_ref(), bounds, "settings.idle_expiry")
@@ -117,8 +140,35 @@ fn overflow(wire: &v1::QueueSettings) -> Checked<Overflow> {
     }
 }
 
-/// Settings as a client sees them, defaults filled in.
+/// Settings as a client sees them, defaults filled in. It may declare them again as they are. So a `deduplication_window` that was
+/// left open stays absent: a cluster with older nodes refuses any window.
 pub(crate) fn settings_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
+    match settings.kind {
+        QueueKind::Work => work_queue_to_proto(settings),
+        QueueKind::Stream => v1::QueueSettings {
+            kind: v1::QueueKind::Stream as i32,
+            max_age: settings.max_age_ms.and_then(span),
+            max_bytes: settings.max_bytes,
+            max_messages: settings.max_messages,
+            keep_forever: !has_limit(settings),
+            deduplication_window: settings.deduplication_window_ms.and_then(span),
+            ..v1::QueueSettings::default()
+        },
+    }
+}
+
+/// The same for a consumer group.
+pub(crate) fn group_settings_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
+    v1::QueueSettings {
+        kind: v1::QueueKind::Unspecified as i32,
+        overflow: v1::OverflowPolicy::Unspecified as i32,
+        deduplication: v1::DeduplicationMode::Unspecified as i32,
+        deduplication_window: None,
+        ..work_queue_to_proto(settings)
+    }
+}
+
+fn work_queue_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
     let on_reject = match settings.on_reject {
         OnReject::Drop => v1::RejectPolicy::Drop,
         OnReject::Park => v1::RejectPolicy::Park,
@@ -142,6 +192,9 @@ pub(crate) fn settings_to_proto(settings: &QueueSettings) -> v1::QueueSettings {
         on_reject: on_reject as i32,
         single_active_consumer: settings.single_active_consumer,
         messages_per_second: settings.rate.map(rate_to_proto),
+        on_key_failure: public::key_failure_policy(settings.on_key_failure) as i32,
+        deduplication: public::deduplication_mode(settings.deduplication) as i32,
+        deduplication_window: settings.deduplication_window_ms.and_then(span),
         ..v1::QueueSettings::default()
     }
 }
@@ -200,6 +253,9 @@ mod tests {
             messages_per_second: Some(12.5),
             on_reject: v1::RejectPolicy::Park as i32,
             single_active_consumer: true,
+            on_key_failure: v1::KeyFailurePolicy::Hold as i32,
+            deduplication: v1::DeduplicationMode::Window as i32,
+            deduplication_window: seconds(600),
             ..v1::QueueSettings::default()
         }
     }
@@ -254,7 +310,21 @@ mod tests {
     fn each_bad_setting_is_named() {
         type Change = fn(&mut v1::QueueSettings);
         let table: &[(Change, Reason, &str)] = &[
-            (|s| s.kind = 2, Reason::NotYet, "settings.kind"),
+            (
+                |s| s.kind = 2,
+                Reason::InvalidField,
+                "settings.lease_duration",
+            ),
+            (
+                |s| s.max_age = seconds(60),
+                Reason::InvalidField,
+                "settings.max_age",
+            ),
+            (
+                |s| s.keep_forever = true,
+                Reason::InvalidField,
+                "settings.keep_forever",
+            ),
             (|s| s.kind = 77, Reason::InvalidField, "settings.kind"),
             (
                 |s| s.overflow = 77,
@@ -302,9 +372,24 @@ mod tests {
                 "settings.idle_expiry",
             ),
             (
-                |s| s.deduplication_window = seconds(60),
-                Reason::NotYet,
+                |s| s.deduplication_window = seconds(19),
+                Reason::InvalidField,
                 "settings.deduplication_window",
+            ),
+            (
+                |s| s.deduplication = v1::DeduplicationMode::UntilDone as i32,
+                Reason::InvalidField,
+                "settings.deduplication_window",
+            ),
+            (
+                |s| s.deduplication = 77,
+                Reason::InvalidField,
+                "settings.deduplication",
+            ),
+            (
+                |s| s.on_key_failure = 77,
+                Reason::InvalidField,
+                "settings.on_key_failure",
             ),
             (
                 |s| s.lease_duration = seconds(-1),

@@ -1,17 +1,12 @@
 //! What a client or a peer may get wrong: each with its status, reason and field, and no effect.
 
-use crate::support::{Cluster, PATIENCE, bodies, channel, item, seconds};
+mod publish_stream;
+mod wire;
+
+use crate::support::{Cluster, PATIENCE, item, seconds};
 use bytes::Bytes;
-use prost::Message;
 use ticketrail_proto::error::reason_of;
-use ticketrail_proto::peer;
-use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
-use ticketrail_proto::v1::publish_exception::Kind;
-use ticketrail_proto::v1::{
-    self, consume_request, publish_stream_request, publish_stream_response,
-};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use ticketrail_proto::v1::{self, consume_request};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
@@ -62,14 +57,13 @@ fn batch(items: Vec<v1::PublishItem>) -> v1::PublishRequest {
     }
 }
 
-/// Uses what a later release brings.
-fn later() -> v1::PublishItem {
-    let mut later = item("orders", "");
-    later.message.as_mut().unwrap().properties = Some(v1::Properties {
-        group_key: "g".to_owned(),
+fn with_too_long_a_key() -> v1::PublishItem {
+    let mut wrong = item("orders", "");
+    wrong.message.as_mut().unwrap().properties = Some(v1::Properties {
+        group_key: "g".repeat(129),
         ..Default::default()
     });
-    later
+    wrong
 }
 
 fn header(n: usize) -> v1::Header {
@@ -107,14 +101,15 @@ async fn bad_publishes_are_refused_and_store_nothing() {
             batch(vec![item(&"k".repeat(256), "")]),
             "items[0].routing_key",
         ),
+        (
+            batch(vec![with_too_long_a_key()]),
+            "items[0].message.properties.group_key",
+        ),
         (bad_name, "namespace"),
     ];
     for (request, field) in table {
         invalid(publisher.publish(request).await, field);
     }
-    let later = publisher.publish(batch(vec![later()])).await;
-    let field = "items[0].message.properties.group_key";
-    refused(later, Code::Unimplemented, "NOT_YET", field);
     let unknown = publisher.publish(batch(vec![item("nowhere", "")])).await;
     refused(unknown, Code::FailedPrecondition, "UNROUTABLE", "");
     let elsewhere = v1::PublishRequest {
@@ -260,7 +255,7 @@ async fn bad_names_and_settings_are_refused() {
         ..Default::default()
     };
     let later = topology.create_queue(with(settings)).await;
-    refused(later, Code::Unimplemented, "NOT_YET", "settings.kind");
+    invalid(later, "settings.keep_forever");
     let settings = v1::QueueSettings {
         max_deliveries: Some(3),
         ..Default::default()
@@ -527,8 +522,13 @@ async fn bad_frames_end_a_consume_stream() {
         group: "g".to_owned(),
         ..open()
     };
-    let later = consume(&cluster, vec![Frame::Open(group)]).await;
-    refused::<()>(Err(later), Code::Unimplemented, "NOT_YET", "open.group");
+    let work_queue = consume(&cluster, vec![Frame::Open(group)]).await;
+    refused::<()>(
+        Err(work_queue),
+        Code::FailedPrecondition,
+        "NOT_A_STREAM",
+        "",
+    );
     let unknown = v1::ConsumeOpen {
         queue: "nowhere".to_owned(),
         ..open()
@@ -541,276 +541,4 @@ async fn bad_frames_end_a_consume_stream() {
     };
     let gone = consume(&cluster, vec![Frame::Open(gone)]).await;
     refused::<()>(Err(gone), Code::NotFound, "SESSION_NOT_FOUND", "");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bad_frames_end_a_publish_stream() {
-    use publish_stream_request::Frame;
-    let cluster = cluster().await;
-    let open = || Frame::Open(v1::PublishOpen::default());
-    let batch = |first_sequence, count| {
-        let items = vec![item("orders", "x"); count];
-        Frame::Batch(v1::PublishBatch {
-            first_sequence,
-            items,
-        })
-    };
-    let table = [
-        (vec![batch(1, 1)], "open"),
-        (vec![open(), open()], "open"),
-        (vec![open(), batch(1, 0)], "batch.items"),
-        (vec![open(), batch(1, 1_001)], "batch.items"),
-        (vec![open(), batch(2, 1)], "batch.first_sequence"),
-        (
-            vec![open(), batch(1, 1), batch(1, 1)],
-            "batch.first_sequence",
-        ),
-        (
-            vec![Frame::Open(v1::PublishOpen {
-                epoch: 1,
-                ..Default::default()
-            })],
-            "open.epoch",
-        ),
-    ];
-    for (frames, field) in table {
-        let frames = frames
-            .into_iter()
-            .map(|frame| v1::PublishStreamRequest { frame: Some(frame) });
-        let frames = tokio_stream::iter(frames.collect::<Vec<_>>());
-        let mut answers = cluster
-            .publisher(0)
-            .publish_stream(frames)
-            .await
-            .unwrap()
-            .into_inner();
-        let status = loop {
-            match timeout(PATIENCE, answers.message()).await.unwrap() {
-                Ok(Some(_)) => {}
-                Ok(None) => panic!("{field}: the stream ended well"),
-                Err(status) => break status,
-            }
-        };
-        invalid::<()>(Err(status), field);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wrong_message_on_a_publish_stream_is_refused_alone() {
-    use publish_stream_request::Frame;
-    let cluster = cluster().await;
-    let open = v1::OpenProducerRequest::default();
-    let opened = cluster.publisher(0).open_producer(open).await;
-    let opened = opened.unwrap().into_inner();
-    let too_large = item("orders", vec![0; (1 << 20) + 1]);
-    let good = item("orders", "x");
-    let first = vec![too_large, good.clone(), later(), good.clone()];
-    let (wrong, not_yet, behind) = ("INVALID_FIELD", "NOT_YET", "OUT_OF_SEQUENCE");
-    let group = "message.properties.group_key";
-    let table = [
-        // Without a producer all others are stored.
-        (
-            v1::PublishOpen::default(),
-            vec![(1, first.clone()), (5, vec![good.clone()])],
-            vec![(1, wrong, "message.body"), (3, not_yet, group)],
-        ),
-        // A producer's sequence is not consumed: what is behind it comes again from there.
-        (
-            v1::PublishOpen {
-                producer_id: opened.producer_id,
-                epoch: opened.epoch,
-                ..Default::default()
-            },
-            vec![(1, first), (1, vec![good; 3])],
-            vec![
-                (1, wrong, "message.body"),
-                (2, behind, ""),
-                (3, not_yet, group),
-                (4, behind, ""),
-            ],
-        ),
-    ];
-    for (open, batches, expected) in table {
-        let batches = batches.into_iter().map(|(first_sequence, items)| {
-            Frame::Batch(v1::PublishBatch {
-                first_sequence,
-                items,
-            })
-        });
-        let frames = [Frame::Open(open)].into_iter().chain(batches);
-        let frames = frames.map(|frame| v1::PublishStreamRequest { frame: Some(frame) });
-        let frames = tokio_stream::iter(frames.collect::<Vec<_>>());
-        let answers = cluster.publisher(0).publish_stream(frames).await;
-        let mut answers = answers.unwrap().into_inner();
-        let (mut refused, mut through) = (Vec::new(), 0);
-        while let Some(answer) = timeout(PATIENCE, answers.message()).await.unwrap().unwrap() {
-            let Some(publish_stream_response::Frame::Confirm(confirm)) = answer.frame else {
-                continue;
-            };
-            through = confirm.through_sequence;
-            refused.extend(confirm.exceptions.into_iter().map(|one| match one.kind {
-                Some(Kind::Refusal(refusal)) => (one.sequence, refusal.reason, refusal.field),
-                other => panic!("{other:?}"),
-            }));
-        }
-        let expected = expected.into_iter();
-        let expected =
-            expected.map(|(sequence, reason, field)| (sequence, reason.into(), field.into()));
-        assert_eq!(refused, expected.collect::<Vec<_>>());
-        assert!(through == 5 || through == 3, "{through}");
-    }
-    assert_eq!(cluster.stats(0, "orders").await.published, 6);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wrong_messages_between_them_do_not_change_the_order_of_the_others() {
-    use publish_stream_request::Frame;
-    let cluster = cluster().await;
-    let items = (0..1_000).map(|n| match n % 2 {
-        0 => later(),
-        _ => item("orders", format!("{n:03}")),
-    });
-    let items: Vec<_> = items.collect();
-    let batches = items.chunks(100).zip(0..).map(|(items, batch)| {
-        Frame::Batch(v1::PublishBatch {
-            first_sequence: 1 + batch * 100,
-            items: items.to_vec(),
-        })
-    });
-    let open = Frame::Open(v1::PublishOpen::default());
-    let frames = [open].into_iter().chain(batches);
-    let frames = frames.map(|frame| v1::PublishStreamRequest { frame: Some(frame) });
-    let frames = tokio_stream::iter(frames.collect::<Vec<_>>());
-    let answers = cluster.publisher(0).publish_stream(frames).await;
-    let mut answers = answers.unwrap().into_inner();
-    while timeout(PATIENCE, answers.message())
-        .await
-        .unwrap()
-        .unwrap()
-        .is_some()
-    {}
-    let request = v1::ReceiveRequest {
-        queue: "orders".to_owned(),
-        max_messages: Some(1_000),
-        ..Default::default()
-    };
-    let received = cluster.consumer(0).receive(request).await.unwrap();
-    let expected: Vec<_> = (0..500).map(|n| format!("{:03}", 2 * n + 1)).collect();
-    assert_eq!(bodies(&received.into_inner().deliveries), expected);
-}
-
-/// HTTP/2 by hand: what no client library would send.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_on_the_wire_hurts_nobody() {
-    let cluster = cluster().await;
-    let address = &cluster.nodes[0].client_address;
-    let mut garbage = TcpStream::connect(address).await.unwrap();
-    garbage.write_all(&[0xff; 4_096]).await.unwrap();
-    let mut answer = Vec::new();
-    // The server says what it thinks of it, or hangs up; it does not wait for more.
-    let _ = timeout(PATIENCE, garbage.read_to_end(&mut answer))
-        .await
-        .expect("it hangs up");
-
-    let mut half = TcpStream::connect(address).await.unwrap();
-    half.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-        .await
-        .unwrap();
-    half.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0]).await.unwrap();
-    half.write_all(&[0, 0, 200, 1, 4]).await.unwrap();
-
-    // A message that says it has 1 GiB: refused at its head.
-    let gib = by_hand(&cluster, "PublisherService/Publish", "\0\u{40}\0\0\0start").await;
-    invalid::<()>(Err(gib), "request");
-    let no_protobuf = by_hand(&cluster, "PublisherService/Publish", "\0\0\0\0\u{3}abc").await;
-    invalid::<()>(Err(no_protobuf), "request");
-    let no_method = by_hand(&cluster, "PublisherService/Nothing", "\0\0\0\0\0").await;
-    refused::<()>(Err(no_method), Code::Unimplemented, "NOT_YET", "");
-    cluster
-        .publisher(0)
-        .publish(batch(vec![item("orders", "still here")]))
-        .await
-        .unwrap();
-    drop(half);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn peers_of_another_cluster_are_refused() {
-    let cluster = cluster().await;
-    let mut client = PeerServiceClient::new(channel(&cluster.nodes[0].peer_address));
-    let view = cluster
-        .cluster(0)
-        .get_cluster(v1::GetClusterRequest {})
-        .await
-        .unwrap()
-        .into_inner();
-    let header = |cluster_id: Bytes| peer::Header {
-        cluster_id,
-        sender_node_id: 2,
-        target_node_id: 1,
-        group_id: 0,
-        boot_id: 1,
-        state_version_max: 1,
-    };
-    let vote = |cluster_id| peer::VoteRequest {
-        header: Some(header(cluster_id)),
-        vote: Some(peer::Vote {
-            term: 1_000,
-            node_id: 2,
-            committed: false,
-        }),
-        ..Default::default()
-    };
-    let wrong = client.vote(vote(Bytes::from(vec![1; 16]))).await;
-    refused(wrong, Code::FailedPrecondition, "WRONG_CLUSTER", "");
-    // A sender that is no member here may have been added by an entry that this node has not seen: it is
-    // heard, and gets no vote while there is a leader.
-    let unknown = client.vote(vote(view.cluster_id.clone())).await.unwrap();
-    assert!(!unknown.into_inner().granted);
-    let entries = peer::AppendEntriesRequest {
-        header: Some(header(Bytes::new())),
-        ..Default::default()
-    };
-    let address = &cluster.nodes[0].peer_address;
-    assert_closed(address, b"TRLANE1\x01", &entries.encode_to_vec()).await;
-    assert_closed(address, b"TRLANE1\x01", &[0xff; 40]).await;
-    assert_closed(address, b"TRLANE1\x09", &[0; 40]).await;
-    let after = cluster
-        .cluster(0)
-        .get_cluster(v1::GetClusterRequest {})
-        .await
-        .unwrap()
-        .into_inner();
-    assert_eq!(after.term, view.term, "no vote was moved");
-}
-
-/// A lane to the peer listener that begins so is closed without an answer.
-async fn assert_closed(address: &str, opening: &[u8; 8], message: &[u8]) {
-    let mut lane = TcpStream::connect(address).await.unwrap();
-    let length = u32::try_from(message.len()).unwrap().to_le_bytes();
-    let sent = [&opening[..], &length, message].concat();
-    lane.write_all(&sent).await.unwrap();
-    let mut said = Vec::new();
-    // An error: it was closed with something unread.
-    let _ = timeout(PATIENCE, lane.read_to_end(&mut said))
-        .await
-        .unwrap();
-    assert!(said.is_empty() || said == opening, "{said:?}");
-}
-
-/// Sends a body as it is, gRPC framing included, and gives the status of the answer.
-async fn by_hand(cluster: &Cluster, method: &str, body: &str) -> Status {
-    let mut channel = cluster.channel(0);
-    let request = tonic::codegen::http::Request::post(format!("http://x/ticketrail.v1.{method}"))
-        .header("content-type", "application/grpc")
-        .header("te", "trailers")
-        .body(tonic::body::Body::new(body.to_owned()))
-        .unwrap();
-    std::future::poll_fn(|cx| tower::Service::poll_ready(&mut channel, cx))
-        .await
-        .unwrap();
-    let answer = timeout(PATIENCE, tower::Service::call(&mut channel, request))
-        .await
-        .unwrap();
-    Status::from_header_map(answer.unwrap().headers()).expect("a status without a body")
 }

@@ -1,0 +1,65 @@
+//! `StreamService.ReadStream`.
+
+use ticketrail_broker::{Bound, ReadStream, check};
+use ticketrail_core::{LeaseTime, QueueId};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tonic::{Request, Response};
+
+use crate::grpc::call::AnswerShare;
+use crate::grpc::convert::{self, Checked};
+use crate::grpc::peek::peeked_to_proto;
+use crate::limits;
+use crate::node::Node;
+
+pub(super) async fn read(
+    node: &Node,
+    request: Request<v1::ReadStreamRequest>,
+) -> Checked<Response<v1::ReadStreamResponse>> {
+    let (request, deadline) = node.taken(request)?;
+    let asked = checked(&request)?;
+    let _place = if asked.wait.is_zero() {
+        None
+    } else {
+        // A node that stops does not wait: a reader would call it again at once, and again.
+        node.check_serving()?;
+        Some(node.broker.admission().place(Bound::LongPolls)?)
+    };
+    let page = node.broker.read_stream(asked, deadline).await?;
+    let mut messages = Vec::with_capacity(page.messages.len());
+    for kept in page.messages {
+        // A kept message has no lease and no delay that could be measured by that clock.
+        let mut kept = peeked_to_proto(kept, LeaseTime(0))?;
+        if let Some(message) = kept.message.as_mut().filter(|_| request.without_bodies) {
+            message.body = bytes::Bytes::new();
+        }
+        messages.push(kept);
+    }
+    let answer = v1::ReadStreamResponse {
+        messages,
+        next_offset: page.next_offset.0,
+        first_offset: page.first_offset.0,
+        end_offset: page.end_offset.0,
+        incarnation: page.stream.0,
+    };
+    Ok(AnswerShare::with(answer, page.share))
+}
+
+fn checked(request: &v1::ReadStreamRequest) -> Checked<ReadStream<'_>> {
+    check::queue(&request.namespace, &request.stream, "stream")?;
+    let start = convert::position(request.start, "start")?;
+    let max_messages = request.max_messages.unwrap_or(limits::PAGE_DEFAULT);
+    if !(1..=limits::PAGE_MAX).contains(&max_messages) {
+        let must = format!("1..{}, it is {max_messages}", limits::PAGE_MAX);
+        return Err(Problem::invalid_field("max_messages", must));
+    }
+    let wait = convert::duration(request.wait.as_ref(), limits::RECEIVE_WAIT_MAX, "wait")?;
+    Ok(ReadStream {
+        namespace: &request.namespace,
+        stream: &request.stream,
+        incarnation: (request.incarnation != 0).then_some(QueueId(request.incarnation)),
+        start,
+        max_messages: max_messages as usize,
+        wait: wait.unwrap_or_default(),
+    })
+}

@@ -1,0 +1,46 @@
+//! How many deduplication ids the cluster remembers, whose they are, and how many it may remember.
+
+use std::cmp::Reverse;
+
+use ticketrail_core::State;
+use ticketrail_core::limits::{DEDUPLICATION_IDS_MAX, NAMESPACE_DEDUPLICATION_IDS_MAX};
+
+use super::names as n;
+use super::text::Text;
+use crate::limits;
+
+/// See the top of the file.
+#[derive(Debug, Default)]
+pub(super) struct DeduplicationIds {
+    all: u64,
+    /// Of the namespaces that have the most.
+    largest: Vec<(String, u64)>,
+}
+
+impl DeduplicationIds {
+    pub(super) fn of(state: &State) -> Self {
+        let mut largest: Vec<_> = state.deduplication_ids_by_namespace().collect();
+        largest.sort_by_key(|(_, ids)| Reverse(*ids));
+        largest.truncate(limits::DEDUPLICATING_NAMESPACES_SHOWN_MAX);
+        let owned = |(namespace, ids): (&str, u64)| (namespace.to_owned(), ids);
+        Self {
+            all: state.deduplication_ids(),
+            largest: largest.into_iter().map(owned).collect(),
+        }
+    }
+
+    pub(super) fn write(&self, text: &mut Text) {
+        text.one(&n::DEDUPLICATION_IDS, self.all);
+        text.begin(&n::DEDUPLICATION_IDS_MAX);
+        for (scope, max) in [
+            ("cluster", DEDUPLICATION_IDS_MAX),
+            ("namespace", NAMESPACE_DEDUPLICATION_IDS_MAX),
+        ] {
+            text.sample(&n::DEDUPLICATION_IDS_MAX, &[scope], max);
+        }
+        text.begin(&n::NAMESPACE_DEDUPLICATION_IDS);
+        for (namespace, ids) in &self.largest {
+            text.sample(&n::NAMESPACE_DEDUPLICATION_IDS, &[namespace], ids);
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The numbers of one work queue, stream or group, or those of many added up.
+
+use ticketrail_broker::WorkerCounts;
+use ticketrail_core::row::Counters;
+use ticketrail_core::view::QueueView;
+
+use super::streams::{Kept, Lag};
+use super::workers;
+
+/// See the top of the file.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Numbers {
+    pub(super) ready: u64,
+    pub(super) in_flight: u64,
+    pub(super) delayed: u64,
+    pub(super) parked: u64,
+    /// Of these, those that wait for their dead-letter target.
+    pub(super) waiting_dead_letters: u64,
+    pub(super) bytes: u64,
+    pub(super) consumers: u64,
+    /// On this node alone.
+    pub(super) workers: WorkerCounts,
+    pub(super) failing: u64,
+    pub(super) keys: u64,
+    pub(super) waiting_for_key: u64,
+    pub(super) held_keys: u64,
+    pub(super) deduplication_ids: u64,
+    pub(super) paused: u64,
+    /// Milliseconds since 1970.
+    pub(super) oldest_ready: Option<u64>,
+    /// Milliseconds of lease time.
+    pub(super) oldest_lease_age: u64,
+    pub(super) counters: Counters,
+    /// Only of streams.
+    pub(super) kept: Kept,
+    /// Only of groups.
+    pub(super) lag: Lag,
+}
+
+impl Numbers {
+    pub(super) fn of(view: &QueueView<'_>) -> Self {
+        let has_target = view.settings.dead_letter.is_some();
+        // A message that holds its key waits for a person.
+        let may_leave = view.parked.saturating_sub(view.held_keys);
+        Self {
+            ready: view.ready,
+            in_flight: view.in_flight,
+            delayed: view.delayed,
+            parked: view.parked,
+            waiting_dead_letters: if has_target { may_leave } else { 0 },
+            bytes: view.bytes,
+            consumers: view.consumers,
+            workers: WorkerCounts::default(),
+            failing: view.failing,
+            keys: view.keys,
+            waiting_for_key: view.waiting_for_key,
+            held_keys: view.held_keys,
+            deduplication_ids: view.deduplication_ids,
+            paused: u64::from(view.settings.paused),
+            oldest_ready: view.oldest_ready.map(|published| published.0),
+            oldest_lease_age: 0,
+            counters: view.counters,
+            kept: Kept::of(view).unwrap_or_default(),
+            lag: Lag::default(),
+        }
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        let oldest = [self.oldest_ready, other.oldest_ready];
+        self.oldest_ready = oldest.into_iter().flatten().min();
+        self.oldest_lease_age = self.oldest_lease_age.max(other.oldest_lease_age);
+        self.ready += other.ready;
+        self.in_flight += other.in_flight;
+        self.delayed += other.delayed;
+        self.parked += other.parked;
+        self.waiting_dead_letters += other.waiting_dead_letters;
+        self.bytes = self.bytes.saturating_add(other.bytes);
+        self.consumers += other.consumers;
+        workers::add(&mut self.workers, &other.workers);
+        self.failing += other.failing;
+        self.keys += other.keys;
+        self.waiting_for_key += other.waiting_for_key;
+        self.held_keys += other.held_keys;
+        self.deduplication_ids += other.deduplication_ids;
+        self.paused += other.paused;
+        self.kept.add(&other.kept);
+        self.lag.add(&other.lag);
+        for (sum, more) in each(&mut self.counters)
+            .into_iter()
+            .zip(each(&mut { other.counters }))
+        {
+            *sum = sum.saturating_add(*more);
+        }
+    }
+}
+
+fn each(counters: &mut Counters) -> [&mut u64; 17] {
+    // Destructured, so that a counter that is added cannot be forgotten here.
+    let Counters {
+        published,
+        published_bytes,
+        dead_lettered_in,
+        redriven_in,
+        granted,
+        redelivered,
+        leases_expired,
+        acknowledged,
+        dead_lettered_out,
+        expired,
+        dropped,
+        purged,
+        moved,
+        cut,
+        replayed,
+        skipped,
+        deduplicated,
+    } = counters;
+    [
+        published,
+        published_bytes,
+        dead_lettered_in,
+        redriven_in,
+        granted,
+        redelivered,
+        leases_expired,
+        acknowledged,
+        dead_lettered_out,
+        expired,
+        dropped,
+        purged,
+        moved,
+        cut,
+        replayed,
+        skipped,
+        deduplicated,
+    ]
+}
+
+/// The counters of a sum of queues that come and go. A sum that fell would look like a restart and be
+/// counted once more as a whole; so only what is added from look to look counts.
+#[derive(Debug, Default)]
+pub(super) struct Growing {
+    last: Counters,
+    total: Counters,
+}
+
+impl Growing {
+    /// Puts growing counters in the place of those of the sum.
+    pub(super) fn grow(&mut self, sum: &mut Numbers) {
+        let now = sum.counters;
+        let last = &mut { self.last };
+        let current = each(&mut { now }).map(|now| *now);
+        let totals = each(&mut self.total).into_iter().zip(each(last));
+        for ((total, last), now) in totals.zip(current) {
+            *total = total.saturating_add(now.saturating_sub(*last));
+        }
+        self.last = now;
+        sum.counters = self.total;
+    }
+}
+
+/// The seconds from a time of day until now, both in milliseconds; 0 without a time.
+pub(super) fn seconds_since(at: Option<u64>, now_ms: u64) -> f64 {
+    at.map_or(0, |at| now_ms.saturating_sub(at)) as f64 / 1e3
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn published(count: u64) -> Numbers {
+        let mut numbers = Numbers::default();
+        numbers.counters.published = count;
+        numbers
+    }
+
+    #[test]
+    fn the_counters_of_a_sum_never_fall() {
+        let mut growing = Growing::default();
+        let mut shown = Vec::new();
+        for sum in [10, 15, 4, 6] {
+            let mut numbers = published(sum);
+            growing.grow(&mut numbers);
+            shown.push(numbers.counters.published);
+        }
+        assert_eq!(shown, [10, 15, 15, 17]);
+    }
+
+    #[test]
+    fn a_sum_has_the_oldest_age_of_all() {
+        let with = |oldest_ready| Numbers {
+            oldest_ready,
+            ready: 1,
+            ..Numbers::default()
+        };
+        let mut sum = Numbers::default();
+        for oldest in [Some(5), None, Some(3)] {
+            sum.add(&with(oldest));
+        }
+        assert_eq!((sum.oldest_ready, sum.ready), (Some(3), 3));
+    }
+}
