@@ -462,3 +462,96 @@ tests:
             exp_annotations:
               summary: "The disk of young was full in the last hour, and the cluster refused publishes: find what filled it"
       - {eval_time: 70m, alertname: TicketrailDiskWasFull}
+
+  - name: a group that stands still is behind, one that replays is not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_group_lag_seconds{job="ticketrail",instance="a",namespace="default",queue="events",group="billing"}', values: "0+60x60"}
+      - {series: 'ticketrail_group_lag_seconds{job="ticketrail",instance="a",namespace="default",queue="events",group="replays"}', values: "0x10 86400-600x49"}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: TicketrailGroupBehind}
+      - eval_time: 40m
+        alertname: TicketrailGroupBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: events, group: billing}
+            exp_annotations:
+              summary: >-
+                Group billing of events is 40m 0s behind, and does not catch up: `ticketrail group show` says whether it has workers, is paused,
+                or fails at one message
+
+  - name: a stream that will fill the disk is named, one that reaches a limit before is not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_bound_max{job="ticketrail",instance="a",bound="disk"}', values: "10000x60"}
+      - {series: 'ticketrail_bound_used{job="ticketrail",instance="a",bound="disk"}', values: "1000x60"}
+      - {series: 'ticketrail_stream_bytes{job="ticketrail",instance="a",namespace="default",queue="all"}', values: "0+10x60"}
+      - {series: 'ticketrail_stream_bytes{job="ticketrail",instance="a",namespace="default",queue="slow"}', values: "0+1x60"}
+      - {series: 'ticketrail_stream_bytes{job="ticketrail",instance="a",namespace="default",queue="hour"}', values: "0+10x60"}
+      - {series: 'ticketrail_stream_retention_seconds{job="ticketrail",instance="a",namespace="default",queue="hour"}', values: "3600x60"}
+      - {series: 'ticketrail_stream_bytes{job="ticketrail",instance="a",namespace="default",queue="small"}', values: "0+10x60"}
+      - {series: 'ticketrail_stream_retention_bytes{job="ticketrail",instance="a",namespace="default",queue="small"}', values: "5000x60"}
+      - {series: 'ticketrail_stream_bytes{job="ticketrail",instance="a",namespace="default",queue="large"}', values: "0+10x60"}
+      - {series: 'ticketrail_stream_retention_bytes{job="ticketrail",instance="a",namespace="default",queue="large"}', values: "50000x60"}
+      - {series: 'ticketrail_stream_retention_seconds{job="ticketrail",instance="a",namespace="default",queue="large"}', values: "86400x60"}
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: TicketrailStreamFillsDisk
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: all}
+            exp_annotations:
+              summary: >-
+                Stream all of default will fill a disk within 3 days, and then no queue takes messages: give it `--keep-bytes`, or enlarge the disks
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: large}
+            exp_annotations:
+              summary: >-
+                Stream large of default will fill a disk within 3 days, and then no queue takes messages: give it `--keep-bytes`, or enlarge the disks
+
+  - name: a held key is named with its queue or group, and its message is not taken for one without a dead-letter queue
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_queue_held_keys{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "2x5 0x5"}
+      - {series: 'ticketrail_queue_parked{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "2x5 0x5"}
+      - {series: 'ticketrail_group_held_keys{job="ticketrail",instance="a",namespace="default",queue="events",group="billing"}', values: "1x5 0x5"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: TicketrailKeyHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: jobs}
+            exp_annotations:
+              summary: >-
+                2 keys of jobs wait behind a message that was given up:
+                `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: events, group: billing}
+            exp_annotations:
+              summary: >-
+                1 keys of events in group billing wait behind a message that was given up:
+                `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+      - {eval_time: 4m, alertname: TicketrailParked}
+      - {eval_time: 8m, alertname: TicketrailKeyHeld}
+
+  - name: deduplication ids are reported from half of the bound of a namespace, or of the cluster
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_deduplication_ids_max{job="ticketrail",instance="a",scope="cluster"}', values: "4000000x20"}
+      - {series: 'ticketrail_deduplication_ids_max{job="ticketrail",instance="a",scope="namespace"}', values: "2000000x20"}
+      - {series: 'ticketrail_namespace_deduplication_ids{job="ticketrail",instance="a",namespace="shop"}', values: "999999x4 1000000x4 900000x4 0x4"}
+      - {series: 'ticketrail_deduplication_ids{job="ticketrail",instance="a"}', values: "1999999x4 1000000x4 2400000x4 0x4"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TicketrailDeduplicationIds}
+      - eval_time: 9m
+        alertname: TicketrailDeduplicationIds
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: shop}
+            exp_annotations:
+              summary: >-
+                Namespace shop remembers 50% of the deduplication ids that it may; at the bound, messages with a new id are refused.
+                Shorten the window of the queues that have the most
+      - eval_time: 14m
+        alertname: TicketrailDeduplicationIds
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail}
+            exp_annotations:
+              summary: >-
+                The cluster remembers 60% of the deduplication ids that it may; at the bound, messages with a new id are refused.
+                Shorten the window of the queues that have the most
+      - {eval_time: 19m, alertname: TicketrailDeduplicationIds}

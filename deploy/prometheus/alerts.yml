@@ -157,12 +157,37 @@ groups:
         expr: >-
           max by (job, namespace, queue) (ticketrail_queue_parked) > 0
           unless max by (job, namespace, queue) (ticketrail_queue_waiting_dead_letters) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_parked - ticketrail_queue_held_keys) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ $value }} messages of {{ $labels.queue }} are parked, since it has no dead-letter queue: `ticketrail dead list` shows why,
             `ticketrail dead redrive` tries them again, `ticketrail dead delete` removes them
+
+      - alert: TicketrailKeyHeld
+        # One metric is of work queues, and the other of groups.
+        expr: max by (job, namespace, queue, group) (ticketrail_queue_held_keys or ticketrail_group_held_keys) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $value }} keys of {{ $labels.queue }}{{ with $labels.group }} in group {{ . }}{{ end }} wait behind a message that was given up:
+            `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+
+      - alert: TicketrailDeduplicationIds
+        # Without the label `namespace` it is about the bound of the cluster.
+        expr: >-
+          max by (job, namespace) (
+            ticketrail_namespace_deduplication_ids / on (job, instance) group_left () ticketrail_deduplication_ids_max{scope="namespace"}
+            or ticketrail_deduplication_ids / on (job, instance) ticketrail_deduplication_ids_max{scope="cluster"}
+          ) >= 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with $labels.namespace }}Namespace {{ . }}{{ else }}The cluster{{ end }} remembers {{ $value | humanizePercentage }} of the
+            deduplication ids that it may; at the bound, messages with a new id are refused. Shorten the window of the queues that have the most
 
       # The nodes report the losses of the last 15 minutes, which needs no earlier sample. The rules also use the counter: for nodes of
       # release 0.2.0, and for parked messages that leave later. They skip a node that was not well, since it may have counted old losses
@@ -310,11 +335,73 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its bound {{ $labels.bound }}"
 
       - alert: TicketrailQueuesNotShown
-        expr: ticketrail_queues > ticketrail_queues_shown
+        expr: ticketrail_queues > ticketrail_queues_shown or ticketrail_groups > ticketrail_groups_shown
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} sums some queues up as tr.other; raise metrics.queues_max to see each"
+          summary: "{{ $labels.instance }} sums some queues or groups up as tr.other; raise metrics.queues_max to see each"
+
+  - name: ticketrail-streams
+    rules:
+      - alert: TicketrailGroupBehind
+        # A group that catches up, as in a replay, is no trouble.
+        expr: >-
+          max by (job, namespace, queue, group) (ticketrail_group_lag_seconds) > 900
+          unless min by (job, namespace, queue, group) (deriv(ticketrail_group_lag_seconds[10m])) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Group {{ $labels.group }} of {{ $labels.queue }} is {{ $value | humanizeDuration }} behind, and does not catch up:
+            `ticketrail group show` says whether it has workers, is paused, or fails at one message
+
+      - alert: TicketrailGroupNearCut
+        expr: max by (job, namespace, queue, group) (ticketrail_group_retention_used_ratio) > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Group {{ $labels.group }} is behind by {{ $value | humanizePercentage }} of what {{ $labels.queue }} may keep, and will soon lose
+            messages: add workers, or let the stream keep more
+
+      - alert: TicketrailGroupCut
+        expr: >-
+          max by (job, namespace, queue, group) (
+            delta(ticketrail_group_cut_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
+          ) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.queue }} cut {{ $value | printf "%.0f" }} messages in 15 minutes that its group {{ $labels.group }} was not done with. They
+            are gone: add workers, let the stream keep more, or delete the group if nobody needs it
+
+      - alert: TicketrailGroupGivenUp
+        expr: >-
+          max by (job, namespace, queue, group) (ticketrail_group_parked) > 0
+          or max by (job, namespace, queue, group) (ticketrail_group_recent_losses{how!="expired"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Group {{ $labels.group }} of {{ $labels.queue }} gave {{ $value }} messages up: `ticketrail dead list` shows why. Send them back
+            before the stream cuts them
+
+      - alert: TicketrailStreamFillsDisk
+        # What the stream will still grow by, against the space of the fullest node. It grows for 3 days, or until it reaches a limit.
+        expr: >-
+          max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h])) * 3 * 86400
+            > on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+          unless max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h]) * ticketrail_stream_retention_seconds)
+            <= on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+          unless max by (job, namespace, queue) (ticketrail_stream_retention_bytes - ticketrail_stream_bytes)
+            <= on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+          unless max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h])) <= 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Stream {{ $labels.queue }} of {{ $labels.namespace }} will fill a disk within 3 days, and then no queue takes messages: give it
+            `--keep-bytes`, or enlarge the disks
 
   - name: ticketrail-machine
     rules:
