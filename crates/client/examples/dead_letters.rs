@@ -3,7 +3,7 @@
 //! Give it the queue where the dead letters are. The cluster sends them back, as a job that goes on if this program ends: none is lost,
 //! and none comes twice. What dies again meanwhile is left for the next time.
 //!
-//! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says.
+//! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS.
 
 use anyhow::Context;
 use ticketrail_client::Client;
@@ -17,11 +17,7 @@ async fn main() -> anyhow::Result<()> {
         .nth(1)
         .context("usage: dead_letters QUEUE")?;
 
-    let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
-    let nodes = nodes.into_iter().find_map(Result::ok);
-    let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
-    let client = Client::connect([nodes]).await?.with_namespace(namespace);
+    let client = Client::from_env()?;
     let mut look = PeekRequest {
         queue: dead.clone(),
         dead_letters_only: true,

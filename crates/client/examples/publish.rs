@@ -3,7 +3,7 @@
 //! Many messages are under way at a time; their confirms come in order. The producer has a name, and message n is its
 //! sequence n: started again, whatever ended it, the program goes on where it stopped.
 //!
-//! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says. The queue must exist.
+//! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS. The queue must exist.
 
 use anyhow::Context;
 use ticketrail_client::{Client, Confirm};
@@ -20,11 +20,7 @@ async fn main() -> anyhow::Result<()> {
     let queue = arguments.next().context("usage: publish QUEUE COUNT")?;
     let count: u64 = arguments.next().context("which COUNT?")?.parse()?;
 
-    let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
-    let nodes = nodes.into_iter().find_map(Result::ok);
-    let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
-    let client = Client::connect([nodes]).await?.with_namespace(namespace);
+    let client = Client::from_env()?;
     let name = format!("numbers-{queue}");
     // Strict: a refused message ends it, and is the first that is sent when this is started again.
     let producer = client.producer().name(name).strict(true).start().await?;

@@ -4,7 +4,7 @@
 //! settled before its lease ends is delivered again, so the work must be idempotent; slow work should take one message at a
 //! time, since the leases of an answer all begin with it.
 //!
-//! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says. The queue must exist.
+//! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS. The queue must exist.
 
 use std::time::Duration;
 
@@ -17,18 +17,14 @@ async fn main() -> anyhow::Result<()> {
     log.init();
     let queue = std::env::args().nth(1).context("usage: receive QUEUE")?;
 
-    let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
-    let nodes = nodes.into_iter().find_map(Result::ok);
-    let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
-    let client = Client::connect([nodes]).await?.with_namespace(namespace);
+    let client = Client::from_env()?;
     loop {
         // Waits for the first message, and takes what else is there.
         let wanted = Wanted::up_to(100).wait(Duration::from_secs(10));
         let wanted = wanted.name("example receiver");
         let deliveries = client.receive(&queue, wanted).await?;
         for delivery in &deliveries {
-            println!("worked on {}", text(delivery.body()));
+            println!("worked on {}", String::from_utf8_lossy(delivery.body()));
         }
 
         // `settle` would give back, reject or extend; `settle_because` also tells operators why the work failed.
@@ -39,11 +35,7 @@ async fn main() -> anyhow::Result<()> {
                 SettleOutcome::Ok | SettleOutcome::AlreadySettled => "acknowledged",
                 _ => "will be retried:",
             };
-            println!("{fate} {}", text(delivery.body()));
+            println!("{fate} {}", String::from_utf8_lossy(delivery.body()));
         }
     }
-}
-
-fn text(body: &[u8]) -> String {
-    String::from_utf8_lossy(body).into_owned()
 }

@@ -1,12 +1,10 @@
 //! Works on the messages of a queue, sixteen at a time: `work QUEUE`; Ctrl-C or SIGTERM drains and ends it.
 //!
 //! What the handler returns settles the message: `Ok` acknowledges it, `Err` gives it back, and a panic does, too.
-//! Operators see the text of either with the message. Each message is worked on at least once, so the work must bear being
-//! done twice.
+//! Operators see the text of either with the message. Each message is worked on at least once, so the work must be
+//! idempotent.
 //!
-//! The nodes are those of `ticketrail dev`, or what TICKETRAIL_NODES or TICKETRAIL_ENDPOINTS says. The queue must exist.
-
-use std::time::Duration;
+//! The nodes are those of `ticketrail dev`, or of TICKETRAIL_ENDPOINTS. The queue must exist.
 
 use anyhow::Context;
 use ticketrail_client::{Client, Failure, Job};
@@ -18,23 +16,12 @@ async fn main() -> anyhow::Result<()> {
     log.init();
     let queue = std::env::args().nth(1).context("usage: work QUEUE")?;
 
-    let nodes = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"].map(std::env::var);
-    let nodes = nodes.into_iter().find_map(Result::ok);
-    let nodes = nodes.unwrap_or("127.0.0.1:7400,7401,7402".into());
-    let namespace = std::env::var("TICKETRAIL_NAMESPACE").unwrap_or("default".into());
-    let client = Client::connect([nodes]).await?.with_namespace(namespace);
+    let client = Client::from_env()?;
     // Watched before the first message is taken. SIGTERM is what Kubernetes, systemd and Docker send.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    let mut worker = client
-        .consumer(queue)
-        .name("example worker")
-        .concurrency(16)
-        // The work is quick: keep some in reach while settlements are on their way.
-        .prefetch(200)
-        .drain_timeout(Duration::from_secs(10))
-        .handle(work)
-        .await?;
+    let consumer = client.consumer(queue).name("example worker");
+    let mut worker = consumer.concurrency(16).handle(work).await?;
     let stop = async {
         tokio::select! {
             _ = interrupt.recv() => {}
@@ -51,7 +38,7 @@ async fn main() -> anyhow::Result<()> {
 
 async fn work(job: Job) -> Result<(), Failure> {
     // What is no text will never be: to the dead-letter queue, or dropped where the queue has none.
-    let text = std::str::from_utf8(job.body()).map_err(Failure::reject)?;
+    let text = job.text().map_err(Failure::reject)?;
     println!("worked on {text}");
     Ok(())
 }

@@ -1,13 +1,15 @@
-//! What an operator does to a queue.
+//! What an operator does to a queue, or to a consumer group.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
+use crate::streams::ConsumerGroup;
 
 impl Client {
-    /// Removes the ready messages of a queue for good, and the delayed ones on request.
+    /// Removes the ready messages of a queue for good, and the delayed ones on request. A stream loses all that it keeps, for all
+    /// its groups.
     ///
     /// # Errors
     ///
@@ -35,16 +37,7 @@ impl Client {
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn queue_stats(&self, queue: impl Into<String>) -> Result<v1::QueueStats> {
-        let request = v1::GetQueueStatsRequest {
-            namespace: self.namespace.clone(),
-            queue: queue.into(),
-        };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::admin(channel).get_queue_stats(request).await
-            })
-            .await?;
-        Ok(response.stats.unwrap_or_default())
+        self.group(queue, "").stats().await
     }
 
     /// Who works on queues: consumers with a stream, and programs that call [`receive`](Client::receive). An empty namespace in the
@@ -60,6 +53,7 @@ impl Client {
         if !request.all_namespaces {
             self.fill_namespace(&mut request.namespace);
         }
+        self.check_group(&request.group).await?;
         let what = "listing consumers";
         self.call_newer(what, Repeat::Always, request, async |channel, request| {
             Self::consumer_service(channel)
@@ -76,14 +70,7 @@ impl Client {
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn lease_holders(&self, queue: impl Into<String>) -> Result<v1::ListLeasesResponse> {
-        let request = v1::ListLeasesRequest {
-            namespace: self.namespace.clone(),
-            queue: queue.into(),
-        };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::admin(channel).list_leases(request).await
-        })
-        .await
+        self.group(queue, "").lease_holders().await
     }
 
     /// Takes messages back from one of those who hold them, or from all; how many. They are ready again at their old places, and this
@@ -111,17 +98,7 @@ impl Client {
         queue: impl Into<String>,
         holder: v1::end_leases_request::Holder,
     ) -> Result<u64> {
-        let request = v1::EndLeasesRequest {
-            namespace: self.namespace.clone(),
-            queue: queue.into(),
-            holder: Some(holder),
-        };
-        let response = self
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Self::admin(channel).end_leases(request).await
-            })
-            .await?;
-        Ok(response.ended)
+        self.group(queue, "").end_leases(holder).await
     }
 
     /// Stops granting; publishing goes on.
@@ -130,14 +107,7 @@ impl Client {
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn pause_queue(&self, queue: impl Into<String>) -> Result<v1::PauseQueueResponse> {
-        let request = v1::PauseQueueRequest {
-            namespace: self.namespace.clone(),
-            queue: queue.into(),
-        };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::admin(channel).pause_queue(request).await
-        })
-        .await
+        self.group(queue, "").pause().await
     }
 
     /// Grants again.
@@ -146,13 +116,108 @@ impl Client {
     ///
     /// `QUEUE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn resume_queue(&self, queue: impl Into<String>) -> Result<v1::ResumeQueueResponse> {
-        let request = v1::ResumeQueueRequest {
-            namespace: self.namespace.clone(),
-            queue: queue.into(),
+        self.group(queue, "").resume().await
+    }
+}
+
+impl ConsumerGroup {
+    /// Stops the deliveries of this group. Other groups go on, and so does retention.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn pause(&self) -> Result<v1::PauseQueueResponse> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::PauseQueueRequest {
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::admin(channel).resume_queue(request).await
-        })
-        .await
+        self.client
+            .call(Repeat::Always, request, async |channel, request| {
+                Client::admin(channel).pause_queue(request).await
+            })
+            .await
+    }
+
+    /// Delivers again.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn resume(&self) -> Result<v1::ResumeQueueResponse> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::ResumeQueueRequest {
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+        };
+        self.client
+            .call(Repeat::Always, request, async |channel, request| {
+                Client::admin(channel).resume_queue(request).await
+            })
+            .await
+    }
+
+    /// Its counts, as [`Client::queue_stats`] gives them.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn stats(&self) -> Result<v1::QueueStats> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::GetQueueStatsRequest {
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+        };
+        let response = self
+            .client
+            .call(Repeat::Always, request, async |channel, request| {
+                Client::admin(channel).get_queue_stats(request).await
+            })
+            .await?;
+        Ok(response.stats.unwrap_or_default())
+    }
+
+    /// Who holds its messages, as in [`Client::lease_holders`].
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn lease_holders(&self) -> Result<v1::ListLeasesResponse> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::ListLeasesRequest {
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+        };
+        self.client
+            .call(Repeat::Always, request, async |channel, request| {
+                Client::admin(channel).list_leases(request).await
+            })
+            .await
+    }
+
+    /// Takes messages back from their holders, as [`Client::end_leases`] does.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn end_leases(&self, holder: v1::end_leases_request::Holder) -> Result<u64> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::EndLeasesRequest {
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+            holder: Some(holder),
+        };
+        let response = self
+            .client
+            .call(Repeat::IfNothingDone, request, async |channel, request| {
+                Client::admin(channel).end_leases(request).await
+            })
+            .await?;
+        Ok(response.ended)
     }
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::backup_response::Frame;
+use ticketrail_api::v1;
+use ticketrail_api::v1::backup_response::Frame;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
 
-use ticketrail_proto::error::Reason;
+use ticketrail_api::Reason;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 use tracing::Instrument;
 
-use crate::client::Client;
+use crate::client::{Client, FOR_EVER};
 use crate::convert::millis;
 use crate::error::{CONNECT_FAILED, Error, NOT_PROPOSED, Result};
 use crate::pool::Pick;
@@ -21,14 +21,19 @@ use crate::retry::{Backoff, TurnedAway};
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the answer may come after the deadline that the server was told.
 const ANSWER_GRACE: Duration = Duration::from_millis(250);
+/// How long after an attempt with an unknown outcome a request id is still sent. The cluster forgets it after 5 minutes, and would then
+/// store the same again.
+const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 
 /// When a call may be repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
     /// Doing it twice is doing it once.
     Always,
-    /// It has a request id and could go without one: as `Always`, until the cluster remembers too many of them.
+    /// It has a request id and could go without one: as `WithOwnRequestId`, until the cluster remembers too many of them.
     WithRequestId,
+    /// It has a request id of the caller: as `Always`, while the cluster surely remembers the id.
+    WithOwnRequestId,
     /// Only after failures that surely did nothing.
     IfNothingDone,
 }
@@ -109,6 +114,8 @@ struct Attempts<'a> {
     repeat: Repeat,
     wait: Duration,
     started: Instant,
+    /// When the last attempt began.
+    sent: Instant,
     deadline: Instant,
     backoff: Backoff,
     /// Endpoints that could not be connected to when they were last tried.
@@ -126,12 +133,13 @@ struct Attempts<'a> {
 impl<'a> Attempts<'a> {
     fn new(client: &'a Client, repeat: Repeat, wait: Duration) -> Self {
         let started = Instant::now();
-        let deadline = started + client.timeout + wait;
+        let deadline = started + client.timeout + wait.min(FOR_EVER);
         Self {
             client,
             repeat,
             wait,
             started,
+            sent: started,
             deadline,
             backoff: Backoff::default(),
             unreachable: BTreeSet::new(),
@@ -150,8 +158,9 @@ impl<'a> Attempts<'a> {
         if left.is_zero() {
             return Err(self.over());
         }
+        self.sent = now;
         let timeout = match self.repeat {
-            Repeat::Always | Repeat::WithRequestId => {
+            Repeat::Always | Repeat::WithRequestId | Repeat::WithOwnRequestId => {
                 let doubled = ATTEMPT_TIMEOUT.saturating_mul(2_u32.saturating_pow(self.timed_out));
                 left.min(doubled.saturating_add(self.wait))
             }
@@ -171,8 +180,16 @@ impl<'a> Attempts<'a> {
         let shared = &self.client.shared;
         shared.pool.note(pick.index, &error, now);
         self.outcome_unknown |= error.is_outcome_unknown();
+        let has_id = matches!(
+            self.repeat,
+            Repeat::WithRequestId | Repeat::WithOwnRequestId
+        );
+        if has_id && error.is_outcome_unknown() {
+            self.deadline = self.deadline.min(self.sent + REQUEST_ID_KNOWN_FOR);
+        }
         self.timed_out += u32::from(error.code() == Code::DeadlineExceeded);
-        if error.reason() == CONNECT_FAILED {
+        let is_unreachable = error.reason() == CONNECT_FAILED;
+        if is_unreachable {
             self.unreachable.insert(pick.index);
         } else {
             self.unreachable.remove(&pick.index);
@@ -191,10 +208,11 @@ impl<'a> Attempts<'a> {
             self.is_all_unreachable() && now - self.started >= self.client.unreachable_max;
         let wants_to = self.may_repeat(&error) && in_time && !is_down;
         let (endpoint, reason) = (&*pick.endpoint, error.reason());
-        let again = wants_to && (next_at_once || shared.budget.take(now));
+        // A connection that is refused is no load for a node, so it takes nothing from the budget.
+        let again = wants_to && (next_at_once || is_unreachable || shared.budget.take(now));
         if again {
             tracing::debug!(endpoint, reason, pause_ms = millis(pause), "trying again");
-        } else if wants_to {
+        } else if wants_to && shared.budget.should_warn(now) {
             tracing::warn!(endpoint, reason, "too many calls fail: not trying again");
         }
         self.last = Some(error);
@@ -222,7 +240,7 @@ impl<'a> Attempts<'a> {
     fn may_repeat(&self, error: &Error) -> bool {
         let invited = error.is_retryable() || error.code() == Code::DeadlineExceeded;
         match self.repeat {
-            Repeat::Always => invited,
+            Repeat::Always | Repeat::WithOwnRequestId => invited,
             Repeat::WithRequestId => {
                 invited && (self.outcome_unknown || !is_full_of_request_ids(error))
             }
@@ -237,233 +255,4 @@ pub(crate) fn is_full_of_request_ids(error: &Error) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::client::ClientOptions;
-    use crate::error::{CONNECTION_BROKEN, OUTCOME_UNKNOWN};
-    use std::cell::Cell;
-
-    fn client(timeout: Duration) -> Client {
-        ClientOptions::new()
-            .timeout(timeout)
-            .connect_lazy(["http://127.0.0.1:1,2"])
-            .unwrap()
-    }
-
-    fn no_leader() -> Status {
-        use tonic_types::{ErrorDetails, StatusExt};
-        let details = ErrorDetails::with_error_info("NO_LEADER", "ticketrail", []);
-        Status::with_error_details(Code::Unavailable, "no leader", details)
-    }
-
-    fn broken() -> Status {
-        Status::from_error(Box::new(std::io::Error::other("reset")))
-    }
-
-    async fn fails_first(repeat: Repeat, statuses: Vec<Status>) -> (Result<u32>, u32) {
-        let client = client(Duration::from_secs(5));
-        let calls = Cell::new(0);
-        let result = client
-            .call(repeat, (), |_, _| {
-                let call = calls.get();
-                calls.set(call + 1);
-                let answer = match statuses.get(call as usize) {
-                    Some(status) => Err(status.clone()),
-                    None => Ok(Response::new(call)),
-                };
-                async move { answer }
-            })
-            .await;
-        (result, calls.get())
-    }
-
-    fn overloaded(retry_after: Duration) -> Status {
-        refused(Code::ResourceExhausted, "OVERLOADED", Some(retry_after))
-    }
-
-    fn refused(code: Code, reason: &str, retry_after: Option<Duration>) -> Status {
-        use tonic_types::{ErrorDetails, StatusExt};
-        let mut details = ErrorDetails::with_error_info(reason, "ticketrail", []);
-        if retry_after.is_some() {
-            details.set_retry_info(retry_after);
-        }
-        Status::with_error_details(code, "too much", details)
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_full_queue_is_waited_for_unless_it_is_too_small() {
-        let second = Some(Duration::from_secs(1));
-        let full = refused(Code::ResourceExhausted, "QUEUE_FULL", second);
-        let (result, calls) = fails_first(Repeat::IfNothingDone, vec![full; 3]).await;
-        assert_eq!((result.unwrap(), calls), (3, 4));
-        let too_small = refused(Code::FailedPrecondition, "QUEUE_TOO_SMALL", None);
-        let (result, calls) = fails_first(Repeat::IfNothingDone, vec![too_small]).await;
-        let error = result.unwrap_err();
-        assert_eq!((error.reason(), calls), ("QUEUE_TOO_SMALL", 1));
-        assert!(!error.is_retryable() && !error.is_outcome_unknown());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_time_that_a_node_asks_for_is_kept() {
-        let told = Duration::from_millis(700);
-        let begun = Instant::now();
-        let (result, calls) = fails_first(
-            Repeat::IfNothingDone,
-            vec![overloaded(told), overloaded(told)],
-        )
-        .await;
-        assert_eq!((result.unwrap(), calls), (2, 3));
-        // And at most 50 and 100 ms more, to come apart from others.
-        let took = begun.elapsed();
-        assert!(
-            took >= 2 * told && took <= 2 * told + Duration::from_millis(160),
-            "{took:?}"
-        );
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_time_beyond_the_deadline_is_not_waited_for() {
-        let begun = Instant::now();
-        let (result, calls) =
-            fails_first(Repeat::Always, vec![overloaded(Duration::from_secs(30))]).await;
-        let error = result.unwrap_err();
-        assert_eq!((error.reason(), calls), ("OVERLOADED", 1));
-        assert_eq!(begun.elapsed(), Duration::ZERO);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_call_that_always_fails_ends_within_its_time() {
-        let begun = Instant::now();
-        let (result, calls) = fails_first(Repeat::Always, vec![no_leader(); 1_000]).await;
-        assert_eq!(result.unwrap_err().reason(), "NO_LEADER");
-        assert!(begun.elapsed() <= Duration::from_secs(5));
-        assert!((4..100).contains(&calls), "{calls}");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn calls_that_all_fail_do_not_become_the_load() {
-        let client = client(Duration::from_secs(15));
-        let attempts = Cell::new(0);
-        let begun = Instant::now();
-        let call = async || {
-            client
-                .call(Repeat::Always, (), |_, _| {
-                    attempts.set(attempts.get() + 1);
-                    async { Err::<Response<()>, _>(no_leader()) }
-                })
-                .await
-        };
-        let results = futures::future::join_all((0..1_000).map(|_| call())).await;
-        assert!(results.iter().all(Result::is_err));
-        // A burst of 100, and 10 a second; without this budget they would be some 15 each.
-        let earned = 100 + begun.elapsed().as_secs() * 10;
-        let retries = attempts.get() - 1_000;
-        assert!(
-            (100..=earned + 10).contains(&retries),
-            "{retries} of {earned}"
-        );
-        // Successes earn more: then retries are few beside them.
-        let works = || client.call(Repeat::Always, (), |_, _| async { Ok(Response::new(())) });
-        for _ in 0..1_000 {
-            works().await.unwrap();
-        }
-        let retry = client.shared.budget.take(Instant::now());
-        assert!(retry);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_pause_that_takes_longer_than_the_time_left_hides_no_error() {
-        let client = client(Duration::from_secs(1));
-        let mut attempts = Attempts::new(&client, Repeat::Always, Duration::ZERO);
-        let (pick, _) = attempts.begin().unwrap();
-        let error = Error::from_status(&no_leader(), &pick.endpoint);
-        attempts.failed(&pick, error).unwrap();
-        tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!(attempts.begin().err().unwrap().reason(), "NO_LEADER");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_request_that_is_long_on_its_way_gets_more_time_when_it_is_sent_again() {
-        let client = client(Duration::from_secs(15));
-        let calls = Cell::new(0);
-        let answer = client.call(Repeat::Always, (), |_, _| {
-            calls.set(calls.get() + 1);
-            async {
-                // So long a slow line takes for a large batch.
-                tokio::time::sleep(Duration::from_secs(7)).await;
-                Ok(Response::new(()))
-            }
-        });
-        answer.await.unwrap();
-        assert_eq!(calls.get(), 2);
-    }
-
-    #[tokio::test]
-    async fn repeats_what_did_nothing() {
-        let (result, calls) =
-            fails_first(Repeat::IfNothingDone, vec![no_leader(), no_leader()]).await;
-        assert_eq!((result.unwrap(), calls), (2, 3));
-    }
-
-    #[tokio::test]
-    async fn repeats_an_unknown_outcome_only_where_that_is_harmless() {
-        let (result, calls) = fails_first(Repeat::Always, vec![broken()]).await;
-        assert_eq!((result.unwrap(), calls), (1, 2));
-        let (result, calls) = fails_first(Repeat::IfNothingDone, vec![broken()]).await;
-        assert_eq!(
-            (result.unwrap_err().reason(), calls),
-            (CONNECTION_BROKEN, 1)
-        );
-    }
-
-    #[tokio::test]
-    async fn a_request_id_that_is_one_too_many_is_tried_again_only_where_it_may_be_known() {
-        use tonic_types::{ErrorDetails, StatusExt};
-        let full = || {
-            let mut details = ErrorDetails::with_error_info("OVERLOADED", "ticketrail", []);
-            details.set_retry_info(Some(Duration::from_millis(1)));
-            details.add_bad_request_violation("request_id", "too many");
-            Status::with_error_details(Code::ResourceExhausted, "full", details)
-        };
-        let (result, calls) = fails_first(Repeat::WithRequestId, vec![full()]).await;
-        let error = result.unwrap_err();
-        assert!(is_full_of_request_ids(&error) && !error.is_outcome_unknown());
-        assert_eq!(calls, 1);
-        let (result, calls) = fails_first(Repeat::WithRequestId, vec![broken(), full()]).await;
-        assert_eq!((result.unwrap(), calls), (2, 3));
-        let (result, calls) = fails_first(Repeat::Always, vec![full()]).await;
-        assert_eq!((result.unwrap(), calls), (1, 2));
-    }
-
-    #[tokio::test]
-    async fn remembers_that_an_earlier_attempt_may_have_been_done() {
-        use tonic_types::{ErrorDetails, StatusExt};
-        let unknown = Status::with_error_details(
-            Code::Unavailable,
-            "?",
-            ErrorDetails::with_error_info(OUTCOME_UNKNOWN, "ticketrail", []),
-        );
-        let refused = Status::with_error_details(
-            Code::NotFound,
-            "gone",
-            ErrorDetails::with_error_info("QUEUE_NOT_FOUND", "ticketrail", []),
-        );
-        let (result, calls) = fails_first(Repeat::Always, vec![unknown, refused]).await;
-        let error = result.unwrap_err();
-        assert_eq!((error.reason(), calls), ("QUEUE_NOT_FOUND", 2));
-        assert!(error.is_outcome_unknown());
-    }
-
-    #[tokio::test]
-    async fn names_all_endpoints_when_none_answers() {
-        let client = client(Duration::from_millis(300));
-        let error = client.cluster().await.unwrap_err();
-        assert_eq!(error.reason(), CONNECT_FAILED);
-        assert!(!error.is_outcome_unknown());
-        let text = error.to_string();
-        assert!(
-            text.contains("127.0.0.1:1,") && text.contains("127.0.0.1:2 answered"),
-            "{text}"
-        );
-    }
-}
+mod tests;

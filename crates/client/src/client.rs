@@ -1,30 +1,36 @@
 //! The client: endpoints, a namespace, and how long a call may take.
 
+use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use crate::consumer::ConsumerBuilder;
-use crate::endpoints::parse_endpoints;
+use crate::endpoints::{Endpoints, parse_endpoints};
 use crate::error::{Error, Result};
 use crate::pool::Pool;
 use crate::producer::ProducerBuilder;
 use crate::retry::RetryBudget;
-use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
-use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
-use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
-use ticketrail_proto::v1::message_service_client::MessageServiceClient;
-use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
-use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
-use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
+use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
+use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
+use ticketrail_api::v1::dead_letter_service_client::DeadLetterServiceClient;
+use ticketrail_api::v1::message_service_client::MessageServiceClient;
+use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
+use ticketrail_api::v1::queue_admin_service_client::QueueAdminServiceClient;
+use ticketrail_api::v1::stream_service_client::StreamServiceClient;
+use ticketrail_api::v1::topology_service_client::TopologyServiceClient;
+use ticketrail_api::v1::transaction_service_client::TransactionServiceClient;
 
 /// How long a call may take with all its retries, unless said otherwise.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to go on while no endpoint even accepts a connection, unless said otherwise: then the cluster is down, not failing
 /// over.
 pub(crate) const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
+/// Stands for a longer time, such as `Duration::MAX`: 30 years can be added to any clock, and sent as a deadline.
+pub(crate) const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// The largest answer that is accepted; above what the server sends, so that it is the server that refuses.
 const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 
@@ -33,12 +39,22 @@ const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 /// Each call goes to the next endpoint in turn. Any node serves any call, so it does not matter which one
 /// answers. Calls that fail because a node is gone or has no leader are repeated, on another node, until
 /// [`ClientOptions::timeout`], but only where a repetition does no harm: see [`Error::is_outcome_unknown`].
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Client {
     pub(crate) shared: Arc<Shared>,
     pub(crate) namespace: String,
     pub(crate) timeout: Duration,
     pub(crate) unreachable_max: Duration,
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client")
+            .field("endpoints", &self.endpoints().collect::<Vec<_>>())
+            .field("namespace", &self.namespace)
+            .field("timeout", &self.timeout)
+            .finish_non_exhaustive()
+    }
 }
 
 #[derive(Debug)]
@@ -48,6 +64,8 @@ pub(crate) struct Shared {
     pub(crate) budget: RetryBudget,
     /// Of streams, which are opened again more slowly when it is spent.
     pub(crate) stream_budget: RetryBudget,
+    /// The cluster has said that it knows the fields of release 0.3.0. An upgrade is never taken back.
+    pub(crate) knows_newer_fields: AtomicBool,
 }
 
 /// How a [`Client`] behaves.
@@ -58,9 +76,10 @@ pub struct ClientOptions {
     pub namespace: String,
     /// How long a call may take with all its retries, from the first attempt; 15 s at first. Waiting for messages comes on top.
     pub timeout: Duration,
-    /// How long a call goes on while no endpoint accepts a connection, as in a restart of all nodes; 4 s at first, within the
-    /// timeout. With zero each endpoint is tried once.
+    /// How long a call goes on while no endpoint accepts a connection, as in a restart of all nodes; within the timeout. It is 4 s at
+    /// first, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
     pub unreachable_max: Duration,
+    is_unreachable_max_set: bool,
 }
 
 impl Default for ClientOptions {
@@ -69,6 +88,7 @@ impl Default for ClientOptions {
             namespace: String::new(),
             timeout: CALL_TIMEOUT,
             unreachable_max: UNREACHABLE_MAX,
+            is_unreachable_max_set: false,
         }
     }
 }
@@ -86,10 +106,15 @@ impl ClientOptions {
         self
     }
 
-    /// Sets how long a call may take with all its retries.
+    /// Sets how long a call may take with all its retries. `Duration::MAX` means for ever.
+    ///
+    /// A call goes on for so long also while no node accepts a connection, unless [`unreachable_max()`](Self::unreachable_max()) is set.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
+        if !self.is_unreachable_max_set {
+            self.unreachable_max = timeout;
+        }
         self
     }
 
@@ -97,33 +122,39 @@ impl ClientOptions {
     #[must_use]
     pub fn unreachable_max(mut self, unreachable_max: Duration) -> Self {
         self.unreachable_max = unreachable_max;
+        self.is_unreachable_max_set = true;
         self
     }
 
-    /// Makes a client that connects when it is first used.
+    /// Connects, and returns when a node has answered. With a [`timeout()`](Self::timeout()) it waits for a cluster that is still starting.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`; `CONNECT_FAILED` and its like when no node answers in time.
+    pub async fn connect<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
+        let client = self.connect_lazy(endpoints)?;
+        client.cluster().await?;
+        Ok(client)
+    }
+
+    /// Makes a client that connects when it is first used. Call it inside a Tokio runtime.
     ///
     /// # Errors
     ///
     /// `INVALID_ENDPOINT`.
-    pub fn connect_lazy<E: AsRef<str>>(
-        self,
-        endpoints: impl IntoIterator<Item = E>,
-    ) -> Result<Client> {
-        let listed: Vec<_> = endpoints
-            .into_iter()
-            .map(|one| one.as_ref().to_owned())
-            .collect();
-        let endpoints = parse_endpoints(&listed.join(","))?;
+    pub fn connect_lazy<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
+        let endpoints = parse_endpoints(&endpoints.joined())?;
         let shared = Shared {
             pool: Pool::new(&endpoints)?,
             budget: RetryBudget::new(Instant::now()),
             stream_budget: RetryBudget::new(Instant::now()),
+            knows_newer_fields: AtomicBool::new(false),
         };
         Ok(Client {
             shared: Arc::new(shared),
             namespace: self.namespace,
-            timeout: self.timeout,
-            unreachable_max: self.unreachable_max,
+            timeout: self.timeout.min(FOR_EVER),
+            unreachable_max: self.unreachable_max.min(FOR_EVER),
         })
     }
 }
@@ -131,13 +162,31 @@ impl ClientOptions {
 impl Client {
     /// Connects with the default options, and returns when a node has answered.
     ///
+    /// ```no_run
+    /// use ticketrail_client::Client;
+    ///
+    /// # async fn example() -> ticketrail_client::Result<()> {
+    /// let client = Client::connect("node-1:7400,node-2:7400,node-3:7400").await?;
+    /// let same = Client::connect(["node-1:7400", "node-2:7400", "node-3:7400"]).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`; `CONNECT_FAILED` and its like when no node answers in time.
-    pub async fn connect<E: AsRef<str>>(endpoints: impl IntoIterator<Item = E>) -> Result<Self> {
-        let client = ClientOptions::default().connect_lazy(endpoints)?;
-        client.cluster().await?;
-        Ok(client)
+    /// `INVALID_ENDPOINT`; `CONNECT_FAILED` if no node accepts a connection within 4 s. A service that may start before the cluster uses
+    /// [`connect_lazy`](Client::connect_lazy) or [`from_env`](Client::from_env).
+    pub async fn connect<E>(endpoints: impl Endpoints<E>) -> Result<Self> {
+        ClientOptions::new().connect(endpoints).await
+    }
+
+    /// Makes a client with the default options that connects when it is first used. Call it inside a Tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_ENDPOINT`.
+    pub fn connect_lazy<E>(endpoints: impl Endpoints<E>) -> Result<Self> {
+        ClientOptions::new().connect_lazy(endpoints)
     }
 
     /// The same connections with another namespace.
@@ -164,7 +213,7 @@ impl Client {
         ProducerBuilder::new(self.clone())
     }
 
-    /// Consumes a queue over a stream. See [`crate::Consumer`].
+    /// Consumes a work queue, or a stream as a member of a [`group`](ConsumerBuilder::group). See [`crate::Consumer`].
     pub fn consumer(&self, queue: impl Into<String>) -> ConsumerBuilder {
         ConsumerBuilder::new(self.clone(), queue.into())
     }
@@ -220,6 +269,14 @@ impl Client {
 
     pub(crate) fn messages(channel: Channel) -> MessageServiceClient<Channel> {
         MessageServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn streams(channel: Channel) -> StreamServiceClient<Channel> {
+        StreamServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn transactions(channel: Channel) -> TransactionServiceClient<Channel> {
+        TransactionServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
 
     pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {

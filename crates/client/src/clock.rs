@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use prost_types::Timestamp;
-use ticketrail_proto::v1::GetClusterResponse;
+use ticketrail_api::v1::GetClusterResponse;
 
 use crate::client::Client;
 use crate::error::Result;

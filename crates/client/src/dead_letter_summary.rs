@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 /// The most different reasons that a group keeps, as on one page.
 const FAILURE_REASONS_MAX: usize = 10;
@@ -30,8 +30,8 @@ impl DeadLetterSummary {
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
     summary: DeadLetterSummary,
-    /// The place of each group, by its queue, reason, kind of failure and pattern. There may be as many groups as letters.
-    places: HashMap<(String, i32, i32, String), usize>,
+    /// The place of each group, by its queue, consumer group, reason, kind of failure and pattern. There may be as many groups as letters.
+    places: HashMap<(String, String, i32, i32, String), usize>,
 }
 
 impl Pages {
@@ -40,7 +40,8 @@ impl Pages {
         let groups = &mut self.summary.groups;
         for group in page.groups {
             let (queue, pattern) = (group.source_queue.clone(), group.failure_pattern.clone());
-            let key = (queue, group.reason, group.failure_kind, pattern);
+            let consumers = group.source_group.clone();
+            let key = (queue, consumers, group.reason, group.failure_kind, pattern);
             match self.places.entry(key) {
                 Entry::Occupied(place) => merge(&mut groups[*place.get()], group),
                 Entry::Vacant(place) => {
@@ -78,7 +79,7 @@ fn merge(known: &mut v1::DeadLetterGroup, group: v1::DeadLetterGroup) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketrail_proto::v1::{DeathReason, FailureKind};
+    use ticketrail_api::v1::{DeathReason, FailureKind};
 
     fn page(groups: Vec<v1::DeadLetterGroup>, in_flight: u64) -> v1::SummarizeDeadLettersResponse {
         v1::SummarizeDeadLettersResponse {

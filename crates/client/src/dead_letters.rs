@@ -1,12 +1,13 @@
 //! Dead letters: how many there are and why, and what becomes of them.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::dead_letter_summary::{DeadLetterSummary, Pages};
 use crate::error::Result;
 use crate::publish::{Publication, Published};
+use crate::streams::ConsumerGroup;
 
 impl Client {
     /// Counts the dead letters of a queue that fit a filter, or all, by where they come from and why: those that other queues sent to it,
@@ -20,7 +21,7 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<DeadLetterSummary> {
-        self.summarize(queue.into(), filter, false).await
+        self.group(queue, "").summarize(filter, false).await
     }
 
     /// As [`summarize_dead_letters`](Client::summarize_dead_letters), but also grouped by how the last delivery failed, and by the
@@ -36,37 +37,7 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<DeadLetterSummary> {
-        self.summarize(queue.into(), filter, true).await
-    }
-
-    async fn summarize(
-        &self,
-        queue: String,
-        filter: Option<v1::MessageFilter>,
-        by_failure: bool,
-    ) -> Result<DeadLetterSummary> {
-        let mut request = v1::SummarizeDeadLettersRequest {
-            namespace: self.namespace.clone(),
-            filter: self.understood(&queue, filter).await?,
-            queue,
-            page_token: String::new(),
-            by_failure,
-        };
-        let mut pages = Pages::default();
-        loop {
-            let mut page = self
-                .call(Repeat::Always, request.clone(), async |channel, request| {
-                    Self::dead_letters(channel)
-                        .summarize_dead_letters(request)
-                        .await
-                })
-                .await?;
-            request.page_token = std::mem::take(&mut page.next_page_token);
-            pages.add(page);
-            if request.page_token.is_empty() {
-                return Ok(pages.summary());
-            }
-        }
+        self.group(queue, "").summarize(filter, true).await
     }
 
     /// Begins to send dead letters back to where each came from, or to [another place](crate::Target). The namespace of the request is
@@ -105,6 +76,7 @@ impl Client {
     /// whether it began. So for the two calls that follow.
     pub async fn redrive(&self, mut request: v1::RedriveDeadLettersRequest) -> Result<v1::Job> {
         request.namespace = self.namespace.clone();
+        self.check_group(&request.group).await?;
         request.filter = self.understood(&request.queue, request.filter).await?;
         let response = self
             .call(Repeat::IfNothingDone, request, async |channel, request| {
@@ -126,20 +98,7 @@ impl Client {
         queue: impl Into<String>,
         filter: Option<v1::MessageFilter>,
     ) -> Result<v1::Job> {
-        let queue = queue.into();
-        let request = v1::DeleteDeadLettersRequest {
-            namespace: self.namespace.clone(),
-            filter: self.understood(&queue, filter).await?,
-            queue,
-        };
-        let response = self
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Self::dead_letters(channel)
-                    .delete_dead_letters(request)
-                    .await
-            })
-            .await?;
-        Ok(response.job.unwrap_or_default())
+        self.group(queue, "").delete_dead_letters(filter).await
     }
 
     /// Begins to take back what a redrive sent and nobody has got since. One that still runs should be
@@ -175,12 +134,9 @@ impl Client {
         message_id: u64,
         publication: Publication,
     ) -> Result<Published> {
-        let letter = v1::ReplaceDeadLetterRequest {
-            queue: queue.into(),
-            message_id,
-            ..v1::ReplaceDeadLetterRequest::default()
-        };
-        self.replace(letter, publication).await
+        self.group(queue, "")
+            .replace_dead_letter(message_id, publication)
+            .await
     }
 
     /// Replaces exactly the letter that [`peek`](Client::peek) showed, also where other letters have its id. The new message has the
@@ -196,15 +152,95 @@ impl Client {
         letter: &v1::PeekedMessage,
         publication: Publication,
     ) -> Result<Published> {
-        let queue = queue.into();
+        self.group(queue, "")
+            .correct_dead_letter(letter, publication)
+            .await
+    }
+}
+
+impl ConsumerGroup {
+    /// Counts the messages that are parked in the group. Those that it sent to a dead-letter queue are counted there.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::summarize_dead_letters`]; and see [`ConsumerGroup`].
+    pub async fn summarize_dead_letters(
+        &self,
+        filter: Option<v1::MessageFilter>,
+    ) -> Result<DeadLetterSummary> {
+        self.summarize(filter, false).await
+    }
+
+    /// The same, also by how the last delivery failed.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::summarize_failures`]; and see [`ConsumerGroup`].
+    pub async fn summarize_failures(
+        &self,
+        filter: Option<v1::MessageFilter>,
+    ) -> Result<DeadLetterSummary> {
+        self.summarize(filter, true).await
+    }
+
+    /// Begins to give up its parked messages that fit a filter, or all. The stream keeps them for other groups.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::delete_dead_letters`]; and see [`ConsumerGroup`].
+    pub async fn delete_dead_letters(&self, filter: Option<v1::MessageFilter>) -> Result<v1::Job> {
+        self.client.check_group(&self.name).await?;
+        let request = v1::DeleteDeadLettersRequest {
+            namespace: self.client.namespace.clone(),
+            filter: self.client.understood(&self.stream, filter).await?,
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+        };
+        let response = self
+            .client
+            .call(Repeat::IfNothingDone, request, async |channel, request| {
+                Client::dead_letters(channel)
+                    .delete_dead_letters(request)
+                    .await
+            })
+            .await?;
+        Ok(response.job.unwrap_or_default())
+    }
+
+    /// Publishes a message in the place of a parked one. The publication must name its queue. If that is the stream, all its groups get it.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::replace_dead_letter`]; and see [`ConsumerGroup`].
+    pub async fn replace_dead_letter(
+        &self,
+        message_id: u64,
+        publication: Publication,
+    ) -> Result<Published> {
+        let letter = v1::ReplaceDeadLetterRequest {
+            message_id,
+            ..v1::ReplaceDeadLetterRequest::default()
+        };
+        self.replace(letter, publication).await
+    }
+
+    /// The same for exactly the letter that [`Client::peek`] showed.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::correct_dead_letter`]; and see [`ConsumerGroup`].
+    pub async fn correct_dead_letter(
+        &self,
+        letter: &v1::PeekedMessage,
+        publication: Publication,
+    ) -> Result<Published> {
         let only = v1::MessageFilter {
             message_ids: vec![letter.message_id],
             offsets: vec![letter.offset],
             ..v1::MessageFilter::default()
         };
-        self.understood(&queue, Some(only)).await?;
+        self.client.understood(&self.stream, Some(only)).await?;
         let letter = v1::ReplaceDeadLetterRequest {
-            queue,
             message_id: letter.message_id,
             offset: Some(letter.offset),
             keep_times: true,
@@ -213,14 +249,49 @@ impl Client {
         self.replace(letter, publication).await
     }
 
+    async fn summarize(
+        &self,
+        filter: Option<v1::MessageFilter>,
+        by_failure: bool,
+    ) -> Result<DeadLetterSummary> {
+        self.client.check_group(&self.name).await?;
+        let mut request = v1::SummarizeDeadLettersRequest {
+            namespace: self.client.namespace.clone(),
+            filter: self.client.understood(&self.stream, filter).await?,
+            queue: self.stream.clone(),
+            group: self.name.clone(),
+            page_token: String::new(),
+            by_failure,
+        };
+        let mut pages = Pages::default();
+        loop {
+            let mut page = self
+                .client
+                .call(Repeat::Always, request.clone(), async |channel, request| {
+                    Client::dead_letters(channel)
+                        .summarize_dead_letters(request)
+                        .await
+                })
+                .await?;
+            request.page_token = std::mem::take(&mut page.next_page_token);
+            pages.add(page);
+            if request.page_token.is_empty() {
+                return Ok(pages.summary());
+            }
+        }
+    }
+
     async fn replace(
         &self,
         letter: v1::ReplaceDeadLetterRequest,
         publication: Publication,
     ) -> Result<Published> {
+        self.client.check_group(&self.name).await?;
         let item = v1::PublishItem::from(publication);
         let request = v1::ReplaceDeadLetterRequest {
-            namespace: self.namespace.clone(),
+            namespace: self.client.namespace.clone(),
+            queue: self.stream.clone(),
+            group: self.name.clone(),
             exchange: item.exchange,
             routing_key: item.routing_key,
             message: item.message,
@@ -228,8 +299,9 @@ impl Client {
         };
         // The second one of two attempts finds no dead letter: nothing is published twice.
         let response = self
+            .client
             .call(Repeat::Always, request, async |channel, request| {
-                Self::dead_letters(channel)
+                Client::dead_letters(channel)
                     .replace_dead_letter(request)
                     .await
             })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost_types::Timestamp;
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 use tokio::time::Instant;
 
 use crate::message::Message;
@@ -32,8 +32,8 @@ impl fmt::Debug for Receipt {
     }
 }
 
-/// A message and the lease on it.
-#[derive(Debug, Clone)]
+/// A message and the lease on it. Its `Debug` shows neither the body nor the headers.
+#[derive(Clone)]
 pub struct Delivery {
     message: Message,
     receipt: Receipt,
@@ -54,6 +54,37 @@ impl Delivery {
     /// The payload.
     pub fn body(&self) -> &Bytes {
         self.message.body()
+    }
+
+    /// The payload as text.
+    ///
+    /// # Errors
+    ///
+    /// It is not UTF-8.
+    pub fn text(&self) -> Result<&str, std::str::Utf8Error> {
+        self.message.text()
+    }
+
+    /// The value of a header, if it is text. [`message`](Self::message) has the other types.
+    pub fn header_text(&self, key: &str) -> Option<&str> {
+        self.message.header_text(key)
+    }
+
+    /// The value of a header, if it is a whole number.
+    pub fn header_integer(&self, key: &str) -> Option<i64> {
+        self.message.header_integer(key)
+    }
+
+    /// Its [key](Message::group_key), if it has one.
+    pub fn group_key(&self) -> Option<&str> {
+        let key = self.message.properties()?.group_key.as_str();
+        (!key.is_empty()).then_some(key)
+    }
+
+    /// Its [deduplication id](Message::deduplication_id), if it has one.
+    pub fn deduplication_id(&self) -> Option<&str> {
+        let id = self.message.properties()?.deduplication_id.as_str();
+        (!id.is_empty()).then_some(id)
     }
 
     /// Body, headers and properties.
@@ -126,6 +157,30 @@ impl Delivery {
     /// Why it is a dead letter now; `None` for a message that was never dead-lettered.
     pub fn last_death(&self) -> Option<&v1::DeathRecord> {
         last_death(&self.rest.deaths)
+    }
+
+    /// The `Debug` of a type with this name that holds the delivery.
+    pub(crate) fn describe(
+        &self,
+        name: &str,
+        queue: Option<&str>,
+        f: &mut fmt::Formatter<'_>,
+    ) -> fmt::Result {
+        let mut fields = f.debug_struct(name);
+        if let Some(queue) = queue {
+            fields.field("queue", &queue);
+        }
+        fields
+            .field("message_id", &self.message_id())
+            .field("delivery_count", &self.delivery_count())
+            .field("body_bytes", &self.body().len())
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Delivery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.describe("Delivery", None, f)
     }
 }
 

@@ -2,14 +2,60 @@
 
 use crate::error::{Error, Result};
 
+/// The addresses of nodes: one text such as `"a:7400,b:7400"`, or any list of texts. [`parse_endpoints`] says how they are written.
+///
+/// `Item` is inferred. It only keeps the implementations for a text apart from the one for lists.
+#[diagnostic::on_unimplemented(
+    note = "give the nodes as one text, \"a:7400,b:7400\", or as a list of texts"
+)]
+pub trait Endpoints<Item> {
+    /// The addresses, separated by commas.
+    fn joined(self) -> String;
+}
+
+/// The `Item` of [`Endpoints`] that are one text.
+#[derive(Debug)]
+pub enum OneText {}
+
+impl<List: IntoIterator<Item = Item>, Item: AsRef<str>> Endpoints<Item> for List {
+    fn joined(self) -> String {
+        let texts = self.into_iter().map(|one| one.as_ref().to_owned());
+        texts.collect::<Vec<_>>().join(",")
+    }
+}
+
+impl Endpoints<OneText> for &str {
+    fn joined(self) -> String {
+        self.to_owned()
+    }
+}
+
+impl Endpoints<OneText> for &String {
+    fn joined(self) -> String {
+        self.clone()
+    }
+}
+
+impl Endpoints<OneText> for String {
+    fn joined(self) -> String {
+        self
+    }
+}
+
 /// Reads a list of endpoints: `scheme://host:port`, separated by commas. The scheme may be left out
 /// (`http`), and so may everything but the port where the endpoint before gives it:
 /// `http://127.0.0.1:7400,7401,7402` names three nodes.
 ///
 /// # Errors
 ///
-/// `INVALID_ENDPOINT` names the part that is not an endpoint, or says that the list is empty.
+/// `INVALID_ENDPOINT` names the part that is not an endpoint, or says that the list is empty. It never quotes a password.
 pub fn parse_endpoints(text: &str) -> Result<Vec<String>> {
+    // Before the text is split, because a password may contain commas.
+    if text.contains('@') {
+        return Err(invalid(
+            "an endpoint contains `@`, but it takes no user name and no password",
+        ));
+    }
     let mut endpoints: Vec<String> = Vec::new();
     for part in text
         .split(',')
@@ -36,16 +82,27 @@ fn parse_endpoint(part: &str, before: Option<&str>) -> Result<String> {
     }
     let (scheme, address) = part.split_once("://").unwrap_or(("http", part));
     if scheme != "http" {
-        return Err(invalid(format!("`{part}` does not begin with http://")));
+        return Err(invalid(format!(
+            "`{}` does not begin with http://",
+            shown(part)
+        )));
     }
     let address = address.trim_end_matches('/');
     let well_formed = address
         .rsplit_once(':')
         .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok());
     if !well_formed {
-        return Err(invalid(format!("`{part}` is not host:port")));
+        return Err(invalid(format!("`{}` is not host:port", shown(part))));
     }
     Ok(format!("{scheme}://{address}"))
+}
+
+/// The part without its options, which are where other brokers take a password: `host:6379?password=x`.
+fn shown(part: &str) -> String {
+    match part.find(['?', '#', ';', '=']) {
+        Some(at) => format!("{}...", &part[..=at]),
+        None => part.to_owned(),
+    }
 }
 
 fn is_host(host: &str) -> bool {
@@ -96,6 +153,40 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(&parse_endpoints(text).unwrap(), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn no_error_quotes_a_password() {
+        for text in [
+            "amqp://ada:secret@a:5672/",
+            "ada:secret@a:1",
+            "a:1,http://ada:secret,secret@b:2",
+            "http://a:1/?password=secret",
+            "redis://a:1?token=secret",
+            "a:1,password=secret",
+        ] {
+            let error = parse_endpoints(text).unwrap_err();
+            assert_eq!(error.reason(), "INVALID_ENDPOINT", "{text}");
+            assert!(!format!("{error} {error:?}").contains("secret"), "{error}");
+        }
+    }
+
+    #[test]
+    fn one_text_and_any_list_are_endpoints() {
+        fn joined<Item>(endpoints: impl Endpoints<Item>) -> String {
+            endpoints.joined()
+        }
+        let (text, list) = ("a:1,b:2".to_owned(), ["a:1", "b:2"].map(String::from));
+        let all = [
+            joined("a:1,b:2"),
+            joined(&text),
+            joined(text.clone()),
+            joined([&text]),
+            joined(text.split(',')),
+            joined(&list),
+            joined::<String>(vec!["a:1".into(), "b:2".into()]),
+        ];
+        assert!(all.iter().all(|one| *one == text), "{all:?}");
     }
 
     #[test]

@@ -1,14 +1,19 @@
 //! What went wrong, in a form to act on: a stable reason, a sentence, and whether anything was done.
 
+mod refused_item;
+
 use std::collections::BTreeMap;
 use std::error::Error as StdError;
 use std::fmt;
 use std::time::Duration;
 
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1::Refusal;
+use ticketrail_api::Reason;
+use ticketrail_api::v1::Refusal;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
+
+pub use refused_item::RefusedItem;
+use refused_item::RefusedItems;
 
 /// The result of everything that talks to the cluster.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -65,6 +70,7 @@ struct Inner {
     field: Option<String>,
     violations: Vec<(String, String)>,
     metadata: BTreeMap<String, String>,
+    refused: RefusedItems,
     retry_after: Option<Duration>,
     outcome_unknown: bool,
     from_server: bool,
@@ -130,12 +136,13 @@ impl Error {
         self.0.outcome_unknown
     }
 
-    /// The same may succeed later: `UNAVAILABLE`, `RESOURCE_EXHAUSTED` with a time to wait, or `NOT_PROPOSED`. Where the
+    /// The same may succeed later: `UNAVAILABLE`, `RESOURCE_EXHAUSTED` or `TRANSACTION_REFUSED` with a time to wait, or `NOT_PROPOSED`. Where the
     /// [outcome is unknown](Error::is_outcome_unknown), it may then be done twice.
     pub fn is_retryable(&self) -> bool {
         match self.0.code {
             Code::Unavailable => true,
             Code::ResourceExhausted => self.0.retry_after.is_some(),
+            Code::Aborted => self.is(Reason::TransactionRefused) && self.0.retry_after.is_some(),
             Code::DeadlineExceeded => self.reason() == NOT_PROPOSED,
             _ => false,
         }
@@ -144,6 +151,16 @@ impl Error {
     /// The same may succeed later, and surely nothing was done so far.
     pub fn is_safe_to_retry(&self) -> bool {
         self.is_retryable() && !self.is_outcome_unknown()
+    }
+
+    /// A queue has no room now: for the message, its key or its deduplication id.
+    pub(crate) fn waits_for_room(&self) -> bool {
+        let reasons = [
+            Reason::QueueFull,
+            Reason::TooManyKeys,
+            Reason::TooManyDeduplicationIds,
+        ];
+        reasons.into_iter().any(|reason| self.is(reason))
     }
 
     /// No node answered, or the connection broke: the error says nothing about the request.
@@ -180,6 +197,7 @@ impl Error {
             field: None,
             violations: Vec::new(),
             metadata: BTreeMap::new(),
+            refused: RefusedItems::default(),
             retry_after: None,
             outcome_unknown: matches!(reason, CONNECTION_BROKEN | TIMED_OUT | OUTCOME_UNKNOWN),
             from_server: false,
@@ -223,6 +241,19 @@ impl Error {
         self
     }
 
+    /// Says which queue it is about, in the sentence and in the metadata.
+    pub(crate) fn with_queue(mut self, queue: &str) -> Self {
+        if queue.is_empty() {
+            return self;
+        }
+        if !self.0.message.contains(&format!("`{queue}`")) {
+            self.0.message = format!("queue `{queue}`: {}", self.0.message);
+        }
+        let named = self.0.metadata.entry("queue".to_owned());
+        named.or_insert_with(|| queue.to_owned());
+        self
+    }
+
     pub(crate) fn with_message(mut self, message: impl Into<String>) -> Self {
         self.0.message = message.into();
         self
@@ -249,6 +280,9 @@ impl Error {
         inner.retry_after = status
             .get_details_retry_info()
             .and_then(|info| info.retry_delay);
+        if reason == Reason::TransactionRefused.as_str() {
+            inner.refused = RefusedItems::from_status(status);
+        }
         if let Some(request) = status.get_details_bad_request() {
             let first = request.field_violations.first();
             inner.field = first

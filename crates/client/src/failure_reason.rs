@@ -1,6 +1,6 @@
 //! Why the work on a message failed, as it travels with a settlement.
 
-use ticketrail_proto::failure::shortened;
+use ticketrail_api::REASON_BYTES_MAX;
 
 use crate::receive::Settlement;
 
@@ -20,6 +20,12 @@ impl FailureReason {
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// The first [`REASON_BYTES_MAX`] bytes, without a character that does not fit as a whole.
+fn shortened(text: &str) -> &str {
+    let mut ends = (0..=REASON_BYTES_MAX.min(text.len())).rev();
+    ends.find_map(|end| text.get(..end)).unwrap_or_default()
 }
 
 #[cfg(test)]

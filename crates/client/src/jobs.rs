@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_proto::v1::{self, JobState};
+use ticketrail_api::v1::{self, JobState};
 
 use crate::call::Repeat;
 use crate::client::Client;

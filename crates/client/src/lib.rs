@@ -1,159 +1,248 @@
-//! The Rust client of Ticketrail, a clustered, replicated message broker.
+//! The Rust client of Ticketrail, a replicated message broker.
 //!
-//! Everything here can be done with a stub that is generated from the protos. What this library adds is the care that a
-//! stub leaves to its user: several endpoints, reconnecting, retries that are only made where they are harmless,
-//! batching, back pressure, leases that last as long as the work. It holds no promise of its own, and never caches what
-//! the cluster knows.
+//! It adds to the generated stubs what they leave to their user: several endpoints, reconnecting, harmless retries, batching, back
+//! pressure, and leases that last as long as the work. It needs a tokio runtime.
 //!
 //! ```no_run
-//! use ticketrail_client::{Client, Failure, Message, QueueSettings};
+//! use ticketrail_client::{Client, Failure, Job, Message, QueueOptions};
 //!
-//! # async fn cook(_: &[u8]) -> Result<(), Failure> { Ok(()) }
+//! async fn cook(order: Job) -> Result<(), Failure> {
+//!     println!("{} for table {:?}", order.text()?, order.header_integer("table"));
+//!     Ok(()) // acknowledged; after an error it is tried again
+//! }
+//!
 //! #[tokio::main]
 //! async fn main() -> ticketrail_client::Result<()> {
-//!     let client = Client::connect(["http://127.0.0.1:7400", "http://127.0.0.1:7401"]).await?;
-//!     client.create_queue("orders", QueueSettings::default()).await?;
+//!     let client = Client::from_env()?;
+//!     client.declare_queue("meals", QueueOptions::new()).await?;
+//!     client.publish_to("meals", Message::new("soup").header("table", 7)).await?;
 //!
-//!     // Publish: each message is stored once, whatever breaks on the way.
-//!     let producer = client.producer().start().await?;
-//!     let confirm = producer.publish("orders", Message::new("one coffee").header("table", 7)).await?;
-//!     let published = confirm.await?; // fsynced on a majority of the nodes
-//!     println!("message {}", published.message_id);
-//!     producer.close().await?;
-//!
-//!     // Work: sixteen at a time, acknowledged when the handler says `Ok`; Ctrl-C drains.
-//!     let mut worker = client
-//!         .consumer("orders")
-//!         .concurrency(16)
-//!         .handle(|job| async move { cook(job.body()).await })
-//!         .await?;
+//!     let mut worker = client.consumer("meals").concurrency(16).handle(cook).await?;
 //!     let summary = worker.run_until(tokio::signal::ctrl_c()).await?;
-//!     println!("{} orders served", summary.acknowledged);
+//!     println!("{} meals served", summary.acknowledged);
 //!     Ok(())
 //! }
 //! ```
 //!
 //! # Connecting
 //!
-//! [`Client::connect`] takes the addresses of some nodes, or of one: any node serves any call, and nodes that stop tell of
-//! the others. A [`Producer`] streams to the leader where that is one of the addresses, written as the node advertises
-//! it, which spares each message a way through another node; up to 256 of a client do. A leader that does not open the
-//! stream within half a second is not waited for: the stream stays at the node that did, for as long as it lasts.
+//! | | the nodes | asks a node at once |
+//! | --- | --- | --- |
+//! | [`Client::from_env`] | those of `TICKETRAIL_ENDPOINTS`, or of `ticketrail dev` | no |
+//! | [`Client::connect_lazy`] | a list, or `"a:7400,b:7400"` | no, so a service may start before its cluster |
+//! | [`Client::connect`] | the same | yes, and fails if none answers |
 //!
-//! A [`Client`] is cheap to clone, and clones share their connections, one per node. [`ClientOptions`] sets the namespace and how long a call may take with all its retries. A runtime of tokio is needed.
+//! Any node serves any call. A [`Client`] is cheap to clone, and clones share their connections. [`ClientOptions`] sets the namespace,
+//! and how long a call may take with all its retries.
 //!
 //! # Queues
 //!
-//! A queue is made by whoever runs the cluster (`ticketrail queue create`), or here; creating it again with the same
-//! settings does nothing.
+//! Declare your queues at each start. Declaring a queue again with the same settings does nothing.
 //!
 //! ```no_run
-//! use ticketrail_client::{Client, QueueSettings, Target, prost_types};
+//! use std::time::Duration;
+//! use ticketrail_client::{Client, QueueOptions};
 //!
 //! # async fn example(client: Client) -> ticketrail_client::Result<()> {
-//! client.create_queue("orders.dead", QueueSettings::default()).await?;
-//! let settings = QueueSettings {
-//!     lease_duration: Some(prost_types::Duration { seconds: 60, nanos: 0 }),
-//!     max_deliveries: Some(3),
-//!     dead_letter: Some(Target::queue("orders.dead").into()),
-//!     message_ttl: Some(prost_types::Duration { seconds: 3_600, nanos: 0 }),
-//!     max_messages: Some(100_000),
-//!     ..QueueSettings::default()
-//! };
-//! client.create_queue("orders", settings).await?;
+//! client.declare_queue("orders.dead", QueueOptions::new()).await?;
+//! let orders = QueueOptions::new()
+//!     .max_deliveries(3)
+//!     .retry_backoff(Duration::from_secs(5))
+//!     .dead_letter("orders.dead");
+//! client.declare_queue("orders", orders).await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! With an `idle_expiry` in its settings a queue is deleted when nobody used it for so long.
-//!
-//! A queue that holds as much as it may refuses more, unless its [`overflow`](OverflowPolicy) says otherwise: then producers slow down, and
-//! go on when it is no longer full. What expired, failed too often, was rejected or exceeded the queue's capacity is a *dead letter*:
-//! [`Client::summarize_dead_letters`] counts them, [`Client::redrive`] sends them back where they came from, as a job that
-//! [`Client::follow_job`] follows and [`Client::undo_redrive`] takes back.
-//!
-//! # Exchanges
-//!
-//! To send a message to more than one queue, publish it to an exchange: its bindings say which queues get a copy. The type of the
-//! exchange says what they look at: `Direct` the routing key, `Topic` the words of the key, `Headers` the headers, and
-//! `Fanout` nothing.
-//!
-//! ```no_run
-//! use ticketrail_client::{Binding, Client, ExchangeSettings, ExchangeType, Publication};
-//!
-//! # async fn example(client: Client) -> ticketrail_client::Result<()> {
-//! let settings = ExchangeSettings {
-//!     r#type: ExchangeType::Topic.into(),
-//!     ..ExchangeSettings::default()
-//! };
-//! client.create_exchange("logs", settings).await?;
-//! client.create_binding(Binding::to_queue("logs", "errors").key("*.error")).await?;
-//! client.create_binding(Binding::to_queue("logs", "kernel").key("kern.#")).await?;
-//!
-//! let disk_full = Publication::to_exchange("logs", "kern.error", "disk full");
-//! let published = client.publish([disk_full]).await?; // both queues get it
-//! assert_eq!(published[0].queues, 2);
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! [`Client::explain_route`] tells which way a message would go, and [`Client::apply_topology`] makes all that a namespace has as
-//! declared.
+//! A message that expired, failed too often, was rejected or exceeded the queue's capacity is a *dead letter*.
+//! [`Client::summarize_dead_letters`] counts them, and [`Client::redrive`] sends them back to their source queues.
 //!
 //! # Publishing
 //!
-//! A [`Producer`] sends messages in order over a stream, up to 1,024 of them unconfirmed. [`Producer::publish`] waits for
-//! a place among these and gives a [`Confirm`], a future of its own: await it now, later, many together, or never.
-//! Whatever breaks, the producer goes on at another node with what is unconfirmed; the cluster knows the producer's
-//! sequence numbers and stores each message once.
+//! [`Client::publish_to`] publishes one message, and returns when a majority of the nodes has it on disk. [`Client::publish`] does the
+//! same for a batch, all or nothing. A message may be [delayed](Message::delay), [expire](Message::ttl), and have a
+//! [priority](Message::priority).
 //!
-//! - Across restarts of the process, [give it a name](ProducerBuilder::name), and publish from
-//!   [`last_sequence`](OpenedProducer::last_sequence) on. An older process of that name is fenced. A name is kept until it is
-//!   [deleted](Client::delete_producer); say what you [expect](ProducerBuilder::expected) of it.
-//! - [`Client::publish`] sends one batch, all or nothing, without a producer, and stores it once, too. With
-//!   [an id of your own](Client::publish_with_request_id) another process may send it again.
-//! - Behind a full queue a producer waits, in order, and then goes on by itself: its [`setbacks`](Producer::setbacks) count that, and
-//!   [`give_up_after`](ProducerBuilder::give_up_after) bounds it. What can never fit is refused.
-//! - A message may [wait for its time](Message::delay), and [end](Message::ttl) if nobody takes it. [`Client::cancel_delayed`] takes back
-//!   what still waits.
+//! Each of them retries by itself, and stores its messages once. To repeat a publish yourself, choose one of these:
 //!
-//! # Consuming
+//! | | a repetition is recognized |
+//! | --- | --- |
+//! | a [request id](Publishing::request_id) | **for five minutes.** After that, the message is stored again. |
+//! | a [named](ProducerBuilder::name) [`Producer`], continuing after its [`last_sequence`](OpenedProducer::last_sequence) | until the name is [deleted](Client::delete_producer) |
+//! | a [deduplication id](Message::deduplication_id) | by each queue: for its [window](QueueOptions::deduplication_window) of up to 7 days, or [until the message is done](QueueOptions::deduplication) |
 //!
-//! A delivery is a lease: the right to work on a message. It lasts as long as the consumer is not silent about it for longer
-//! than the queue's `lease_duration` (30 s by default): each settlement on a stream renews what was delivered after it, so
-//! that work may take its time and `prefetch` be high. It is ended by one settlement: *ack* (done), *nack* (failed; it comes
-//! back to its old place), *reject* (hopeless; to the dead letters) or *release* (not begun; it comes back, later if you say so, and is
-//! not counted).
-//! There are three ways, the first for most:
+//! A [`Producer`] is also the fast way. It sends in order over one stream, with up to 1,024 messages unconfirmed.
+//! [`Producer::publish`] returns a [`Confirm`]: await it now, later, or together with others. The stream goes to the leader if you gave
+//! the address that the leader advertises. A producer waits while a queue is full or the cluster is away. It ends after 60 s without
+//! progress, unless you set [`give_up_after`](ProducerBuilder::give_up_after).
 //!
-//! | | settled by | the lease is extended | several at a time |
-//! | --- | --- | --- | --- |
-//! | a handler: [`ConsumerBuilder::handle`] | what the handler returns | always | [`concurrency`](ConsumerBuilder::concurrency) |
-//! | a stream: [`ConsumerBuilder::start`] | [`Leased::ack`] and its like | on request: [`auto_extend`](ConsumerBuilder::auto_extend) | as you spawn them |
-//! | calls: [`Client::receive`] | [`Client::ack`] and [`Client::settle`], by receipt, on any node, also from another process | by hand | as you call |
+//! # Working
 //!
-//! A nack or a reject may say why the work failed. Operators see the reason with the message, and
-//! [`Client::summarize_failures`] groups dead letters by it. A handler's error is sent by itself; the other two ways have
-//! [`Leased::nack_because`] and [`Client::settle_because`].
+//! A [`Worker`] calls a handler with each message, and extends the message's lease while the handler works.
 //!
-//! A consumer may have [a queue of its own](Client::exclusive_consumer), for answers or for a copy of what an exchange sends, which ends
-//! with it.
+//! | the handler returns | the message |
+//! | --- | --- |
+//! | `Ok(())` | is acknowledged, and deleted |
+//! | an error, or it panics | has failed, and is delivered again after the queue's backoff |
+//! | [`Failure::retry_after`] | has failed, and is delivered again after that time |
+//! | [`Failure::not_now`] | is delivered again after that time, without using up a delivery |
+//! | [`Failure::reject`] | becomes a dead letter at once |
 //!
-//! A consumer takes its leases along when its stream breaks or its node stops: work goes on, and nobody else gets the
-//! message. Where that cannot be, [`Job::lease_lost`] and [`Leased::lease_lost`] tell the work to stop.
+//! [`handle`](ConsumerBuilder::handle) takes a handler that returns a [`Failure`]. [`try_handle`](ConsumerBuilder::try_handle) takes one
+//! with any other error, such as `anyhow::Error`. Operators see the text of the error with the message.
+//!
+//! Start one worker for each queue. Each has its own concurrency, so one queue cannot starve another.
+//!
+//! ```no_run
+//! use ticketrail_client::{Client, Job};
+//!
+//! # async fn pay(_: Job) -> anyhow::Result<()> { Ok(()) }
+//! # async fn send(_: Job) -> anyhow::Result<()> { Ok(()) }
+//! # async fn example(client: Client) -> ticketrail_client::Result<()> {
+//! let mut orders = client.consumer("orders").concurrency(8).try_handle(pay).await?;
+//! let mut mails = client.consumer("mails").try_handle(send).await?;
+//! // Ctrl-C or the end of either worker drains both.
+//! tokio::select! {
+//!     _ = tokio::signal::ctrl_c() => {}
+//!     _ = orders.run_until(std::future::pending::<()>()) => {}
+//!     _ = mails.run_until(std::future::pending::<()>()) => {}
+//! }
+//! let (orders, mails) = tokio::join!(orders.drain(), mails.drain());
+//! println!("{} paid, {} sent", orders?.acknowledged, mails?.acknowledged);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Order for each key
+//!
+//! Messages with the same [`group_key`](Message::group_key) are delivered in their order, one at a time, however many workers run. A key
+//! that is stuck holds up no other. [`on_key_failure`](QueueOptions::on_key_failure) says whether a key goes on when its message is given
+//! up. [`Client::keys`] lists the keys that wait. [`key_prefetch`](ConsumerBuilder::key_prefetch) makes a single busy key faster.
+//!
+//! # Transactions
+//!
+//! [`Client::transact`] settles deliveries and publishes messages, all or nothing. A worker of [`transform`](ConsumerBuilder::transform)
+//! does that with what its handler returns. So each input has its output exactly once.
+//!
+//! ```no_run
+//! use ticketrail_client::{Client, Failure, Job, Message, Publication};
+//!
+//! async fn bill(order: Job) -> Result<Vec<Publication>, Failure> {
+//!     let customer = order.group_key().ok_or("no customer")?;
+//!     let invoice = Message::new(order.body().clone()).group_key(customer);
+//!     Ok(vec![Publication::to_queue("invoices", invoice)])
+//! }
+//!
+//! # async fn example(client: Client) -> ticketrail_client::Result<()> {
+//! client.publish_to("orders", Message::new("soup").group_key("customer-12")).await?;
+//! let mut worker = client.consumer("orders").concurrency(16).transform(bill).await?;
+//! worker.run_until(tokio::signal::ctrl_c()).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Outages
+//!
+//! When a node dies or stops, a worker takes its leases to another node, and the work goes on. If a lease is lost all the same,
+//! [`Job::lease_lost`] tells the handler.
+//!
+//! Workers and consumers wait for a cluster that is away, for ever, also at their start.
+//! [`give_up_after`](ConsumerBuilder::give_up_after) sets a limit. Otherwise only a refusal ends them, such as a deleted queue. The
+//! error names the queue. It is logged, and [`Worker::run_until`] returns it. [`Worker::health`] shows both cases to a health check.
+//!
+//! # Shutting down
+//!
+//! - [`Worker::run_until`] and [`Worker::drain`] let running handlers end within [`drain_timeout`](ConsumerBuilder::drain_timeout).
+//!   They release what was not begun and what they had to interrupt. Neither uses up a delivery.
+//! - Drain at SIGTERM as well as at Ctrl-C, as the example `work` does. Kubernetes, systemd and Docker send SIGTERM.
+//! - [`Consumer::close`] finishes the settlements that were asked for, and releases the rest.
+//! - [`Producer::close`] waits until everything is confirmed or refused.
+//!
+//! A handle that is dropped does the same in the background, if the runtime lives long enough. All futures of this crate may be
+//! cancelled. A method says what that means if it is not obvious.
+//!
+//! # Testing
+//!
+//! Test against a real cluster. Leave `ticketrail dev` running, and give each test [a namespace](Client::create_namespace) of
+//! [its own](Client::with_namespace). Let the handler tell the test through a channel, and then [`drain`](Worker::drain) the worker.
+//! The crate's README has such a test.
+//!
+//! To test a handler without a cluster, put its work into a function that takes a [`&Message`](Message). The handler passes
+//! [`job.message()`](Delivery::message), and the test makes one with [`Message::new`].
+//!
+//! # Exchanges
+//!
+//! To send a message to several queues, publish it to an exchange. Its bindings say which queues get a copy. A `Direct` exchange looks at
+//! the routing key, `Topic` at the words of the key, `Headers` at the headers, and `Fanout` at nothing.
+//!
+//! ```no_run
+//! use ticketrail_client::{Binding, Client, ExchangeType};
+//!
+//! # async fn example(client: Client) -> ticketrail_client::Result<()> {
+//! client.declare_exchange("logs", ExchangeType::Topic).await?;
+//! client.create_binding(Binding::to_queue("logs", "errors").key("*.error")).await?;
+//! client.create_binding(Binding::to_queue("logs", "kernel").key("kern.#")).await?;
+//!
+//! let published = client.publish_to_exchange("logs", "kern.error", "disk full").await?;
+//! assert_eq!(published.queues, 2);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Client::explain_route`] shows the route that a message would take. [`Client::apply_topology`] declares a whole namespace.
+//!
+//! # Streams
+//!
+//! A work queue forgets what was acknowledged. A *stream* keeps its messages, by age, bytes or count. Each of its *consumer groups* gets
+//! every message, at its own pace, and gives it to one of its workers. Leases, retries and dead letters are those of a queue, for each
+//! group by itself.
+//!
+//! ```no_run
+//! use std::time::Duration;
+//! use ticketrail_client::{Client, Job, QueueOptions, StreamPosition};
+//!
+//! # async fn bill(_: Job) -> anyhow::Result<()> { Ok(()) }
+//! # async fn example(client: Client) -> ticketrail_client::Result<()> {
+//! let week = Duration::from_secs(7 * 24 * 60 * 60);
+//! client.declare_stream("events", QueueOptions::new().max_age(week)).await?;
+//! client.declare_group("events", "billing", StreamPosition::Earliest, QueueOptions::new()).await?;
+//! client.publish_to("events", "order 7 was paid").await?;
+//!
+//! let mut worker = client.consumer("events").group("billing").try_handle(bill).await?;
+//! worker.run_until(tokio::signal::ctrl_c()).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Client::group`] shows the lag of a group, and moves it back for a replay. [`Client::read_stream`] reads without a group, and leaves no
+//! trace. Use it for an export, or for a projection that keeps its own offset.
+//!
+//! # Consuming without a handler
+//!
+//! A delivery is a lease: the right to work on a message, by default for 30 s. One settlement ends it: *ack* (done), *nack* (failed),
+//! *reject* (hopeless) or *release* (not begun, and not counted).
+//!
+//! | | settled by | the lease is extended |
+//! | --- | --- | --- |
+//! | a stream: [`ConsumerBuilder::start`] | [`Leased::ack`], [`Leased::nack_because`] and their like | with [`auto_extend`](ConsumerBuilder::auto_extend), or by settling an earlier delivery |
+//! | calls: [`Client::receive`] | [`Client::ack`] and [`Client::settle_because`], by receipt, from any process | by hand |
+//!
+//! A consumer may have [a queue of its own](Client::exclusive_consumer), which ends with it. Use it for replies, or for a copy of an
+//! exchange's messages.
 //!
 //! # What is guaranteed
 //!
 //! - A confirm means that the message is fsynced on a majority of the nodes.
 //! - Delivery is **at least once**: a message comes until it is acknowledged, dead-lettered, or removed by its owner.
-//!   [`delivery_count`](Delivery::delivery_count) above 1 says that it was worked on before. Handlers must bear that;
+//!   [`delivery_count`](Delivery::delivery_count) above 1 says that it was worked on before. Handlers must be idempotent;
 //!   [`message_id`](Delivery::message_id) is a good key to recognize what was done.
 //! - A message is never leased to two holders at once, and an acknowledgement that is answered with
 //!   [`SettleOutcome::Ok`] is final. One that comes after the end of the lease counts as long as nobody else got the message;
 //!   then it changes nothing and says [`SettleOutcome::LeaseLost`].
 //! - Order is that of the queue, as far as one consumer takes one after the other: `concurrency(1)`. What fails takes its
 //!   old place again. A higher [`priority`](Message::priority) goes first. With `single_active_consumer` in its settings a queue
-//!   keeps to one consumer while others stand by.
+//!   keeps to one consumer while others stand by. Messages with the same [key](Message::group_key) keep their order with any number
+//!   of consumers.
 //!
 //! # Errors
 //!
@@ -168,55 +257,41 @@
 //!   ten. So a cluster in trouble is not hammered by all its clients. Streams are opened again all the same, at the
 //!   slowest pace.
 //!
-//! Producers and consumers end for good when the cluster refuses them (a deleted queue, a fenced producer) or when
-//! nothing works for 60 s (`give_up_after`).
-//!
-//! # Shutting down
-//!
-//! - [`Worker::run_until`] and [`Worker::drain`] stop taking, give back what was not begun, let handlers end within
-//!   [`drain_timeout`](ConsumerBuilder::drain_timeout), settle, and say what was done. Drain at
-//!   SIGTERM as well as at Ctrl-C: it is what Kubernetes, systemd and Docker send. The example `work` does.
-//! - [`Consumer::stop`] gives back what was not taken while the rest is worked on; [`Consumer::close`] settles what was asked
-//!   for and gives all else back, uncounted, but for what was taken before a `stop`.
-//! - [`Producer::close`] waits until everything is confirmed or refused.
-//!
-//! All of them are tasks of the runtime: a handle that is dropped does the same in the background, if the runtime lives long
-//! enough. All futures of this crate may be cancelled; what that means is said where it is not obvious.
-//!
 //! # Looking
 //!
-//! [`overview`] is for those who show a cluster to people, as `ticketrail top` does: its nodes, its queues, and their rates.
+//! [`overview`] is for those who show a cluster to people, as `ticketrail top` does: its nodes, queues and groups, and their rates.
 //! [`Client::list_consumers`] tells who works on a queue: by the file name of each program, and by the [name](ConsumerBuilder::name) that
 //! it gave itself. [`Client::search_messages`] finds a message in any queue, and [`Client::message_events`] tells what happened to it.
 //!
 //! # Tuning
 //!
-//! | what | where | when |
-//! | --- | --- | --- |
-//! | [`concurrency`](ConsumerBuilder::concurrency) | handlers | how much work fits into this process; 1 at first |
-//! | [`job_timeout`](ConsumerBuilder::job_timeout) | handlers | how long a message is stuck with a job that hangs; an hour at first |
-//! | [`prefetch`](ConsumerBuilder::prefetch) | consumers | low for slow work, so that it spreads over processes; some hundreds for work of a millisecond, since a place is free again when its settlement is committed |
-//! | [`prefetch_bytes`](ConsumerBuilder::prefetch_bytes) | consumers | messages of very different sizes, where memory is short |
-//! | [`lease`](ConsumerBuilder::lease) | consumers | how long a message is stuck with a process that hangs; one that dies is noticed by its connection |
-//! | unawaited [`Confirm`]s | producers | throughput: many fit into one fsync |
+//! | what | when |
+//! | --- | --- |
+//! | [`concurrency`](ConsumerBuilder::concurrency) | More work fits into this process. The default is 1. |
+//! | [`job_timeout`](ConsumerBuilder::job_timeout) | A job that hangs should fail sooner than after an hour. |
+//! | [`prefetch`](ConsumerBuilder::prefetch) | You use a plain stream. The prefetch of a worker follows its work by itself. |
+//! | [`prefetch_bytes`](ConsumerBuilder::prefetch_bytes) | Messages are large, and memory is short. |
+//! | [`lease`](ConsumerBuilder::lease) | A process that hangs should lose its messages sooner. One that dies is noticed by its connection. |
+//!
+//! `Duration::MAX` means "for ever" in each timeout. A lease, a delay, a TTL and a wait for messages have bounds, and are refused beyond
+//! them.
 //!
 //! # Logs
 //!
-//! Events and spans go to [`tracing`](https://docs.rs/tracing) with targets under `ticketrail_client`; nothing is logged
-//! at INFO. Bodies and headers are never logged.
+//! Events and spans go to [`tracing`](https://docs.rs/tracing), with targets under `ticketrail_client`. Nothing is logged at INFO.
+//! Bodies and the values of headers are never logged, and `{:?}` does not show them. Each warning of a worker or consumer has the field
+//! `queue`. For a consumer of a stream, failures, outages and lost leases also have the field `group`.
 //!
-//! | level | spans | events, with their fields |
-//! | --- | --- | --- |
-//! | ERROR | | a handler panicked: `queue`, `message_id`, `delivery_count`, `panic`, `then` |
-//! | WARN | | a handler failed, or did not end in time: the same with `error`; a stream broke and another one is opened: `error`, `reason`, `pause_ms`; leases were lost: `leases`, `reason`; a producer or consumer ended; the retry budget is spent; handlers did not end in time |
-//! | DEBUG | `call` (`request`), `producer` (`name`, `epoch`), `consumer` and `worker` (`queue`), `job` (`queue`, `message_id`, `delivery_count`) around each call of a handler | a call is tried again: `endpoint`, `reason`, `pause_ms`; a stream was opened: `endpoint`, `resumed`; a handler said not now: `queue`, `message_id`, `why`, `delay_ms`; a node stops; a producer is told to wait |
-//! | TRACE | | frames: `messages`, `ranges`, `first_sequence`, `through_sequence`; a handler ended |
+//! ```text
+//! WARN handler failed, try 2 of 5 queue="orders" message_id=17 delivery_count=2 error="the bank is closed" at=src/main.rs:12:9 then="again within 1 s"
+//! ```
 //!
-//! # Examples
-//!
-//! Programs of one page each, in the folder
-//! `crates/client/examples` of the repository: `publish`, `work`, `receive`,
-//! `dead_letters`.
+//! | level | events |
+//! | --- | --- |
+//! | ERROR | A handler panicked. A consumer or worker ended with an error. |
+//! | WARN | A handler failed. An outage began, lasts (after 10 s, then ever more rarely, down to every 5 min) or ended. Leases were lost. A drain interrupted handlers. A producer ended. The retry budget is spent. |
+//! | DEBUG | A call is tried again. A stream was opened. A handler said "not now". A node stops. A producer is told to wait. The spans are `call`, `producer`, `consumer`, `worker` and `job`. |
+//! | TRACE | Frames, and each handler that ended well. |
 #![deny(missing_docs, rustdoc::broken_intra_doc_links)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -235,54 +310,66 @@ mod dead_letter_summary;
 mod dead_letters;
 mod delivery;
 mod endpoints;
+mod environment;
 mod error;
 mod failure_reason;
 mod health;
 mod jobs;
+mod keys;
 mod members;
 mod message;
 mod messages;
 mod offsets;
+mod outage;
 pub mod overview;
 mod pool;
 mod producer;
 mod program;
 mod publish;
+mod publishing;
 mod random_id;
 mod receive;
 mod retry;
+mod streams;
 mod topology;
+mod transaction;
 mod upgraded;
 mod worker;
 
 pub use backup::{Backup, BackupPart};
 pub use client::{Client, ClientOptions};
 pub use clock::Clock;
-pub use consumer::{ConsumedQueue, Consumer, ConsumerBuilder, Leased, Settling, WorkSummary};
+pub use consumer::{
+    ConsumedQueue, Consumer, ConsumerBuilder, ConsumerHealth, Leased, Settling, WorkSummary,
+};
 pub use dead_letter_summary::DeadLetterSummary;
 pub use delivery::{Delivery, Receipt, last_death};
-pub use endpoints::parse_endpoints;
-pub use error::{Error, Result};
+pub use endpoints::{Endpoints, parse_endpoints};
+pub use error::{Error, RefusedItem, Result};
 pub use health::HealthOf;
 pub use message::{HeaderValue, Message};
 pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks};
 pub use publish::{Publication, Published};
+pub use publishing::Publishing;
 pub use receive::{Settlement, Wanted};
-pub use topology::{Binding, Labelled, Labels, Target};
+pub use streams::{ConsumerGroup, KeptMessage, StreamPosition, StreamReader};
+pub use topology::{Binding, ExchangeOptions, Labelled, Labels, QueueOptions, Target};
+pub use transaction::{Transacted, Transaction};
 pub use worker::{Failure, Job, Worker};
 
 /// The generated types of package `ticketrail.v1`, which the thin calls take and give.
-pub use ticketrail_proto::v1 as proto;
+pub use ticketrail_api::v1 as proto;
 
-pub use ticketrail_proto::error::Reason;
+pub use ticketrail_api::Reason;
 /// Whose leases [`Client::end_leases`] ends.
-pub use ticketrail_proto::v1::end_leases_request::Holder as LeasesOf;
+pub use ticketrail_api::v1::end_leases_request::Holder as LeasesOf;
 /// Which bindings [`Client::list_bindings`] gives.
-pub use ticketrail_proto::v1::list_bindings_request::Filter as BindingFilter;
-pub use ticketrail_proto::v1::{
-    DeadLetterTarget, DeathReason, DeathRecord, ExchangeSettings, ExchangeType, FailureKind,
-    Failures, JobState, MessageFilter, MessageState, OverflowPolicy, ProducerExpectation,
-    QueueKind, QueueSettings, QueueStats, RejectPolicy, RetryBackoff, SettleKind, SettleOutcome,
+pub use ticketrail_api::v1::list_bindings_request::Filter as BindingFilter;
+pub use ticketrail_api::v1::{
+    DeadLetterTarget, DeathReason, DeathRecord, DeduplicationMode, ExchangeSettings, ExchangeType,
+    FailureKind, Failures, JobState, KeyFailurePolicy, KeyOrder, MessageFilter, MessageState,
+    OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings, QueueStats, RejectPolicy,
+    RetryBackoff, SettleKind, SettleOutcome,
 };
 
 pub use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! Who belongs to the cluster, and changes of it. Any node takes them; each but a transfer is repeated until it is
 //! answered: what is done already is answered OK.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;

@@ -1,15 +1,17 @@
 //! A message as its producer makes it and its consumer reads it.
 
+use std::str::Utf8Error;
 use std::time::Duration;
 
 use bytes::Bytes;
 use prost_types::Timestamp;
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
+use ticketrail_api::v1::header_value::Value;
 
 use crate::convert;
 
 /// A body with headers and properties. The cluster holds the bounds: what is beyond them is refused with `INVALID_FIELD`,
-/// and the [field](crate::Error::field) named.
+/// and the [field](crate::Error::field) named. `Debug` shows neither the body nor the values of headers.
 ///
 /// ```
 /// use ticketrail_client::Message;
@@ -18,7 +20,10 @@ use crate::convert;
 ///     .content_type("application/json")
 ///     .header("table", 7)
 ///     .header("guest", "Ada");
-/// assert_eq!(message.get("table").and_then(|value| value.as_integer()), Some(7));
+/// assert_eq!(message.header_integer("table"), Some(7));
+/// assert_eq!(message.header_text("guest"), Some("Ada"));
+/// assert_eq!(message.header_text("table"), None);
+/// assert_eq!(message.text(), Ok(r#"{"item":"coffee"}"#));
 /// ```
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Message(v1::Message);
@@ -84,6 +89,29 @@ impl Message {
         self
     }
 
+    /// Messages with the same key are delivered in their order, one at a time, to any consumer: up to 128 bytes, such as the number of a
+    /// customer. A key that waits holds up no other message. Within a key, order beats [`priority`](Self::priority).
+    ///
+    /// [`on_key_failure`](crate::QueueOptions::on_key_failure) says what happens to the key when its message is given up. A publish is
+    /// refused with `NOT_YET` until the cluster is upgraded to release 0.3.0.
+    #[must_use]
+    pub fn group_key(mut self, key: impl Into<String>) -> Self {
+        self.properties_mut().group_key = key.into();
+        self
+    }
+
+    /// A queue that remembers this id does not store the message, whatever its body: up to 128 bytes. The publish then succeeds as a
+    /// [`duplicate`](crate::Published::duplicate), with the id of the first message.
+    ///
+    /// A queue remembers for 5 minutes, unless [`deduplication`](crate::QueueOptions::deduplication) or
+    /// [`deduplication_window`](crate::QueueOptions::deduplication_window) is set. A publish is refused with `NOT_YET` until the cluster
+    /// is upgraded to release 0.3.0.
+    #[must_use]
+    pub fn deduplication_id(mut self, id: impl Into<String>) -> Self {
+        self.properties_mut().deduplication_id = id.into();
+        self
+    }
+
     /// 0..31, higher is granted first; 4 where unset. First in, first out among equals.
     #[must_use]
     pub fn priority(mut self, priority: u32) -> Self {
@@ -128,6 +156,55 @@ impl Message {
         &self.0.body
     }
 
+    /// The body as text.
+    ///
+    /// # Errors
+    ///
+    /// If it is not UTF-8.
+    pub fn text(&self) -> Result<&str, Utf8Error> {
+        std::str::from_utf8(&self.0.body)
+    }
+
+    /// The value of a header that is text. `None` if the header is missing or has another type.
+    pub fn header_text(&self, key: &str) -> Option<&str> {
+        match self.value_of(key)? {
+            Value::Text(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// The value of a header that is a whole number. `None` if the header is missing or has another type.
+    pub fn header_integer(&self, key: &str) -> Option<i64> {
+        match self.value_of(key)? {
+            Value::Integer(value) => Some(*value),
+            _ => None,
+        }
+    }
+
+    /// The value of a header that is a floating-point number. `None` if the header is missing or has another type.
+    pub fn header_real(&self, key: &str) -> Option<f64> {
+        match self.value_of(key)? {
+            Value::Real(value) => Some(*value),
+            _ => None,
+        }
+    }
+
+    /// The value of a header that is true or false. `None` if the header is missing or has another type.
+    pub fn header_boolean(&self, key: &str) -> Option<bool> {
+        match self.value_of(key)? {
+            Value::Boolean(value) => Some(*value),
+            _ => None,
+        }
+    }
+
+    /// The value of a header that is raw bytes. `None` if the header is missing or has another type.
+    pub fn header_bytes(&self, key: &str) -> Option<&Bytes> {
+        match self.value_of(key)? {
+            Value::Bytes(value) => Some(value),
+            _ => None,
+        }
+    }
+
     /// The headers, in their order.
     pub fn headers(&self) -> impl Iterator<Item = (&str, HeaderValue)> {
         self.0.headers.iter().filter_map(|header| {
@@ -136,11 +213,9 @@ impl Message {
         })
     }
 
-    /// The value of a header.
+    /// The value of a header of any type.
     pub fn get(&self, key: &str) -> Option<HeaderValue> {
-        self.headers()
-            .find(|(name, _)| *name == key)
-            .map(|(_, value)| value)
+        self.value_of(key).cloned().map(Into::into)
     }
 
     /// What the broker acts on or passes through.
@@ -151,6 +226,11 @@ impl Message {
     /// The bytes that the message takes on the wire, which is what the server counts against a stream's credit.
     pub(crate) fn size(message: &v1::Message) -> usize {
         prost::Message::encoded_len(message)
+    }
+
+    fn value_of(&self, key: &str) -> Option<&Value> {
+        let mut named = self.0.headers.iter().filter(|header| header.key == key);
+        named.find_map(|header| header.value.as_ref()?.value.as_ref())
     }
 
     fn properties_mut(&mut self) -> &mut v1::Properties {
@@ -227,7 +307,6 @@ impl From<HeaderValue> for v1::header_value::Value {
 
 impl From<v1::header_value::Value> for HeaderValue {
     fn from(value: v1::header_value::Value) -> Self {
-        use v1::header_value::Value;
         match value {
             Value::Text(text) => Self::Text(text),
             Value::Integer(number) => Self::Integer(number),

@@ -1,6 +1,6 @@
 //! Single messages of any queue: finding them, their past, and an operator's calls on them.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;

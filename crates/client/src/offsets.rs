@@ -3,7 +3,7 @@
 //! A node of release 0.2.0 overlooks these fields, and would take each letter that fits the rest of a request. So until all nodes are
 //! upgraded, a request with offsets goes only where that rest means the same letters, and one with failures is refused.
 
-use ticketrail_proto::v1::{MessageFilter, PeekRequest};
+use ticketrail_api::v1::{MessageFilter, PeekRequest};
 
 use crate::client::Client;
 use crate::error::{Error, Result};
@@ -23,7 +23,7 @@ impl Client {
         let Some(mut filter) = filter else {
             return Ok(None);
         };
-        self.check_failures_known(&filter).await?;
+        self.check_filter_known(&filter).await?;
         if filter.offsets.is_empty() || self.is_upgraded().await? {
             return Ok(Some(filter));
         }
@@ -51,8 +51,9 @@ impl Client {
         }
     }
 
-    /// Fails with `NOT_YET` if the filter asks about failures and the cluster is not upgraded. No failures are recorded until then.
-    pub(crate) async fn check_failures_known(&self, filter: &MessageFilter) -> Result<()> {
+    /// Fails with `NOT_YET` if the filter asks about failures or a group and the cluster is not upgraded. Neither is recorded until then.
+    pub(crate) async fn check_filter_known(&self, filter: &MessageFilter) -> Result<()> {
+        self.check_group(&filter.source_group).await?;
         let fields = [
             ("filter.failure_kinds", !filter.failure_kinds.is_empty()),
             ("filter.failure_reason", filter.failure_reason.is_some()),

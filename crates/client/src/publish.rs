@@ -1,7 +1,9 @@
 //! Publishing without a stream: one batch, all or nothing; and taking back what waits for its time.
 
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1;
+use std::sync::Once;
+
+use ticketrail_api::Reason;
+use ticketrail_api::v1;
 use tokio::time::Instant;
 
 use crate::call::{Repeat, is_full_of_request_ids};
@@ -72,6 +74,7 @@ pub struct Published {
     /// How many queues took it.
     pub queues: u32,
     /// It had been stored before, and was not stored again: by an earlier call, or by an attempt of this one whose answer was lost.
+    /// Or all its queues remember its [`deduplication_id`](Message::deduplication_id).
     pub duplicate: bool,
     /// The producer's sequence; 0 without one.
     pub sequence: u64,
@@ -80,10 +83,12 @@ pub struct Published {
 }
 
 impl Client {
-    /// Publishes a batch of 1..100 messages and up to 4 MiB, all or nothing; one result per message, in their order.
+    /// Publishes a batch of 1..100 messages and up to 4 MiB, all or nothing; one result per message, in their order. For one message
+    /// there is [`publish_to`](Client::publish_to).
     ///
     /// It is stored once, however often it is tried: a random `request_id` goes with each attempt, so that it is repeated also where
     /// the outcome of one is unknown. Where a queue is full, it waits within the [`timeout`](crate::ClientOptions::timeout).
+    /// After an attempt with an unknown outcome it tries for at most 4 minutes more, because the cluster forgets the id after 5.
     /// To be able to repeat the call itself, choose the id: [`publish_with_request_id`](Client::publish_with_request_id).
     ///
     /// A cluster that is being upgraded from release 0.1.0 knows no such ids yet, and one that got 4,000,000 of them within 5 minutes takes no
@@ -91,8 +96,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `UNROUTABLE`, `EXCHANGE_NOT_FOUND`, `TOO_MANY_COPIES`, `QUEUE_FULL`, `QUEUE_TOO_SMALL`, `OVERLOADED`, `INVALID_FIELD`; and what
-    /// any call may end with: see [`Error`](crate::Error).
+    /// `UNROUTABLE`, `EXCHANGE_NOT_FOUND`, `TOO_MANY_COPIES`, `QUEUE_FULL`, `QUEUE_TOO_SMALL`, `TOO_MANY_KEYS`,
+    /// `TOO_MANY_DEDUPLICATION_IDS`, `OVERLOADED`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
     /// One refused message refuses the batch; the [field](crate::Error::field) names it.
     pub async fn publish(
         &self,
@@ -122,6 +127,9 @@ impl Client {
     /// As [`publish`](Client::publish), under an id of your own: up to 128 bytes, such as a random UUID, one for each batch. Whoever
     /// calls again within 5 minutes with the same id and the same batch, also from another process, gets the first answer, with
     /// [`duplicate`](Published::duplicate), and nothing is stored twice.
+    ///
+    /// **After 5 minutes the id is forgotten**, and the same batch is stored again. An empty id protects nothing: the batch goes without
+    /// one, and the process logs one warning.
     ///
     /// ```no_run
     /// use std::time::{Duration, Instant};
@@ -155,8 +163,11 @@ impl Client {
             ..self.publish_request(batch)
         };
         let repeat = match request.request_id.is_empty() {
-            true => Repeat::IfNothingDone,
-            false => Repeat::Always,
+            true => {
+                warn_of_an_empty_request_id();
+                Repeat::IfNothingDone
+            }
+            false => Repeat::WithOwnRequestId,
         };
         self.send_batch(repeat, request).await
     }
@@ -263,6 +274,16 @@ impl Client {
         });
         Ok(published.collect())
     }
+}
+
+/// Release 0.2.0 takes an empty id, so it cannot be refused.
+fn warn_of_an_empty_request_id() {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        tracing::warn!(
+            "`request_id` is empty, so a repeated publish is stored again: give 1 to 128 bytes"
+        );
+    });
 }
 
 /// The cluster is being upgraded from release 0.1.0, or remembers too many request ids, and surely stored nothing.

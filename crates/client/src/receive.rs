@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 use tokio::time::Instant;
 
 use crate::call::Repeat;
@@ -31,6 +31,8 @@ pub struct Wanted {
     lease: Option<Duration>,
     attempt_id: Option<String>,
     name: String,
+    group: String,
+    key_prefetch: Option<u32>,
 }
 
 impl Wanted {
@@ -80,12 +82,27 @@ impl Wanted {
         self.name = name.into();
         self
     }
+
+    /// Takes the messages as a member of this consumer group. A stream needs it, and a work queue refuses it.
+    #[must_use]
+    pub fn group(mut self, group: impl Into<String>) -> Self {
+        self.group = group.into();
+        self
+    }
+
+    /// Takes up to so many messages of one [key](crate::Message::group_key): 1..1,000; default 1. Work on them in their order. If one
+    /// fails or is released, the leases of those behind it end.
+    #[must_use]
+    pub fn key_prefetch(mut self, messages: u32) -> Self {
+        self.key_prefetch = Some(messages);
+        self
+    }
 }
 
 /// How one lease ends, or goes on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Settlement {
-    /// Done: the message is removed for good.
+    /// Done: the message is removed for good. A stream keeps it, and only this group is done with it.
     Ack,
     /// Failed: back to its old place, after the delay (0..1 year), or the queue's backoff where there is none.
     Nack(Option<Duration>),
@@ -146,10 +163,13 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
-    /// Cancelled, it may leave messages leased to nobody until their leases end, unless it is repeated with its
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM`; and what any call may end with: see
+    /// [`Error`](crate::Error). Cancelled, it may leave messages leased to nobody until their leases end, unless it is repeated with its
     /// [`attempt_id`](Wanted::attempt_id).
     pub async fn receive(&self, queue: impl Into<String>, wanted: Wanted) -> Result<Vec<Delivery>> {
+        if wanted.key_prefetch > Some(1) {
+            self.check_field("key_prefetch").await?;
+        }
         let request = v1::ReceiveRequest {
             namespace: self.namespace.clone(),
             queue: queue.into(),
@@ -158,8 +178,9 @@ impl Client {
             max_batch_wait: Some(convert::to_proto(wanted.max_batch_wait)),
             lease_duration: wanted.lease.map(convert::to_proto),
             receive_attempt_id: wanted.attempt_id.unwrap_or_else(random_id),
-            group: String::new(),
+            group: wanted.group,
             consumer_name: wanted.name,
+            key_prefetch: wanted.key_prefetch,
         };
         let response = self
             .call_waiting(
@@ -295,9 +316,10 @@ impl Client {
     /// any call may end with: see [`Error`](crate::Error).
     pub async fn peek(&self, mut request: v1::PeekRequest) -> Result<v1::PeekResponse> {
         request.namespace = self.namespace.clone();
+        self.check_group(&request.group).await?;
         let filter = request.filter.as_ref();
         if let Some(filter) = filter {
-            self.check_failures_known(filter).await?;
+            self.check_filter_known(filter).await?;
         }
         let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
         let mut page = self
@@ -312,7 +334,11 @@ impl Client {
     }
 }
 
-fn settle_item(receipt: &Receipt, settlement: Settlement, reason: &str) -> v1::SettleItem {
+pub(crate) fn settle_item(
+    receipt: &Receipt,
+    settlement: Settlement,
+    reason: &str,
+) -> v1::SettleItem {
     v1::SettleItem {
         receipt: receipt.as_bytes().clone(),
         kind: settlement.kind().into(),

@@ -18,6 +18,8 @@ const BUDGET_MAX: f64 = 100.0;
 const BUDGET_PER_SUCCESS: f64 = 0.1;
 /// How many retries each second earns, so that a quiet client is never without.
 const BUDGET_PER_SECOND: f64 = 10.0;
+/// A client says at most so often that its budget is spent.
+const WARN_EVERY: Duration = Duration::from_secs(10);
 
 /// Waits of which the bound doubles from 50 ms to 2 s, each drawn from all below it ("full jitter"), so that many
 /// clients that lost the same node do not all reconnect at the same moment.
@@ -96,6 +98,7 @@ pub(crate) struct RetryBudget {
 struct Bucket {
     tokens: f64,
     filled: Instant,
+    warned: Option<Instant>,
 }
 
 impl RetryBudget {
@@ -104,6 +107,7 @@ impl RetryBudget {
             bucket: Mutex::new(Bucket {
                 tokens: BUDGET_MAX,
                 filled: now,
+                warned: None,
             }),
         }
     }
@@ -119,6 +123,16 @@ impl RetryBudget {
             bucket.tokens -= 1.0;
         }
         enough
+    }
+
+    /// Whether to log that a retry was refused. Many calls fail at once then, and one line tells of all of them.
+    pub(crate) fn should_warn(&self, now: Instant) -> bool {
+        let mut bucket = self.lock();
+        let is_due = bucket.warned.is_none_or(|last| now >= last + WARN_EVERY);
+        if is_due {
+            bucket.warned = Some(now);
+        }
+        is_due
     }
 
     pub(crate) fn succeeded(&self) {
@@ -196,6 +210,14 @@ mod tests {
         let asked = [&away, &away, &away, &other, &away].map(|error| turned.ask_next(error, 3));
         assert_eq!(asked, [true, true, false, false, true]);
         assert!(!TurnedAway::default().ask_next(&away, 1));
+    }
+
+    #[test]
+    fn a_spent_budget_is_logged_once_in_a_while() {
+        let start = Instant::now();
+        let budget = RetryBudget::new(start);
+        let warns = |second: &u64| budget.should_warn(start + Duration::from_secs(*second));
+        assert_eq!((0..25).filter(warns).collect::<Vec<_>>(), [0, 10, 20]);
     }
 
     #[test]

@@ -1,7 +1,10 @@
 //! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and newer filters
 //! are sent only after this question. A call that it does not know needs no question, because it refuses that.
 
-use ticketrail_proto::error::Reason;
+use std::sync::atomic::Ordering::Relaxed;
+
+use ticketrail_api::Reason;
+use ticketrail_api::v1::{DeduplicationMode, KeyFailurePolicy, QueueSettings};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -28,6 +31,36 @@ impl Client {
             Err(error) if error.is(Reason::NotYet) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Fails with `NOT_YET` if a request names a group and the cluster is not upgraded. An older node would act on the work queue itself.
+    pub(crate) async fn check_group(&self, group: &str) -> Result<()> {
+        match group.is_empty() || self.is_upgraded().await? {
+            true => Ok(()),
+            false => Err(not_yet("naming a consumer group").with_field("group")),
+        }
+    }
+
+    /// Fails with `NOT_YET`, which names this field of a request, until the cluster is upgraded. It asks only until it has heard yes.
+    pub(crate) async fn check_field(&self, field: &str) -> Result<()> {
+        let is_known = &self.shared.knows_newer_fields;
+        if !is_known.load(Relaxed) && !self.is_upgraded().await? {
+            let name = field.rsplit('.').next().unwrap_or(field);
+            return Err(not_yet(&format!("`{name}`")).with_field(field));
+        }
+        is_known.store(true, Relaxed);
+        Ok(())
+    }
+
+    /// The same for the settings that an older node would overlook.
+    pub(crate) async fn check_settings(&self, settings: &QueueSettings) -> Result<()> {
+        if settings.deduplication() == DeduplicationMode::UntilDone {
+            self.check_field("settings.deduplication").await?;
+        }
+        if settings.on_key_failure() == KeyFailurePolicy::Hold {
+            self.check_field("settings.on_key_failure").await?;
+        }
+        Ok(())
     }
 
     /// Makes a call that is new in release 0.3.0. After an older node the next one is asked, since a cluster has both during an upgrade.

@@ -1,9 +1,11 @@
 //! Which queue a consumer gets messages from.
 
+use std::fmt;
+
 use tokio::sync::watch;
 
 /// The queue of a consumer. Only an [exclusive](crate::ConsumerBuilder::exclusive) one ever gets another.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct ConsumedQueue(watch::Receiver<String>);
 
 impl ConsumedQueue {
@@ -25,6 +27,12 @@ impl ConsumedQueue {
     pub async fn replaced(&mut self) -> Option<String> {
         self.0.changed().await.ok()?;
         Some(self.0.borrow_and_update().clone())
+    }
+}
+
+impl fmt::Debug for ConsumedQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("ConsumedQueue").field(&self.name()).finish()
     }
 }
 

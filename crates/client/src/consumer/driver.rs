@@ -1,14 +1,15 @@
 //! The task behind a consumer: keeps a stream open to some node, and its session alive across streams.
 
 mod opening;
+mod outages;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::consume_request::Frame as Out;
-use ticketrail_proto::v1::consume_response::Frame as In;
+use ticketrail_api::v1;
+use ticketrail_api::v1::consume_request::Frame as Out;
+use ticketrail_api::v1::consume_response::Frame as In;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -17,11 +18,10 @@ use tonic::{Code, Status};
 use super::leases::extend_after;
 use super::ledger::Call;
 use super::session::{SILENCE_MAX, Session, Stopped, ended};
-use super::{ConsumerBuilder, PREFETCH, Shared};
+use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
-use crate::client::UNREACHABLE_MAX;
-use crate::convert::millis;
-use crate::error::{CONNECT_FAILED, Error, Result};
+use crate::error::{Error, Result};
+use crate::outage::Outage;
 use crate::retry::{Backoff, TurnedAway};
 
 /// How long opening a stream may take before another node is asked.
@@ -46,6 +46,7 @@ pub(super) struct Driver {
     lease: Duration,
     /// Settlements by receipt that are on their way.
     by_receipt: JoinSet<()>,
+    outage: Outage,
 }
 
 /// How a stream ended.
@@ -76,6 +77,7 @@ impl Driver {
             has_tried: false,
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
+            outage: Outage::default(),
         }
     }
 
@@ -103,12 +105,7 @@ impl Driver {
                 }
             };
             self.shared.lock().ledger.stream_broke();
-            let limit = match self.opened {
-                Some(_) if error.reason() == CONNECT_FAILED => UNREACHABLE_MAX,
-                Some(_) => self.options.client.timeout,
-                None => self.options.give_up_after,
-            };
-            if down_since.elapsed() >= limit {
+            if down_since.elapsed() >= self.patience(&error) {
                 let error = match error.is_connection() {
                     true => self.options.client.none_answered(error),
                     false => error,
@@ -125,13 +122,9 @@ impl Driver {
                 true => Duration::ZERO,
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };
-            tell_broken(&error, pause);
+            self.note_outage(&error, pause);
             tokio::time::sleep(pause).await;
         }
-    }
-
-    fn prefetch(&self) -> u32 {
-        self.options.prefetch.unwrap_or(PREFETCH)
     }
 
     async fn finish(mut self, error: Option<Error>) {
@@ -140,8 +133,15 @@ impl Driver {
             // What could not be settled just before.
             self.settle_by_receipt(DRAIN_TIMEOUT).await;
         }
+        let queue = &*self.shared.queue();
+        let error = error.map(|error| match self.fails_fast() {
+            // Its caller waits for this very answer, as for that of a call.
+            true => error,
+            false => error.with_queue(queue),
+        });
         if let (None, Some(error)) = (&self.opened, &error) {
-            tracing::warn!(%error, reason = error.reason(), "consumer ended");
+            let group = self.shared.group();
+            tracing::error!(queue, group, %error, reason = error.reason(), "consumer ended");
         }
         if let (Some(opened), Some(error)) = (self.opened.take(), &error) {
             // The builder tells this error itself.
@@ -173,21 +173,21 @@ impl Driver {
     }
 
     async fn drive(&mut self, session: &mut Session, backoff: &mut Backoff) -> End {
-        let mut told_prefetch = self.shared.lock().prefetch;
         loop {
             if self.shared.lock().closing {
                 return self.drain(session).await;
             }
+            let overdue_in = self.release_overdue(session);
             self.extend(session);
             if session.is_leaving() {
                 // What waits goes to the next node; what was sent is answered by this one.
                 if session.has_left() || !self.shared.lock().ledger.is_waiting() {
                     return End::Left;
                 }
-            } else if let Err(error) = self.say(session, &mut told_prefetch).await {
+            } else if let Err(error) = self.say(session).await {
                 return End::Broken(error);
             }
-            let wake = session.wake();
+            let wake = session.wake().min(overdue_in.unwrap_or(Duration::MAX));
             tokio::select! {
                 biased;
                 response = session.inbound.message() => {
@@ -208,24 +208,33 @@ impl Driver {
     }
 
     /// Says all that is to be said on this stream.
-    async fn say(&mut self, session: &mut Session, told_prefetch: &mut Option<u32>) -> Result<()> {
+    async fn say(&mut self, session: &mut Session) -> Result<()> {
         if self.shared.lock().stopping {
             // First: what is given back would otherwise free credit for more.
             session.stop(Stopped::Settles).await?;
             self.shared.lock().ledger.release_buffer();
         }
-        let prefetch = self.shared.lock().prefetch;
-        if prefetch != *told_prefetch {
-            // Before the settlements, too: who wants less and gives some back wants no others for them.
-            *told_prefetch = prefetch;
-            let credit = v1::ConsumeCredit {
-                prefetch: prefetch.unwrap_or(1),
-                // Left out, it would be no limit any more.
-                prefetch_bytes: self.options.prefetch_bytes,
-            };
-            session.send(Out::Credit(credit)).await?;
-        }
+        // Before the settlements, too: who wants less and gives some back wants no others for them.
+        let credit = self.shared.lock().credit();
+        let next_frame = self.shared.lock().ledger.unanswered_frames().end;
+        session.set_credit(credit, next_frame).await?;
         self.send_settlements(session).await
+    }
+
+    /// Releases what waits behind slow handlers. Returns when to look again, unless a frame of the node is awaited.
+    fn release_overdue(&self, session: &mut Session) -> Option<Duration> {
+        let (now, mut state) = (Instant::now(), self.shared.lock());
+        let overdue_in = state.overdue_in(now)?;
+        if !overdue_in.is_zero() {
+            return Some(overdue_in);
+        }
+        let unanswered = state.ledger.unanswered_frames();
+        let is_released = state.release_overdue(session.applied_credit(unanswered.start));
+        if !is_released && unanswered.is_empty() {
+            // The answer to an extension will show that the lower credit is applied.
+            session.next_extension = now;
+        }
+        None
     }
 
     fn extend(&mut self, session: &mut Session) {
@@ -303,17 +312,23 @@ impl Driver {
                 tracing::trace!(messages = batch.deliveries.len(), "delivered");
                 let mut state = self.shared.lock();
                 let first_end = state.ledger.deliver(batch.deliveries, Instant::now());
+                state.keep_order();
                 drop(state);
                 session.extend_before(first_end, self.lease);
                 self.shared.delivered.wake();
             }
             Some(In::Settled(settled)) => {
                 let mut state = self.shared.lock();
+                if let (Some(asked), Some(adaptive)) =
+                    (state.ledger.first_asked(), &mut state.adaptive)
+                {
+                    adaptive.answered(asked.elapsed());
+                }
                 state.ledger.settled(settled);
                 session.waiting_since = state.ledger.is_waiting().then(Instant::now);
             }
             Some(In::LeaseLost(lost)) => {
-                tell_lost(&lost);
+                tell_lost(&self.shared, &lost, self.options.transacts);
                 self.shared.lock().ledger.lost(&lost.delivery_ids);
             }
             Some(In::Cancelled(cancelled)) => {
@@ -392,82 +407,24 @@ fn may_settle_later(error: &Error) -> bool {
     error.is_retryable() || error.code() == Code::DeadlineExceeded
 }
 
-fn tell_lost(lost: &v1::ConsumeLeaseLost) {
-    let leases = lost.delivery_ids.len();
+fn tell_lost(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool) {
+    let (queue, group) = (&*shared.queue(), shared.group());
+    let leases = match transacts {
+        true => shared.lock().ledger.unexpected_ends(&lost.delivery_ids),
+        false => lost.delivery_ids.len(),
+    };
+    if leases == 0 {
+        return;
+    }
     let reason = lost.reason().as_str_name();
     match lost.reason() {
         // By this client, after a stream broke.
-        v1::LeaseLostReason::SettledElsewhere => tracing::debug!(leases, reason, "leases lost"),
-        _ => tracing::warn!(leases, reason, "leases lost"),
+        v1::LeaseLostReason::SettledElsewhere => {
+            tracing::debug!(queue, group, leases, reason, "leases lost")
+        }
+        _ => tracing::warn!(queue, group, leases, reason, "leases lost"),
     }
-}
-
-fn tell_broken(error: &Error, pause: Duration) {
-    tracing::warn!(
-        %error,
-        reason = error.reason(),
-        pause_ms = millis(pause),
-        "consume stream broke; opening another one"
-    );
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::Consumer;
-    use super::*;
-    use crate::client::ClientOptions;
-    use crate::receive::Settlement;
-
-    /// A consumer whose work is done, and which has no stream; and what is to be settled by receipt.
-    async fn without_stream() -> (Consumer, Call) {
-        let mut consumer = Consumer::holding(1);
-        let (_, worked) = consumer.next().await.unwrap().unwrap().split();
-        consumer.shared.lock().ledger.stream_broke();
-        assert!(worked.settle(Settlement::Ack, "", false));
-        let call = consumer.shared.lock().ledger.next_call().unwrap();
-        (consumer, call)
-    }
-
-    async fn settle_at_nobody(shared: &Arc<Shared>, call: Call) {
-        let client = ClientOptions::new()
-            .timeout(Duration::from_secs(1))
-            .connect_lazy(["http://127.0.0.1:1"])
-            .unwrap();
-        settle(client, "orders".into(), shared.clone(), call).await;
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn what_no_node_could_settle_is_settled_later() {
-        let (consumer, call) = without_stream().await;
-        let shared = &consumer.shared;
-        let items = call.items.clone();
-        settle_at_nobody(shared, call).await;
-        let mut state = shared.lock();
-        assert_eq!(state.ledger.summary().unanswered, 0);
-        assert_eq!(state.ledger.next_call().unwrap().items, items);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn at_the_end_it_is_told_that_nobody_knows() {
-        let (consumer, call) = without_stream().await;
-        let shared = &consumer.shared;
-        shared.lock().closing = true;
-        settle_at_nobody(shared, call).await;
-        let mut state = shared.lock();
-        assert_eq!(state.ledger.summary().unanswered, 1);
-        assert!(state.ledger.next_call().is_none());
-    }
-
-    #[tokio::test]
-    async fn a_session_that_another_node_took_over_is_taken_back() {
-        let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1"]);
-        let (opened, _) = oneshot::channel();
-        let (queue, _) = watch::channel(String::new());
-        let options = client.unwrap().consumer("orders");
-        let mut driver = Driver::new(options, Arc::default(), opened, queue);
-        driver.session_id = Bytes::from_static(b"ours");
-        let moved = Error::new(Code::Aborted, "SESSION_MOVED", "another stream took it");
-        assert!(matches!(driver.ended_by(moved), End::Broken(_)));
-        assert_eq!(driver.session_id, "ours");
-    }
-}
+mod tests;

@@ -1,6 +1,6 @@
 //! What a node says of single deliveries where their settlement was not simply done.
 
-use ticketrail_proto::v1::{self, SettleOutcome};
+use ticketrail_api::v1::{self, SettleOutcome};
 
 use crate::error::{Error, Result};
 

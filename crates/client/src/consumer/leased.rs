@@ -1,6 +1,6 @@
 //! A delivery that a consumer holds, and the answer to its settlement.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::future::Future;
 use std::ops::Deref;
 use std::pin::Pin;
@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ticketrail_proto::v1::SettleOutcome;
+use ticketrail_api::v1::SettleOutcome;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::ledger::{Asker, Key, PendingSettlement};
 use super::shared::Shared;
+use super::worked::Worked;
 use crate::delivery::{Delivery, Receipt};
 use crate::error::{Error, Result};
 use crate::receive::Settlement;
@@ -23,19 +24,17 @@ use crate::receive::Settlement;
 /// Settle it once. The settling methods do not need to be awaited: settlements travel in the background, many
 /// in one frame; await one to know that it is committed. A `Leased` that is dropped keeps its lease
 /// until it ends by itself, and then counts as failed.
-#[derive(Debug)]
 pub struct Leased {
     delivery: Delivery,
     lease: Lease,
 }
 
 /// The right to settle a delivery. Dropped without being used, it lets go of the lease, which then ends by itself.
-#[derive(Debug)]
-struct Lease {
-    key: Key,
-    receipt: Receipt,
-    shared: Arc<Shared>,
-    settled: bool,
+pub(super) struct Lease {
+    pub(super) key: Key,
+    pub(super) receipt: Receipt,
+    pub(super) shared: Arc<Shared>,
+    pub(super) settled: bool,
 }
 
 impl Leased {
@@ -129,12 +128,12 @@ impl Leased {
 
     /// The delivery for a handler, and the lease for whoever calls it.
     pub(crate) fn split(self) -> (Delivery, Worked) {
-        (self.delivery, Worked(self.lease))
+        (self.delivery, Worked::new(self.lease))
     }
 }
 
 impl Lease {
-    fn settle_soon(&self, settlement: Settlement, reason: &str) -> Settling {
+    pub(super) fn settle_soon(&self, settlement: Settlement, reason: &str) -> Settling {
         let (reply, answer) = oneshot::channel();
         if let Err(error) = settlement.check() {
             // There is somebody to hear of it: `answer` is still here.
@@ -156,43 +155,17 @@ impl Deref for Leased {
     }
 }
 
+impl fmt::Debug for Leased {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let queue = self.lease.shared.queue();
+        self.delivery.describe("Leased", Some(&queue), f)
+    }
+}
+
 impl Drop for Lease {
     fn drop(&mut self) {
         if !self.settled {
             self.shared.forget(self.key, &self.receipt);
-        }
-    }
-}
-
-/// What a handler works on, to be settled by the worker that called it. Dropped without being settled, as when
-/// its handler is stopped, it is given back as failed.
-#[derive(Debug)]
-pub(crate) struct Worked(Lease);
-
-impl Worked {
-    pub(crate) fn shared(&self) -> &Arc<Shared> {
-        &self.0.shared
-    }
-
-    /// `false` where the lease was lost before, as in [`Shared::settle_worked`].
-    pub(crate) fn settle(mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
-        self.settle_once(settlement, reason, panicked)
-    }
-
-    fn settle_once(&mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
-        self.0.settled = true;
-        let Lease { key, receipt, .. } = &self.0;
-        self.0
-            .shared
-            .settle_worked(*key, receipt, settlement, reason, panicked)
-    }
-}
-
-impl Drop for Worked {
-    fn drop(&mut self) {
-        if !self.0.settled {
-            let reason = "the worker stopped before its handler ended";
-            self.settle_once(Settlement::Nack(None), reason, false);
         }
     }
 }
@@ -206,9 +179,14 @@ impl Drop for Worked {
 /// `INVALID_FIELD` where a duration is out of its bounds: then nothing was sent. `CLOSED` where the consumer ended
 /// before the answer came: whether it was done is not known then. What another answer of the cluster says, such as
 /// `QUEUE_NOT_FOUND`. Where no node can be asked, it is tried again until the consumer ends.
-#[derive(Debug)]
 pub struct Settling {
     answer: oneshot::Receiver<Result<SettleOutcome>>,
+}
+
+impl fmt::Debug for Settling {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settling").finish_non_exhaustive()
+    }
 }
 
 impl Future for Settling {

@@ -43,6 +43,10 @@ impl Leases {
         self.duration = duration;
     }
 
+    pub(super) fn duration(&self) -> Duration {
+        self.duration
+    }
+
     /// A settlement of this delivery on a stream, asked for then, is committed: that renewed all that was delivered
     /// after it. (A node of release 0.1.0 renews nothing, but says when a lease is over.)
     pub(super) fn renew_after(&mut self, settled: Key, asked: Instant) {
@@ -67,6 +71,13 @@ impl Leases {
     /// It was settled, or nobody works on it any more.
     pub(super) fn forget(&mut self, receipt: &Receipt) {
         self.held.remove(receipt.as_bytes());
+    }
+
+    /// Tells whoever watches it to stop working, although it is still held.
+    pub(super) fn tell(&self, receipt: &Receipt) {
+        if let Some(held) = self.held.get(receipt.as_bytes()) {
+            held.tell();
+        }
     }
 
     /// It ended on the server.

@@ -4,9 +4,12 @@
 //! `delivery_id`; its receipt ties the two. A settlement of a delivery that the current stream knows travels
 //! on it; any other goes by its receipt in a call of its own.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+mod releases;
 
-use ticketrail_proto::v1::{self, SettleOutcome};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use ticketrail_api::v1::{self, SettleOutcome};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -48,6 +51,10 @@ pub(super) enum Asker {
     Caller(oneshot::Sender<Result<SettleOutcome>>),
     /// A worker, which counts.
     Worker,
+    /// The same, which also waits for the answer.
+    WaitingWorker(oneshot::Sender<()>),
+    /// A worker whose drain interrupted the handler.
+    Drain,
     /// Nobody.
     None,
 }
@@ -59,8 +66,8 @@ pub(super) struct Ledger {
     on_stream: HashMap<Key, u64>,
     keys: HashMap<u64, Key>,
     leases: Leases,
-    /// Delivered, and not yet taken by the user.
-    buffer: VecDeque<(Key, Delivery)>,
+    /// Delivered at that time, and not yet taken by the user.
+    buffer: VecDeque<(Key, Delivery, Instant)>,
     pending: VecDeque<PendingSettlement>,
     sent: VecDeque<Vec<(u64, PendingSettlement)>>,
     /// The number of the first frame in `sent`.
@@ -70,6 +77,8 @@ pub(super) struct Ledger {
     /// What is on its way by receipt, by the number of the call.
     calls: HashMap<u64, Vec<PendingSettlement>>,
     finished: Finished,
+    /// The deliveries that a transaction settles. The stream reports their leases as lost.
+    expected_ends: HashSet<Key>,
     summary: WorkSummary,
     /// The cluster does not know yet that a release may wait: it is not fully upgraded from release 0.1.0.
     releases_at_once: bool,
@@ -110,7 +119,7 @@ impl Ledger {
             first_end = Some(first_end.map_or(end, |first: Instant| first.min(end)));
             let key = match self.leases.renew(&delivery.receipt, end) {
                 Some(key) => key,
-                None => self.new_lease(delivery, end),
+                None => self.new_lease(delivery, now, end),
             };
             self.on_stream.insert(key, delivery_id);
             self.keys.insert(delivery_id, key);
@@ -120,7 +129,7 @@ impl Ledger {
 
     /// Buffers a delivery, unless its settlement was confirmed before: a session that moved to a node which is
     /// a little behind sends such leases again. Then the settlement is only repeated.
-    fn new_lease(&mut self, delivery: v1::Delivery, end: Instant) -> Key {
+    fn new_lease(&mut self, delivery: v1::Delivery, now: Instant, end: Instant) -> Key {
         self.next_key += 1;
         let key = self.next_key;
         self.leases.add(delivery.receipt.clone(), key, end);
@@ -134,15 +143,27 @@ impl Ledger {
                     Asker::None,
                 ));
             }
-            None => self.buffer.push_back((key, Delivery::new(delivery, end))),
+            None => self
+                .buffer
+                .push_back((key, Delivery::new(delivery, end), now)),
         }
         key
     }
 
+    #[cfg(test)]
     pub(super) fn take(&mut self) -> Option<(Key, Delivery)> {
-        let taken = self.buffer.pop_front()?;
+        self.take_where(|_| true)
+    }
+
+    pub(super) fn take_where(
+        &mut self,
+        is_chosen: impl Fn(&Delivery) -> bool,
+    ) -> Option<(Key, Delivery)> {
+        let mut waiting = self.buffer.iter();
+        let place = waiting.position(|(_, delivery, _)| is_chosen(delivery))?;
+        let (key, delivery, _) = self.buffer.remove(place)?;
         self.summary.begun += 1;
-        Some(taken)
+        Some((key, delivery))
     }
 
     /// What a worker did with what it took.
@@ -162,6 +183,23 @@ impl Ledger {
     pub(super) fn forget(&mut self, key: Key, receipt: &Receipt) {
         self.leases.forget(receipt);
         self.leave_stream(key);
+        if !self.expected_ends.is_empty() {
+            self.expected_ends.remove(&key);
+        }
+    }
+
+    pub(super) fn is_on_stream(&self, key: Key) -> bool {
+        self.on_stream.contains_key(&key)
+    }
+
+    pub(super) fn expect_end(&mut self, key: Key) {
+        self.expected_ends.insert(key);
+    }
+
+    /// How many of these leases are still worked on or waiting, and not being settled.
+    pub(super) fn unexpected_ends(&self, delivery_ids: &[u64]) -> usize {
+        let keys = delivery_ids.iter().filter_map(|id| self.keys.get(id));
+        keys.filter(|key| !self.expected_ends.contains(key)).count()
     }
 
     fn leave_stream(&mut self, key: Key) {
@@ -180,25 +218,12 @@ impl Ledger {
             self.on_stream.remove(key);
         }
         self.leases.lose_keys(&lost);
-        self.buffer.retain(|(key, _)| !lost.contains(key));
-    }
-
-    /// Everything that the user has not taken goes back, not counted.
-    pub(super) fn release_buffer(&mut self) {
-        while let Some((key, delivery)) = self.buffer.pop_front() {
-            let receipt = delivery.receipt().clone();
-            self.settle_soon(PendingSettlement::new(
-                key,
-                receipt,
-                Settlement::Release,
-                Asker::Worker,
-            ));
-        }
+        self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
 
     /// Extends everything that is held on this stream and not being settled: what was not begun, too. Settlements renew
     /// that, but work may take longer than a lease, and a node of release 0.1.0 renews nothing.
-    pub(super) fn extend_all(&mut self, lease: std::time::Duration) {
+    pub(super) fn extend_all(&mut self, lease: Duration) {
         let settling: HashSet<Key> = self.pending.iter().map(|entry| entry.key).collect();
         let on_stream = &self.on_stream;
         let held = self
@@ -310,6 +335,16 @@ impl Ledger {
         !self.sent.is_empty()
     }
 
+    /// The numbers of this stream's settlement frames that are not answered; the end is the number of the next frame.
+    pub(super) fn unanswered_frames(&self) -> std::ops::Range<u64> {
+        self.first_frame..self.first_frame + self.sent.len() as u64
+    }
+
+    /// When the oldest settlement that is on its way on this stream was asked for.
+    pub(super) fn first_asked(&self) -> Option<Instant> {
+        Some(self.sent.front()?.first()?.1.asked)
+    }
+
     pub(super) fn settled(&mut self, settled: v1::ConsumeSettled) {
         self.exceptions.add(settled.exceptions);
         while self.first_frame <= settled.through_settlement {
@@ -368,6 +403,12 @@ impl Ledger {
                 let _ = reply.send(outcome);
             }
             Asker::Worker => self.summary.settled(entry.settlement, &outcome),
+            Asker::WaitingWorker(watcher) => {
+                self.summary.settled(entry.settlement, &outcome);
+                // It may have been dropped by a drain.
+                let _ = watcher.send(());
+            }
+            Asker::Drain => self.summary.interruption_settled(&outcome),
             Asker::None => {}
         }
     }

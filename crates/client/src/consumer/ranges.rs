@@ -1,6 +1,6 @@
 //! Many settlements in few ranges.
 
-use ticketrail_proto::v1::SettleRange;
+use ticketrail_api::v1::SettleRange;
 
 use crate::receive::Settlement;
 

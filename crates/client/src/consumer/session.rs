@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::consume_request::Frame as Out;
+use ticketrail_api::v1;
+use ticketrail_api::v1::consume_request::Frame as Out;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::time::Instant;
 use tonic::Streaming;
 
 use super::leases::extend_after;
+use super::prefetch::Credit;
 use crate::error::{CONNECTION_BROKEN, Error, Result};
 use crate::pool::Pick;
 
@@ -23,6 +24,10 @@ pub(super) struct Session {
     pub(super) outbound: mpsc::Sender<v1::ConsumeRequest>,
     pub(super) inbound: Streaming<v1::ConsumeResponse>,
     pub(super) pick: Pick,
+    /// What the node was told last.
+    credit: Credit,
+    /// The first settlement frame after it, or 0. A credit has no answer, but the answer to that frame shows that it is applied.
+    frame_after_credit: u64,
     /// Since when a settlement waits for an answer.
     pub(super) waiting_since: Option<Instant>,
     pub(super) next_extension: Instant,
@@ -48,11 +53,14 @@ impl Session {
         outbound: mpsc::Sender<v1::ConsumeRequest>,
         inbound: Streaming<v1::ConsumeResponse>,
         pick: Pick,
+        credit: Credit,
     ) -> Self {
         Self {
             outbound,
             inbound,
             pick,
+            credit,
+            frame_after_credit: 0,
             waiting_since: None,
             next_extension: Instant::now(),
             leaving_since: None,
@@ -70,6 +78,24 @@ impl Session {
             }
             Err(SendTimeoutError::Closed(_)) => Err(ended(&self.pick)),
         }
+    }
+
+    /// The credit, if the node has surely applied it.
+    pub(super) fn applied_credit(&self, first_unanswered_frame: u64) -> Option<Credit> {
+        (self.frame_after_credit < first_unanswered_frame).then_some(self.credit)
+    }
+
+    /// Tells the node this credit, unless it has it.
+    pub(super) async fn set_credit(&mut self, credit: Credit, next_frame: u64) -> Result<()> {
+        if std::mem::replace(&mut self.credit, credit) == credit {
+            return Ok(());
+        }
+        self.frame_after_credit = next_frame;
+        let frame = v1::ConsumeCredit {
+            prefetch: credit.messages,
+            prefetch_bytes: credit.bytes,
+        };
+        self.send(Out::Credit(frame)).await
     }
 
     /// Asks for no more deliveries, once.

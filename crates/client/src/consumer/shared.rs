@@ -1,21 +1,28 @@
 //! What a consumer's handle, its deliveries and its driver share.
 
-use std::sync::{Mutex, MutexGuard};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
-use futures::task::AtomicWaker;
+use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use super::ledger::{Asker, Key, Ledger, PendingSettlement};
+use super::health::ConsumerHealth;
+use super::ledger::{Key, Ledger, PendingSettlement};
+use super::prefetch::{AdaptivePrefetch, Credit, WAIT_MAX};
 use super::tally::WorkSummary;
 use crate::delivery::Receipt;
 use crate::error::Error;
 use crate::receive::Settlement;
 
-#[derive(Debug, Default)]
+/// Not `Debug`: it holds the messages that wait. Handles use [`Shared::describe`].
+#[derive(Default)]
 pub(crate) struct Shared {
     state: Mutex<State>,
+    /// The consumer group, if the queue is a stream.
+    group: Option<String>,
     /// Wakes whoever waits for a delivery.
     pub(super) delivered: AtomicWaker,
     /// Wakes the driver.
@@ -29,7 +36,16 @@ pub(crate) struct Shared {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) ledger: Ledger,
-    pub(super) prefetch: Option<u32>,
+    pub(super) queue: Arc<str>,
+    /// What the program asked for. Its bytes hold for an adaptive prefetch, too.
+    pub(super) given: Credit,
+    pub(super) adaptive: Option<AdaptivePrefetch>,
+    /// Why there is no stream, now or for good.
+    pub(super) trouble: Option<Error>,
+    /// The time of the drain is over: a handler that is dropped has not failed.
+    pub(super) interrupting: bool,
+    /// The messages of the handlers that still run were released: what these return is not settled.
+    abandoned: bool,
     /// Nothing more is taken; what was taken is still worked on.
     pub(super) stopping: bool,
     pub(super) closing: bool,
@@ -37,7 +53,89 @@ pub(super) struct State {
     pub(super) error: Option<Error>,
 }
 
+impl State {
+    pub(super) fn credit(&self) -> Credit {
+        let Some(adaptive) = &self.adaptive else {
+            return self.given;
+        };
+        let Credit { messages, bytes } = adaptive.credit();
+        let bytes = self.given.bytes.or(bytes);
+        Credit { messages, bytes }
+    }
+
+    /// How long until a message has waited too long for a handler, if the prefetch is adaptive.
+    pub(super) fn overdue_in(&self, now: Instant) -> Option<Duration> {
+        self.adaptive.as_ref()?;
+        Some(WAIT_MAX.saturating_sub(now - self.ledger.buffered_since()?))
+    }
+
+    /// Lowers the prefetch, and releases the messages that wait if the node has applied that credit; `false` if it has not. A node
+    /// may apply a release before a credit that was sent earlier, and would then deliver more.
+    pub(super) fn release_overdue(&mut self, applied: Option<Credit>) -> bool {
+        let Some(adaptive) = &mut self.adaptive else {
+            return false;
+        };
+        adaptive.fall_back();
+        if applied.is_none_or(|applied| applied.messages != adaptive.credit().messages) {
+            return false;
+        }
+        adaptive.releasing(self.ledger.buffered_offsets());
+        self.ledger.pass_on_while(|_| true);
+        true
+    }
+
+    /// Releases new deliveries that would overtake those which `release_overdue` released.
+    pub(super) fn keep_order(&mut self) {
+        if let Some(adaptive) = &mut self.adaptive {
+            self.ledger
+                .pass_on_while(|offset| adaptive.overtakes(offset));
+        }
+    }
+}
+
 impl Shared {
+    pub(super) fn new(queue: &str, given: Credit, adaptive: Option<AdaptivePrefetch>) -> Self {
+        let state = State {
+            queue: queue.into(),
+            given,
+            adaptive,
+            ..State::default()
+        };
+        Self {
+            state: Mutex::new(state),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn in_group(mut self, group: &str) -> Self {
+        self.group = (!group.is_empty()).then(|| group.to_owned());
+        self
+    }
+
+    pub(crate) fn group(&self) -> Option<&str> {
+        self.group.as_deref()
+    }
+
+    pub(crate) fn queue(&self) -> Arc<str> {
+        self.lock().queue.clone()
+    }
+
+    pub(crate) fn health(self: &Arc<Self>) -> ConsumerHealth {
+        ConsumerHealth(self.clone())
+    }
+
+    /// The `Debug` of a handle with this name.
+    pub(crate) fn describe(&self, name: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = self.lock();
+        let (queue, prefetch, ended) = (state.queue.clone(), state.credit().messages, state.ended);
+        drop(state);
+        f.debug_struct(name)
+            .field("queue", &queue)
+            .field("prefetch", &prefetch)
+            .field("ended", &ended)
+            .finish_non_exhaustive()
+    }
+
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
         self.state
             .lock()
@@ -53,9 +151,35 @@ impl Shared {
         self.asked.notify_one();
     }
 
+    /// From now on, the message of a handler that is dropped is released.
+    pub(crate) fn begin_interrupting(&self) {
+        self.lock().interrupting = true;
+    }
+
+    /// Releases the message of a handler that was dropped before its end.
+    pub(super) fn interrupted(&self, key: Key, receipt: &Receipt) {
+        let mut state = self.lock();
+        if !state.abandoned {
+            state.ledger.interrupt(key, receipt.clone());
+        }
+        drop(state);
+        self.asked.notify_one();
+    }
+
+    /// Releases the messages of handlers that cannot be dropped, because they block their threads.
+    pub(crate) fn abandon_handlers(&self) {
+        let mut state = self.lock();
+        state.abandoned = true;
+        state.ledger.release_buffer();
+        state.ledger.interrupt_unsettled();
+        drop(state);
+        self.asked.notify_one();
+    }
+
     pub(crate) fn end(&self, error: Option<Error>) {
         let mut state = self.lock();
         state.ended = true;
+        state.trouble.clone_from(&error);
         state.error = error;
         for entry in state.ledger.take_all() {
             state.ledger.answer(entry, Err(Error::closed("consumer")));
@@ -90,18 +214,19 @@ impl Shared {
     /// count as long as nobody else got the message.
     pub(super) fn settle_worked(
         &self,
-        key: Key,
-        receipt: &Receipt,
-        settlement: Settlement,
-        reason: &str,
+        entry: PendingSettlement,
+        begun: Instant,
         panicked: bool,
     ) -> bool {
-        // Made before the lock is taken: many handlers end at a time.
-        let entry =
-            PendingSettlement::new(key, receipt.clone(), settlement, Asker::Worker).because(reason);
-        let may_be_late = matches!(settlement, Settlement::Ack | Settlement::Reject);
+        let may_be_late = matches!(entry.settlement, Settlement::Ack | Settlement::Reject);
         let mut state = self.lock();
-        let is_held = state.ledger.leases().is_held(receipt);
+        if state.abandoned {
+            return false;
+        }
+        if let Some(adaptive) = &mut state.adaptive {
+            adaptive.handled(entry.asked - begun);
+        }
+        let is_held = state.ledger.leases().is_held(&entry.receipt);
         let is_sent = is_held || (may_be_late && !state.ended);
         let summary = state.ledger.summary();
         summary.panicked += u64::from(panicked);
@@ -171,5 +296,44 @@ mod tests {
             assert_eq!(call, is_told.then_some(settlement));
             assert_eq!(state.ledger.summary().lost, u64::from(!is_told));
         }
+    }
+
+    #[test]
+    fn what_waited_a_second_is_released_and_is_not_overtaken() {
+        let now = Instant::now();
+        let deliver = |state: &mut State, delivery_id: u64, offset| {
+            let delivery = ticketrail_api::v1::Delivery {
+                delivery_id,
+                offset,
+                receipt: delivery_id.to_string().into(),
+                ..Default::default()
+            };
+            state.ledger.deliver(vec![delivery], now);
+            state.keep_order();
+        };
+        let mut adaptive = AdaptivePrefetch::new(1);
+        (0..8).for_each(|_| adaptive.handled(Duration::ZERO));
+        let shared = Shared::new("orders", Credit::default(), Some(adaptive));
+        let mut state = shared.lock();
+        deliver(&mut state, 1, 10);
+        assert_eq!(state.overdue_in(now), Some(WAIT_MAX));
+        assert_eq!(state.overdue_in(now + WAIT_MAX), Some(Duration::ZERO));
+        let (high, low) = (state.credit(), AdaptivePrefetch::new(1).credit());
+        assert!(!state.release_overdue(Some(high)) && !state.release_overdue(None));
+        assert_eq!((high.messages, state.credit()), (8, low));
+        assert!(state.ledger.next_frame().is_empty(), "the credit is first");
+        assert!(state.release_overdue(Some(low)));
+
+        // This one was on its way.
+        deliver(&mut state, 2, 11);
+        assert!(state.ledger.take().is_none());
+        let released = state.ledger.next_frame().remove(0);
+        assert_eq!(
+            (released.first_delivery_id, released.last_delivery_id),
+            (1, 2)
+        );
+        assert_eq!(released.kind(), Settlement::Release.kind());
+        deliver(&mut state, 3, 10);
+        assert_eq!(state.ledger.take().unwrap().1.offset(), 10);
     }
 }

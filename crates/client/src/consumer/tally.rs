@@ -1,14 +1,14 @@
 //! What became of the messages of a worker.
 
-use ticketrail_proto::v1::SettleOutcome;
+use ticketrail_api::v1::SettleOutcome;
 
 use crate::error::Result;
 use crate::receive::Settlement;
 
 /// Counts of what a [`Worker`](crate::Worker) did so far.
 ///
-/// When it has ended, `begun` is the sum of `acknowledged`, `nacked`, `rejected`, `postponed`, `lost` and `unanswered`;
-/// before, the rest is under way.
+/// When it has ended, `begun` is the sum of `acknowledged`, `nacked`, `rejected`, `postponed`, `interrupted`, `lost` and
+/// `unanswered`; before, the rest is under way.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WorkSummary {
@@ -17,19 +17,21 @@ pub struct WorkSummary {
     /// Acknowledged: the handler returned `Ok`, and that is committed.
     pub acknowledged: u64,
     /// Given back as failed, to be delivered again: the handler returned `Err`, panicked, or did not end within
-    /// its time or the drain's.
+    /// its `job_timeout`.
     pub nacked: u64,
     /// Sent to the dead letters: the handler returned [`Failure::reject`](crate::Failure::reject).
     pub rejected: u64,
     /// Given back for later, not counted as deliveries: the handler returned [`Failure::not_now`](crate::Failure::not_now).
     pub postponed: u64,
+    /// Released without using up a delivery, because the handler had not ended when the `drain_timeout` was over.
+    pub interrupted: u64,
     /// Handlers that panicked.
     pub panicked: u64,
     /// Not settled, since the lease was lost before: somebody else works on the message, or did, or will where it failed.
     pub lost: u64,
     /// Settled without an answer: whether it was done is not known. The message may come again.
     pub unanswered: u64,
-    /// Given back before any handler saw them; these are not counted as deliveries.
+    /// Released at the stop, before any handler saw them, without using up a delivery.
     pub released: u64,
 }
 
@@ -51,6 +53,15 @@ impl WorkSummary {
             Err(_) => &mut self.unanswered,
         };
         *done += 1;
+    }
+
+    /// What the release of an interrupted handler's message came to.
+    pub(super) fn interruption_settled(&mut self, outcome: &Result<SettleOutcome>) {
+        match outcome {
+            Ok(SettleOutcome::Ok | SettleOutcome::AlreadySettled) => self.interrupted += 1,
+            Ok(_) => self.lost += 1,
+            Err(_) => self.unanswered += 1,
+        }
     }
 }
 

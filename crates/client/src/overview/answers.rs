@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_proto::v1::{GetClusterResponse, Node, PublishesRefused};
+use ticketrail_api::v1::{GetClusterResponse, Node, PublishesRefused};
 
 use super::node::KnownNode;
 use crate::error::{Error, Result};
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use crate::error::CONNECT_FAILED;
     use crate::overview::NodeState;
-    use ticketrail_proto::v1::NodeRole;
+    use ticketrail_api::v1::NodeRole;
     use tonic::Code;
 
     /// What node `id` sees in this term: three members, of which the first leads.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures_util::future::join_all;
 
 use super::answers::{Answer, Answers};
 use crate::client::{Client, ClientOptions};

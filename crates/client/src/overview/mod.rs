@@ -1,6 +1,6 @@
 //! What a cluster does now, for whoever shows it: its nodes, its queues, and how fast messages come and go.
 //!
-//! A [`Watcher`] looks when it is told to. What it gives is an [`Overview`], with a row for each node and each queue; rates
+//! A [`Watcher`] looks when it is told to. What it gives is an [`Overview`], with a row for each node, queue and group; rates
 //! are those between two looks. What does not answer is no failure of the look: a node that is down has its row, which says
 //! why, and queues that nobody can tell of now stay as they were, with their age.
 //!
@@ -28,6 +28,7 @@
 
 mod answers;
 mod ask;
+mod group;
 mod node;
 mod queue;
 mod watcher;
@@ -36,13 +37,14 @@ mod workers;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_proto::v1::PublishesRefused;
+use ticketrail_api::v1::PublishesRefused;
 
 use crate::clock::Clock;
 use crate::error::Error;
 
 pub use answers::{Answer, Answers};
 pub use ask::{ask_all, ask_members};
+pub use group::GroupRow;
 pub use node::{KnownNode, NodeRow, NodeState};
 pub use queue::{QueueRow, is_full};
 pub use watcher::Watcher;
@@ -71,6 +73,10 @@ pub struct Overview {
     pub queues: Vec<QueueRow>,
     /// There are more queues that may fit.
     pub more_queues: bool,
+    /// The consumer groups of the streams among `queues`, by stream and name. There are at most as many as there may be queues.
+    pub groups: Vec<GroupRow>,
+    /// These streams have more groups.
+    pub more_groups: bool,
     /// The queues could not be looked at, and this is why. They are those of an earlier look.
     pub queues_error: Option<Error>,
     /// How long ago the queues were as they are shown.
@@ -85,6 +91,14 @@ impl Overview {
     /// Why this is not all as it is now.
     pub fn error(&self) -> Option<&Error> {
         self.nodes_error.as_ref().or(self.queues_error.as_ref())
+    }
+
+    /// The groups of one stream.
+    pub fn groups_of<'a>(&'a self, stream: &'a QueueRow) -> impl Iterator<Item = &'a GroupRow> {
+        let groups = self.groups.iter();
+        groups.filter(|group| {
+            group.row.name == stream.name && group.row.namespace == stream.namespace
+        })
     }
 
     /// How many of the nodes answer.

@@ -1,6 +1,6 @@
 //! What is known of a node.
 
-use ticketrail_proto::v1::{DiskUse, GetClusterResponse, Node, NodeRole, SnapshotProgress};
+use ticketrail_api::v1::{DiskUse, GetClusterResponse, Node, NodeRole, SnapshotProgress};
 
 use crate::error::Error;
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use ticketrail_proto::v1::{OverflowPolicy, Queue, QueueConsumers, QueueSettings, QueueStats};
+use ticketrail_api::v1::{
+    OverflowPolicy, Queue, QueueConsumers, QueueKind, QueueSettings, QueueStats, StreamState,
+};
 use tokio::time::Instant;
 
 use crate::convert::from_proto;
@@ -47,9 +49,11 @@ pub struct QueueRow {
     pub settings: QueueSettings,
     /// Those of its labels whose keys begin with `tr.`.
     pub labels: crate::Labels,
+    /// What a stream keeps. None for a work queue.
+    pub stream: Option<StreamState>,
 }
 
-/// Whether a queue is full and refuses new messages: producers wait.
+/// Whether a queue is full and refuses new messages: producers wait. A stream never is, because it cuts its oldest messages.
 pub fn is_full(settings: &QueueSettings, stats: &QueueStats) -> bool {
     let messages = stats.ready + stats.delayed + stats.in_flight + stats.parked;
     let is_reached = |max: Option<u64>, there: u64| max.is_some_and(|max| there >= max);
@@ -58,6 +62,7 @@ pub fn is_full(settings: &QueueSettings, stats: &QueueStats) -> bool {
         OverflowPolicy::DropHead | OverflowPolicy::DeadLetterHead => false,
     };
     refuses
+        && settings.kind() != QueueKind::Stream
         && (is_reached(settings.max_messages, messages)
             || is_reached(settings.max_bytes, stats.bytes))
 }
@@ -96,6 +101,7 @@ impl QueueRow {
             stats: *stats,
             first_failing: queue.first_failing,
             labels: queue.labels,
+            stream: queue.stream,
             settings,
         }
     }
@@ -146,6 +152,14 @@ mod tests {
                 true,
             ),
             (limited(Some(5), None, OverflowPolicy::DropHead), false),
+            (
+                QueueSettings {
+                    kind: QueueKind::Stream.into(),
+                    max_bytes: Some(70),
+                    ..Default::default()
+                },
+                false,
+            ),
         ] {
             assert_eq!(is_full(&settings, &stats), full, "{settings:?}");
         }

@@ -3,15 +3,16 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
-use ticketrail_proto::v1::{
-    ListConsumersRequest, ListConsumersResponse, Namespace, Queue, QueueStats,
+use futures_util::{StreamExt, TryStreamExt, stream};
+use ticketrail_api::v1::{
+    Group, ListConsumersRequest, ListConsumersResponse, Namespace, Queue, QueueStats,
 };
 use tokio::time::Instant;
 
 use super::Overview;
 use super::answers::Answers;
 use super::ask::{NodeClients, for_a_look};
+use super::group::GroupRow;
 use super::node::{NodeRow, NodeState};
 use super::queue::{Counted, QueueRow};
 use super::workers::Workers;
@@ -26,11 +27,20 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many queues are asked for their counts at a time.
 const STATS_AT_ONCE: usize = 16;
 /// How many pages of names are read in one look.
-const PAGES_MAX: usize = 40;
+pub(super) const PAGES_MAX: usize = 40;
 /// Only these labels are asked for: all of them at each look may be many megabytes.
 const OUR_LABELS: &str = "tr.";
 /// How many nodes are asked.
 const NODES_MAX: usize = 64;
+
+/// The queues and groups that one look found.
+#[derive(Debug, Default)]
+struct Found {
+    queues: Vec<(Queue, QueueStats)>,
+    more_queues: bool,
+    groups: Vec<Group>,
+    more_groups: bool,
+}
 
 /// Looks at a cluster whenever it is told to, and remembers what is needed for rates.
 ///
@@ -155,8 +165,8 @@ impl Watcher {
         true
     }
 
-    /// The first queues by name that fit the filter with their counts, and whether there are more.
-    async fn ask_queues(&self) -> Result<(Vec<(Queue, QueueStats)>, bool)> {
+    /// The first queues by name that fit the filter with their counts, and their groups.
+    async fn ask_queues(&self) -> Result<Found> {
         let namespaces = match self.everywhere {
             true => self.queues.list_namespaces().await?,
             false => vec![Namespace {
@@ -164,28 +174,36 @@ impl Watcher {
                 ..Namespace::default()
             }],
         };
-        let mut fitting = Vec::new();
-        let mut more = false;
+        let mut found = Found::default();
         for namespace in namespaces {
-            let left = self.queues_max - fitting.len();
-            if left == 0 {
-                more = true;
+            if found.queues.len() == self.queues_max {
+                found.more_queues = true;
                 break;
             }
-            match self.ask_queues_of(&namespace.name, left).await {
-                Ok((queues, are_more)) => {
-                    fitting.extend(queues);
-                    more |= are_more;
-                }
+            match self.ask_namespace(&namespace.name, &mut found).await {
+                Ok(()) => {}
                 // Deleted since it was listed.
                 Err(error) if self.everywhere && error.reason() == "NAMESPACE_NOT_FOUND" => {}
                 Err(error) => return Err(error),
             }
         }
-        Ok((fitting, more))
+        Ok(found)
     }
 
-    /// The same of one namespace, `max` of them.
+    async fn ask_namespace(&self, namespace: &str, found: &mut Found) -> Result<()> {
+        let left = self.queues_max - found.queues.len();
+        let (queues, more) = self.ask_queues_of(namespace, left).await?;
+        let client = self.queues.with_namespace(namespace);
+        let left = self.queues_max - found.groups.len();
+        let (groups, more_groups) = super::group::ask(&client, &queues, left).await?;
+        found.queues.extend(queues);
+        found.more_queues |= more;
+        found.groups.extend(groups);
+        found.more_groups |= more_groups;
+        Ok(())
+    }
+
+    /// The first `max` queues of one namespace that fit the filter, and whether there are more.
     async fn ask_queues_of(
         &self,
         namespace: &str,
@@ -239,13 +257,13 @@ impl Watcher {
 
     fn note_queues(
         &mut self,
-        queues: Result<(Vec<(Queue, QueueStats)>, bool)>,
+        found: Result<Found>,
         now: Instant,
         workers: Option<ListConsumersResponse>,
     ) {
         let seen = &mut self.last;
-        let (queues, more) = match queues {
-            Ok(queues) => queues,
+        let found = match found {
+            Ok(found) => found,
             Err(error) => {
                 seen.queues_error = Some(error);
                 seen.queues_age = self.queues_seen.elapsed();
@@ -253,21 +271,23 @@ impl Watcher {
             }
         };
         let before = std::mem::take(&mut self.before);
-        seen.queues.clear();
         let told = workers.as_ref();
         seen.workers_known_since = told.and_then(|told| told.known_since);
         seen.workers_unanswered =
             told.map_or_else(Vec::new, |told| told.unanswered_node_ids.clone());
         let mut workers = Workers::new(workers);
-        for (queue, stats) in queues {
+        let mut row = |queue: Queue, stats: &QueueStats| {
             let key = queue.incarnation;
-            let counted = Counted::new(now, &stats);
-            let workers = workers.take(&queue);
-            let row = QueueRow::new(queue, &stats, workers, before.get(&key), &counted);
-            seen.queues.push(row);
+            let counted = Counted::new(now, stats);
             self.before.insert(key, counted);
-        }
-        seen.more_queues = more;
+            let workers = workers.take(&queue);
+            QueueRow::new(queue, stats, workers, before.get(&key), &counted)
+        };
+        let queues = found.queues.into_iter();
+        seen.queues = queues.map(|(queue, stats)| row(queue, &stats)).collect();
+        let groups = found.groups.into_iter();
+        seen.groups = groups.map(|group| GroupRow::new(group, &mut row)).collect();
+        (seen.more_queues, seen.more_groups) = (found.more_queues, found.more_groups);
         (seen.queues_error, seen.queues_age) = (None, Duration::ZERO);
         self.queues_seen = now;
     }
@@ -288,7 +308,7 @@ mod tests {
     use crate::client::ClientOptions;
     use crate::error::{CONNECT_FAILED, Error};
     use crate::overview::Answer;
-    use ticketrail_proto::v1::{GetClusterResponse, Node, QueueConsumers};
+    use ticketrail_api::v1::{GetClusterResponse, Node, QueueConsumers};
     use tonic::Code;
 
     /// It knows node 1, and connects to nobody before it looks.
@@ -336,7 +356,11 @@ mod tests {
         };
         let mut consumers = |workers| {
             let queues = vec![(Queue::default(), stats)];
-            watcher.note_queues(Ok((queues, false)), Instant::now(), workers);
+            let found = Found {
+                queues,
+                ..Found::default()
+            };
+            watcher.note_queues(Ok(found), Instant::now(), workers);
             assert!(watcher.last.error().is_none());
             let row = &watcher.last.queues[0];
             (row.consumers, row.workers.is_some())

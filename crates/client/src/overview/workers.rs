@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use ticketrail_proto::v1::{ListConsumersResponse, Queue, QueueConsumers};
+use ticketrail_api::v1::{ListConsumersResponse, Queue, QueueConsumers};
 
 #[derive(Debug, Default)]
 pub(super) struct Workers {

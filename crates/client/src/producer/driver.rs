@@ -1,11 +1,13 @@
 //! The task behind a producer: keeps a stream open to some node and the window moving.
 
+mod warnings;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::publish_stream_request::Frame as Out;
-use ticketrail_proto::v1::publish_stream_response::Frame as In;
+use ticketrail_api::v1;
+use ticketrail_api::v1::publish_stream_request::Frame as Out;
+use ticketrail_api::v1::publish_stream_response::Frame as In;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -17,6 +19,7 @@ use super::{Command, OpenedProducer, Reply};
 use crate::client::Client;
 use crate::convert::millis;
 use crate::error::{Error, Result};
+use crate::outage::Outage;
 use crate::pool::{Pick, StreamCount};
 use crate::publish::Published;
 use crate::retry::{Backoff, TurnedAway};
@@ -47,6 +50,7 @@ pub(super) struct Driver {
     /// Since when nothing was confirmed although something was wanted.
     stuck_since: Option<Instant>,
     closing: bool,
+    outage: Outage,
 }
 
 /// One open stream.
@@ -105,6 +109,7 @@ impl Driver {
             window: Window::new(first_sequence, strict),
             stuck_since: None,
             closing: false,
+            outage: Outage::default(),
         }
     }
 
@@ -135,7 +140,7 @@ impl Driver {
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };
             let pause = pause.min(self.give_up_after);
-            tell_broken(&error, pause, self.window.len());
+            self.note_outage(&error, pause);
             tokio::time::sleep(pause).await;
         }
     }
@@ -162,8 +167,7 @@ impl Driver {
     }
 
     fn fail(mut self, error: Error) {
-        let unconfirmed = self.window.len();
-        tracing::warn!(%error, reason = error.reason(), unconfirmed, "producer ended");
+        self.note_end(&error);
         let _ = self.failure.set(error.clone());
         self.commands.close();
         self.window.fail(&error, answer);
@@ -370,6 +374,7 @@ impl Driver {
             Some(In::Confirm(confirm)) => {
                 tracing::trace!(through_sequence = confirm.through_sequence, "confirmed");
                 let before = self.window.len();
+                self.note_answer();
                 let progress = self.window.confirm(confirm, answer);
                 if self.window.len() < before {
                     backoff.reset();
@@ -464,14 +469,4 @@ fn session_ended(endpoint: &str) -> Error {
         crate::error::CONNECTION_BROKEN,
         message,
     )
-}
-
-fn tell_broken(error: &Error, pause: Duration, unconfirmed: usize) {
-    tracing::warn!(
-        %error,
-        reason = error.reason(),
-        pause_ms = millis(pause),
-        unconfirmed,
-        "publish stream broke; opening another one"
-    );
 }

@@ -5,6 +5,7 @@ mod names;
 mod setbacks;
 mod window;
 
+use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_proto::v1::ProducerExpectation;
+use ticketrail_api::v1::ProducerExpectation;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::Instrument;
@@ -62,7 +63,7 @@ impl OpenedProducer {
 }
 
 /// Makes a [`Producer`].
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct ProducerBuilder {
     client: Client,
     name: String,
@@ -133,7 +134,8 @@ impl ProducerBuilder {
     }
 
     /// How long to go on without any progress (no node to reach, no leader, a full queue) before all
-    /// that is unconfirmed fails and the producer is over; 60 s where unset.
+    /// that is unconfirmed fails and the producer is over; 60 s where unset. With `Duration::MAX` it tries for ever, as
+    /// a producer should that lives as long as its service.
     #[must_use]
     pub fn give_up_after(mut self, duration: Duration) -> Self {
         self.give_up_after = duration;
@@ -192,10 +194,19 @@ impl ProducerBuilder {
     }
 }
 
+impl fmt::Debug for ProducerBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ProducerBuilder")
+            .field("name", &self.name)
+            .field("strict", &self.strict)
+            .finish_non_exhaustive()
+    }
+}
+
 type Reply = oneshot::Sender<Result<Published>>;
 
 pub(crate) struct Command {
-    item: ticketrail_proto::v1::PublishItem,
+    item: ticketrail_api::v1::PublishItem,
     reply: Reply,
 }
 
@@ -211,7 +222,6 @@ pub(crate) struct Command {
 /// A refused message (`UNROUTABLE`, say) fails alone; the others keep their order. That is told once an empty message, which
 /// no queue takes, has its place in the sequence: then nothing that is still on its way can store it. A fenced producer
 /// fails all, and is over.
-#[derive(Debug)]
 pub struct Producer {
     commands: mpsc::Sender<Command>,
     failure: Arc<OnceLock<Error>>,
@@ -298,16 +308,30 @@ impl Producer {
     }
 }
 
+impl fmt::Debug for Producer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Producer")
+            .field("epoch", &self.opened.epoch)
+            .field("ended", &self.task.is_finished())
+            .finish_non_exhaustive()
+    }
+}
+
 /// The answer to one message, when it is committed. Dropping it takes nothing back.
 ///
 /// # Errors
 ///
 /// Why this message was refused (`UNROUTABLE`, `INVALID_FIELD`), while the producer goes on; or what ended the producer
 /// (`PRODUCER_FENCED`, or that it gave up). [`Error::is_outcome_unknown`] tells whether it may be stored.
-#[derive(Debug)]
 pub struct Confirm {
     receiver: oneshot::Receiver<Result<Published>>,
     failure: Arc<OnceLock<Error>>,
+}
+
+impl fmt::Debug for Confirm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Confirm").finish_non_exhaustive()
+    }
 }
 
 impl Future for Confirm {

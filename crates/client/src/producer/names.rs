@@ -1,7 +1,7 @@
 //! Names of producers: opened, listed and deleted.
 
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1::{self, ProducerExpectation};
+use ticketrail_api::Reason;
+use ticketrail_api::v1::{self, ProducerExpectation};
 
 use super::OpenedProducer;
 use crate::call::Repeat;

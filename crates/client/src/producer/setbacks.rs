@@ -2,7 +2,6 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use ticketrail_proto::error::Reason;
 use tonic::Code;
 
 use crate::error::Error;
@@ -13,7 +12,7 @@ use crate::error::Error;
 pub struct Setbacks {
     /// The cluster had too much under way, and said when to come back (`RESOURCE_EXHAUSTED`).
     pub refused_for_load: u64,
-    /// A queue was full (`QUEUE_FULL`): the producer waits until consumers have removed messages, and goes on.
+    /// A queue was full (`QUEUE_FULL`, `TOO_MANY_KEYS`, `TOO_MANY_DEDUPLICATION_IDS`): the producer waits for room, and goes on.
     pub queue_full: u64,
     /// The node told the stream to pause, until it can take messages again.
     pub told_to_pause: u64,
@@ -43,7 +42,7 @@ impl Counters {
     /// An error after which the same is sent again.
     pub(super) fn note(&self, error: &Error) {
         let counter = match error.code() {
-            _ if error.is(Reason::QueueFull) => &self.queue_full,
+            _ if error.waits_for_room() => &self.queue_full,
             Code::ResourceExhausted => &self.refused_for_load,
             _ => &self.retried,
         };

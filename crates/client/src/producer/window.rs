@@ -16,8 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::error::Error;
 use crate::message::Message;
 use crate::publish::Published;
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1::{self, publish_exception::Kind};
+use ticketrail_api::v1::{self, publish_exception::Kind};
 
 /// How many messages one frame holds at most, as servers allow by default.
 const FRAME_MESSAGES_MAX: usize = 100;
@@ -142,6 +141,11 @@ impl<R> Window<R> {
 
     pub(super) fn len(&self) -> usize {
         self.entries.len()
+    }
+
+    /// The oldest unconfirmed message, behind which all others wait.
+    pub(super) fn oldest(&self) -> Option<&v1::PublishItem> {
+        self.entries.front().map(|entry| &entry.item)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -300,7 +304,7 @@ impl<R> Window<R> {
     fn rewind(&mut self, error: Error) -> Progress {
         self.send_again();
         if error.is_retryable() {
-            if error.is(Reason::QueueFull) {
+            if error.waits_for_room() {
                 self.under_way_max = 1;
             }
             return Progress::Later(error);

@@ -1,8 +1,8 @@
 //! Bindings: the rules by which exchanges send messages on.
 
-use ticketrail_proto::v1::binding::Destination;
-use ticketrail_proto::v1::list_bindings_request::Filter;
-use ticketrail_proto::v1::{self, HeadersMatch};
+use ticketrail_api::v1::binding::Destination;
+use ticketrail_api::v1::list_bindings_request::Filter;
+use ticketrail_api::v1::{self, HeadersMatch};
 
 use super::PAGE_SIZE;
 use crate::call::Repeat;
@@ -200,7 +200,7 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketrail_proto::v1::header_value::Value;
+    use ticketrail_api::v1::header_value::Value;
 
     #[test]
     fn a_binding_says_what_it_takes_and_where_it_leads() {

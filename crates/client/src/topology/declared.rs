@@ -1,6 +1,6 @@
 //! All that a namespace has, as one declaration.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use crate::call::Repeat;
 use crate::client::Client;
@@ -49,6 +49,13 @@ impl Client {
             labels.extend(topology.exchanges.iter().map(|exchange| &exchange.labels));
             labels.extend(topology.bindings.iter().map(|binding| &binding.labels));
             self.check_labels(labels).await?;
+            for settings in topology.queues.iter().flat_map(|queue| &queue.settings) {
+                self.check_settings(settings).await?;
+            }
+            let mut groups = topology.queues.iter().flat_map(|queue| &queue.groups);
+            if let Some(group) = groups.next() {
+                self.check_group(&group.name).await?;
+            }
         }
         let repeat = match request.validate_only {
             true => Repeat::Always,

@@ -1,6 +1,6 @@
 //! Exchanges: where messages go that are published to more than one queue.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;
@@ -10,7 +10,7 @@ use crate::publish::Publication;
 
 impl Client {
     /// Creates an exchange; one that exists with the same settings is answered as it is, with `already_existed`, and one with
-    /// other settings is refused with `ALREADY_EXISTS`.
+    /// other settings is refused with `ALREADY_EXISTS`. [`declare_exchange`](Client::declare_exchange) takes the settings by name.
     ///
     /// ```no_run
     /// use ticketrail_client::{Binding, Client, ExchangeSettings, ExchangeType, Publication};

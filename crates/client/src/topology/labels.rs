@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1::{self, update_labels_request::Subject};
-use tonic::{Code, Status};
+use ticketrail_api::v1::{self, update_labels_request::Subject};
+use tonic::Code;
 
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
+use crate::upgraded::not_yet;
 
 /// Keys and their texts. One thing has up to 1,024 labels, with 32 KiB of keys and texts together. A key has 1 to 255 bytes and no control
 /// characters.
@@ -63,15 +63,16 @@ impl Client {
             set,
             remove,
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            let answer = Self::topology(channel).update_labels(request).await;
-            answer.map_err(|status| match status.code() {
-                // An older node does not know the call, and cannot say why.
-                Code::Unimplemented => Status::from(Problem::being_upgraded("`labels`")),
-                _ => status,
-            })
+        let answer = self.call(Repeat::Always, request, async |channel, request| {
+            Self::topology(channel).update_labels(request).await
+        });
+        answer.await.map_err(|error| match error.code() {
+            // An older node does not know the call, and cannot say why.
+            Code::Unimplemented => not_yet("`labels`")
+                .with_field("labels")
+                .with_outcome_unknown(error.is_outcome_unknown()),
+            _ => error,
         })
-        .await
     }
 
     /// Refuses labels while a node of an older release may get them: that one would create the thing and overlook its labels.

@@ -2,15 +2,19 @@
 
 mod bindings;
 mod declared;
+mod exchange_options;
 mod exchanges;
 mod labels;
 mod namespaces;
+mod queue_options;
 mod queues;
 mod target;
 
 pub use bindings::Binding;
+pub use exchange_options::ExchangeOptions;
 pub use labels::{Labelled, Labels};
+pub use queue_options::QueueOptions;
 pub use target::Target;
 
 /// How many items a page of a listing asks for.
-const PAGE_SIZE: u32 = 500;
+pub(crate) const PAGE_SIZE: u32 = 500;

@@ -1,6 +1,6 @@
 //! Namespaces.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;

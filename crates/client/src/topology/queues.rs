@@ -1,6 +1,6 @@
 //! Queues.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 use super::{Labels, PAGE_SIZE};
 use crate::call::Repeat;
@@ -10,6 +10,7 @@ use crate::error::Result;
 impl Client {
     /// Creates a queue; one that exists with the same settings is answered as it is, with
     /// `already_existed`, and one with other settings is refused with `ALREADY_EXISTS`.
+    /// [`declare_queue`](Client::declare_queue) takes the settings by name.
     ///
     /// # Errors
     ///
@@ -36,6 +37,7 @@ impl Client {
         labels: Labels,
     ) -> Result<v1::CreateQueueResponse> {
         self.check_labels([&labels]).await?;
+        self.check_settings(&settings).await?;
         let request = v1::CreateQueueRequest {
             namespace: self.namespace.clone(),
             name: name.into(),
@@ -142,6 +144,7 @@ impl Client {
         fields: impl IntoIterator<Item = impl Into<String>>,
     ) -> Result<v1::UpdateQueueResponse> {
         let paths = fields.into_iter().map(Into::into).collect();
+        self.check_settings(&settings).await?;
         let request = v1::UpdateQueueRequest {
             namespace: self.namespace.clone(),
             name: name.into(),
@@ -155,7 +158,7 @@ impl Client {
         .await
     }
 
-    /// Deletes a queue and all its messages.
+    /// Deletes a queue and all its messages, or a stream with its groups.
     ///
     /// # Errors
     ///

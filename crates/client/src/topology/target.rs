@@ -1,6 +1,6 @@
 //! Where dead letters go.
 
-use ticketrail_proto::v1;
+use ticketrail_api::v1;
 
 /// Where a queue sends its dead letters, or where they are sent on to: a queue, or an exchange of the same namespace.
 ///
@@ -41,6 +41,25 @@ impl Target {
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.0.routing_key = Some(key.into());
         self
+    }
+}
+
+/// A name alone is that of a queue.
+impl From<&str> for Target {
+    fn from(queue: &str) -> Self {
+        Self::queue(queue)
+    }
+}
+
+impl From<&String> for Target {
+    fn from(queue: &String) -> Self {
+        Self::queue(queue)
+    }
+}
+
+impl From<String> for Target {
+    fn from(queue: String) -> Self {
+        Self::queue(queue)
     }
 }
 

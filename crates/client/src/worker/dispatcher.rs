@@ -1,47 +1,55 @@
 //! The task behind a worker: takes deliveries, runs their handlers, and ends when all is settled.
 
-use std::any::Any;
 use std::future::Future;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use super::{Failure, Handling, Job};
-use crate::consumer::{Consumer, Leased, Worked};
-use crate::convert::millis;
+use super::failure_log::FailureLog;
+use super::handler::{About, Handler};
+use super::key_order::KeyOrder;
+use super::{Failure, Handling, Job, Output};
+use crate::client::Client;
+use crate::consumer::{Consumer, Leased};
 use crate::delivery::Delivery;
 use crate::error::Result;
-use crate::receive::Settlement;
 
 /// How long a handler that is dropped may take to come to a point where it waits.
 const DROP_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Dispatcher<H> {
     consumer: Consumer,
-    queue: Arc<str>,
+    log: FailureLog,
     handling: Handling,
-    handler: Arc<H>,
+    handler: Arc<Handler<H>>,
+    keys: Option<KeyOrder>,
     /// The handlers that run, one task each.
     running: JoinSet<()>,
 }
 
-impl<H, F> Dispatcher<H>
+impl<H, F, O> Dispatcher<H>
 where
     H: Fn(Job) -> F + Send + Sync + 'static,
-    F: Future<Output = Result<(), Failure>> + Send + 'static,
+    F: Future<Output = Result<O, Failure>> + Send + 'static,
+    O: Output,
 {
-    pub(super) fn new(consumer: Consumer, queue: Arc<str>, handling: Handling, handler: H) -> Self {
+    pub(super) fn new(
+        client: Client,
+        consumer: Consumer,
+        log: FailureLog,
+        handling: Handling,
+        handler: H,
+    ) -> Self {
         Self {
             consumer,
-            queue,
+            log,
             handling,
-            handler: Arc::new(handler),
+            handler: Arc::new(Handler::new(client, handler, handling.job_timeout)),
+            keys: handling.orders_keys.then(KeyOrder::new),
             running: JoinSet::new(),
         }
     }
@@ -51,6 +59,7 @@ where
         let taken = self.take_until(stop).await;
         self.consumer.shared().stop();
         self.end_handlers().await;
+        self.log.close();
         let closed = self.consumer.close().await;
         taken.and(closed)
     }
@@ -59,6 +68,8 @@ where
         let mut stopped = std::pin::pin!(stop.cancelled());
         let shared = self.consumer.shared().clone();
         let mut consumer_ended = std::pin::pin!(shared.ended());
+        let keys = self.keys.clone();
+        let is_free = |delivery: &Delivery| keys.as_ref().is_none_or(|keys| keys.is_free(delivery));
         loop {
             let takes_more = self.running.len() < self.handling.concurrency;
             tokio::select! {
@@ -67,7 +78,7 @@ where
                 // Also while all are busy; `close` says why.
                 () = &mut consumer_ended => return Ok(()),
                 Some(_) = self.running.join_next() => {}
-                delivery = self.consumer.next(), if takes_more => match delivery {
+                delivery = self.consumer.next_where(is_free), if takes_more => match delivery {
                     Some(delivery) => self.begin(delivery?),
                     None => return Ok(()),
                 },
@@ -76,16 +87,12 @@ where
     }
 
     fn begin(&mut self, leased: Leased) {
-        let about = About {
-            queue: self.queue.clone(),
-            message_id: leased.message_id(),
-            delivery_count: leased.delivery_count(),
-        };
+        let about = About::new(self.log.clone(), self.consumer.shared().queue(), &leased);
+        let turn = self.keys.as_ref().and_then(|keys| keys.take_turn(&leased));
         let span = about.span();
         // Here, since a task that is dropped before it ran still has to give its message back.
         let (delivery, worked) = leased.split();
-        let job_timeout = self.handling.job_timeout;
-        let work = work(self.handler.clone(), delivery, worked, about, job_timeout);
+        let work = self.handler.clone().work(delivery, worked, about, turn);
         self.running.spawn(work.instrument(span));
     }
 
@@ -97,136 +104,22 @@ where
         {
             return;
         }
-        let handlers = self.running.len();
+        let shared = self.consumer.shared();
         tracing::warn!(
-            handlers,
-            "handlers did not end in time; given back as failed"
+            queue = &*shared.queue(),
+            handlers = self.running.len(),
+            "handlers did not end within `drain_timeout`; their messages are released"
         );
+        shared.begin_interrupting();
         self.running.abort_all();
-        // One that blocks its thread is not waited for: its lease ends with the session.
-        let _ = timeout(DROP_MAX, ended(&mut self.running)).await;
+        if timeout(DROP_MAX, ended(&mut self.running)).await.is_err() {
+            shared.abandon_handlers();
+        }
     }
 }
 
 async fn ended(running: &mut JoinSet<()>) {
     while running.join_next().await.is_some() {}
-}
-
-/// Which delivery, for the log.
-struct About {
-    queue: Arc<str>,
-    message_id: u64,
-    delivery_count: u32,
-}
-
-/// One call of the handler.
-async fn work<H, F>(
-    handler: Arc<H>,
-    delivery: Delivery,
-    worked: Worked,
-    about: About,
-    job_timeout: Duration,
-) where
-    H: Fn(Job) -> F,
-    F: Future<Output = Result<(), Failure>>,
-{
-    let job = Job::new(delivery, worked.shared().clone());
-    // Also where it panics before it has made its future.
-    let called = async { handler(job).await };
-    let called = AssertUnwindSafe(called).catch_unwind();
-    let ended = timeout(job_timeout, called).await.unwrap_or_else(|_| {
-        let why = format!("it did not end within {job_timeout:?} (`job_timeout`)");
-        Ok(Err(Failure::new(why)))
-    });
-    match ended {
-        Ok(Ok(())) => about.handled(worked.settle(Settlement::Ack, "", false)),
-        Ok(Err(failure)) => {
-            let settlement = failure.settlement();
-            let is_settled = worked.settle(settlement, &failure.chain(), false);
-            match settlement {
-                Settlement::ReleaseAfter(delay) => about.postponed(&failure, delay, is_settled),
-                _ => about.failed(&failure, is_settled),
-            }
-        }
-        Err(panic) => {
-            let text = text_of(&*panic);
-            let reason = format!("panic: {text}");
-            let is_settled = worked.settle(Settlement::Nack(None), &reason, true);
-            about.panicked(text, is_settled);
-        }
-    }
-}
-
-impl About {
-    fn span(&self) -> tracing::Span {
-        let Self {
-            queue,
-            message_id,
-            delivery_count,
-        } = self;
-        tracing::debug_span!("job", queue = &**queue, message_id, delivery_count)
-    }
-
-    fn handled(&self, is_settled: bool) {
-        let (queue, message_id) = (&*self.queue, self.message_id);
-        match is_settled {
-            true => tracing::trace!(queue, message_id, "handled"),
-            false => tracing::warn!(
-                queue,
-                message_id,
-                "handled after the lease was lost: it counts if nobody else got the message"
-            ),
-        }
-    }
-
-    fn postponed(&self, failure: &Failure, delay: Duration, is_settled: bool) {
-        tracing::debug!(
-            queue = &*self.queue,
-            message_id = self.message_id,
-            why = failure.chain(),
-            delay_ms = millis(delay),
-            then = then(failure.settlement(), is_settled),
-            "not now"
-        );
-    }
-
-    fn failed(&self, failure: &Failure, is_settled: bool) {
-        tracing::warn!(
-            queue = &*self.queue,
-            message_id = self.message_id,
-            delivery_count = self.delivery_count,
-            error = failure.chain(),
-            then = then(failure.settlement(), is_settled),
-            "handler failed"
-        );
-    }
-
-    fn panicked(&self, text: &str, is_settled: bool) {
-        tracing::error!(
-            queue = &*self.queue,
-            message_id = self.message_id,
-            delivery_count = self.delivery_count,
-            panic = text,
-            then = then(Settlement::Nack(None), is_settled),
-            "handler panicked"
-        );
-    }
-}
-
-/// What becomes of a message that was not handled.
-fn then(settlement: Settlement, is_settled: bool) -> &'static str {
-    match settlement {
-        _ if !is_settled => "lease lost",
-        Settlement::Reject => "rejected",
-        _ => "given back",
-    }
-}
-
-/// What a panic says, as far as it is text.
-fn text_of(panic: &(dyn Any + Send)) -> &str {
-    let literal = panic.downcast_ref::<&str>().copied();
-    let text = || panic.downcast_ref::<String>().map(String::as_str);
-    literal.or_else(text).unwrap_or("not text")
 }
 
 #[cfg(test)]
@@ -240,15 +133,25 @@ mod tests {
         concurrency: 1,
         job_timeout: Duration::MAX,
         drain_timeout: SECOND,
+        orders_keys: false,
     };
+
+    fn client() -> Client {
+        Client::connect_lazy(["127.0.0.1:1"]).unwrap()
+    }
+
+    /// Nothing writes it later, so each line is written at once.
+    fn log() -> FailureLog {
+        FailureLog::new(client(), None).0
+    }
 
     #[tokio::test]
     async fn a_handler_that_is_dropped_before_it_ran_gives_its_message_back() {
         let mut consumer = Consumer::holding(1);
         let leased = consumer.next().await.unwrap().unwrap();
         let shared = consumer.shared().clone();
-        let handler = |_| pending();
-        let mut dispatcher = Dispatcher::new(consumer, "orders".into(), HANDLING, handler);
+        let handler = |_| pending::<Result<(), Failure>>();
+        let mut dispatcher = Dispatcher::new(client(), consumer, log(), HANDLING, handler);
         dispatcher.begin(leased);
         dispatcher.running.abort_all();
         ended(&mut dispatcher.running).await;
@@ -266,8 +169,8 @@ mod tests {
             job_timeout: SECOND,
             ..HANDLING
         };
-        let handler = |_| pending();
-        let mut dispatcher = Dispatcher::new(consumer, "orders".into(), handling, handler);
+        let handler = |_| pending::<Result<(), Failure>>();
+        let mut dispatcher = Dispatcher::new(client(), consumer, log(), handling, handler);
         dispatcher.begin(leased);
         let in_time = timeout(2 * SECOND, ended(&mut dispatcher.running)).await;
         assert!(in_time.is_ok(), "it was dropped");
@@ -280,8 +183,8 @@ mod tests {
     async fn the_end_of_the_consumer_is_noticed_while_all_handlers_are_busy() {
         let consumer = Consumer::holding(1);
         let shared = consumer.shared().clone();
-        let handler = |_| pending();
-        let dispatcher = Dispatcher::new(consumer, "orders".into(), HANDLING, handler);
+        let handler = |_| pending::<Result<(), Failure>>();
+        let dispatcher = Dispatcher::new(client(), consumer, log(), HANDLING, handler);
         let running = tokio::spawn(dispatcher.run(CancellationToken::new()));
         while shared.summary().begun == 0 {
             tokio::task::yield_now().await;

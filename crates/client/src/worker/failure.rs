@@ -1,7 +1,10 @@
 //! Why a handler failed, and what is to become of its message.
 
+use std::any::Any;
 use std::error::Error as StdError;
 use std::fmt;
+use std::panic::Location;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::receive::{DELAY_MAX, Settlement};
@@ -34,57 +37,103 @@ type Cause = Box<dyn StdError + Send + Sync>;
 pub struct Failure {
     cause: Cause,
     settlement: Settlement,
+    location: Option<&'static Location<'static>>,
 }
 
 impl Failure {
     /// To be tried again after the queue's backoff.
+    #[track_caller]
     pub fn new(cause: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
-        let settlement = Settlement::Nack(None);
-        let cause = cause.into();
-        Self { cause, settlement }
+        Self::at_caller(cause.into(), Settlement::Nack(None))
     }
 
     /// To be tried again after this time (whole milliseconds; a year where it is longer) instead of the queue's backoff.
+    #[track_caller]
     pub fn retry_after(cause: impl Into<Box<dyn StdError + Send + Sync>>, delay: Duration) -> Self {
-        let settlement = Settlement::Nack(Some(delay.min(DELAY_MAX)));
-        let cause = cause.into();
-        Self { cause, settlement }
+        Self::at_caller(cause.into(), Settlement::Nack(Some(delay.min(DELAY_MAX))))
     }
 
     /// Not now: the message comes again after this time (a year where it is longer), and nothing is counted, since nothing failed. For
     /// what cannot be begun yet: its customer has another job that runs, say.
     ///
     /// While the cluster is being upgraded from release 0.1.0 it comes again at once.
+    #[track_caller]
     pub fn not_now(why: impl Into<Box<dyn StdError + Send + Sync>>, delay: Duration) -> Self {
-        let settlement = Settlement::ReleaseAfter(delay.min(DELAY_MAX));
-        let cause = why.into();
-        Self { cause, settlement }
+        Self::at_caller(why.into(), Settlement::ReleaseAfter(delay.min(DELAY_MAX)))
     }
 
     /// Hopeless: to the dead letters at once; dropped, and counted, where the queue has none.
+    #[track_caller]
     pub fn reject(cause: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
-        let settlement = Settlement::Reject;
-        let cause = cause.into();
-        Self { cause, settlement }
+        Self::at_caller(cause.into(), Settlement::Reject)
+    }
+
+    #[track_caller]
+    fn at_caller(cause: Cause, settlement: Settlement) -> Self {
+        let caller = Location::caller();
+        // The caller of `map_err(Failure::reject)` is in the standard library, which tells nobody anything.
+        let is_known = !Path::new(caller.file()).ends_with("core/src/ops/function.rs");
+        Self {
+            cause,
+            settlement,
+            location: is_known.then_some(caller),
+        }
+    }
+
+    /// A failure that no line of the program has made.
+    pub(super) fn without_location(reason: String) -> Self {
+        Self {
+            cause: reason.into(),
+            settlement: Settlement::Nack(None),
+            location: None,
+        }
+    }
+
+    /// The error of a handler with an error type of its own. No one bound covers `anyhow::Error` and both kinds of boxes.
+    pub(crate) fn from_any<E: fmt::Display + 'static>(error: E) -> Self {
+        let any: &dyn Any = &error;
+        if let Some(failure) = any.downcast_ref::<Self>() {
+            return Self {
+                cause: failure.chain().into(),
+                ..*failure
+            };
+        }
+        let boxed = any.downcast_ref::<Box<dyn StdError>>();
+        Self::without_location(match (boxed, any.downcast_ref::<Cause>()) {
+            (Some(boxed), _) => chain(&**boxed),
+            (_, Some(boxed)) => chain(&**boxed),
+            // With `#`, anyhow and eyre write all causes.
+            (None, None) => format!("{error:#}"),
+        })
     }
 
     pub(super) fn settlement(&self) -> Settlement {
         self.settlement
     }
 
+    /// Where the program made it, with `?` or a constructor.
+    pub(super) fn location(&self) -> Option<&'static Location<'static>> {
+        self.location
+    }
+
     /// The cause and what caused it, for the log and the cluster.
     pub(super) fn chain(&self) -> String {
-        let mut text = self.cause.to_string();
-        let mut source = self.cause.source();
-        while let Some(error) = source {
-            text = format!("{text}: {error}");
-            source = error.source();
-        }
-        text
+        chain(&*self.cause)
     }
 }
 
+fn chain(error: &dyn StdError) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(error) = source {
+        text = format!("{text}: {error}");
+        source = error.source();
+    }
+    text
+}
+
 impl<E: Into<Box<dyn StdError + Send + Sync>>> From<E> for Failure {
+    #[track_caller]
     fn from(cause: E) -> Self {
         Self::new(cause)
     }
@@ -129,5 +178,27 @@ mod tests {
         let failure = Failure::from(Off(io::Error::other("no gas")));
         assert_eq!(failure.chain(), "the oven is off: no gas");
         assert_eq!(failure.to_string(), "the oven is off");
+
+        let off = || Off(io::Error::other("no gas"));
+        for failure in [
+            Failure::from_any(anyhow::anyhow!("no gas").context("the oven is off")),
+            Failure::from_any(Box::<dyn StdError>::from(off())),
+            Failure::from_any(Cause::from(off())),
+            Failure::from_any(Failure::new(off())),
+        ] {
+            assert_eq!(failure.chain(), "the oven is off: no gas");
+        }
+        let hopeless = Failure::from_any(Failure::reject("x"));
+        assert_eq!(hopeless.settlement(), Settlement::Reject);
+    }
+
+    #[test]
+    fn a_failure_knows_the_line_of_the_program_or_none() {
+        let parse = |text: &str| -> Result<u32, Failure> { Ok(text.parse::<u32>()? + 1) };
+        let line = line!() - 1;
+        let location = parse("x").unwrap_err().location().unwrap();
+        assert_eq!((location.file(), location.line()), (file!(), line));
+        let passed = "x".parse::<u32>().map_err(Failure::reject);
+        assert_eq!(passed.unwrap_err().location(), None);
     }
 }

@@ -1,5 +1,6 @@
 //! What a handler is called with.
 
+use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -10,8 +11,7 @@ use crate::delivery::Delivery;
 
 /// A delivery that a handler works on. It dereferences to [`Delivery`].
 ///
-/// It is settled by what the handler returns; see [`Worker`](crate::Worker).
-#[derive(Debug)]
+/// It is settled by what the handler returns; see [`Worker`](crate::Worker). Its `Debug` shows neither the body nor the headers.
 pub struct Job {
     delivery: Delivery,
     shared: Arc<Shared>,
@@ -25,9 +25,9 @@ impl Job {
     /// A token that is cancelled when the lease is lost: stop then, since somebody else may begin with the message. What
     /// the handler returns after that counts only if it is `Ok` or a reject, and nobody else got the message.
     ///
-    /// It is cancelled when the cluster says so, when the session could not be taken along to another node, and when
-    /// the consumer ended. It is also cancelled when the lease could not be extended before its end, as far as is
-    /// known here; if it turns out to last, what the handler returns still counts.
+    /// It is cancelled when the cluster says so, when the session could not be taken along to another node, when a
+    /// drain interrupts the handler, and when the consumer ended. It is also cancelled when the lease could not be extended
+    /// before its end, as far as is known here; if it turns out to last, what the handler returns still counts.
     ///
     /// ```no_run
     /// # use ticketrail_client::{Client, Failure};
@@ -47,6 +47,13 @@ impl Job {
     /// ```
     pub fn lease_lost(&self) -> CancellationToken {
         self.shared.lease_lost(self.delivery.receipt())
+    }
+}
+
+impl fmt::Debug for Job {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let queue = self.shared.queue();
+        self.delivery.describe("Job", Some(&queue), f)
     }
 }
 

@@ -1,22 +1,32 @@
 //! Calling a handler with each delivery: a handle, and a task that takes, calls and settles.
 
+mod cut_log;
 mod dispatcher;
 mod failure;
+mod failure_log;
+mod fate;
+mod handler;
 mod job;
+mod key_order;
+mod output;
 
+use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use crate::consumer::{ConsumedQueue, Consumer, Shared, WorkSummary};
+use crate::client::Client;
+use crate::consumer::{ConsumedQueue, Consumer, ConsumerHealth, Shared, WorkSummary};
 use crate::error::{Error, Result};
 use dispatcher::Dispatcher;
 pub use failure::Failure;
+use failure_log::FailureLog;
 pub use job::Job;
+pub(crate) use output::Output;
 
 /// Calls a handler with each delivery of a queue, so many at a time, and settles the delivery by what it returns.
 ///
@@ -30,7 +40,7 @@ pub use job::Job;
 ///     .consumer("mail")
 ///     .concurrency(16)
 ///     .handle(|job| async move {
-///         let address = std::str::from_utf8(job.body()).map_err(Failure::reject)?;
+///         let address = job.text().map_err(Failure::reject)?;
 ///         send_mail(address.as_bytes())
 ///             .await
 ///             .map_err(|error| Failure::retry_after(error, Duration::from_secs(60)))?;
@@ -51,6 +61,7 @@ pub use job::Job;
 /// | panics | is given back as failed; the worker goes on |
 /// | works longer than a lease | stays leased: the lease is extended every third of its length |
 /// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is given back as failed, and the handler dropped where it waits |
+/// | still runs when the time of a drain is over | is released without using up a delivery, and the handler dropped where it waits |
 /// | loses its lease | comes again; [`Job::lease_lost`] tells the handler. If it still returns `Ok` or rejects before somebody else got the message, that counts |
 ///
 /// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).
@@ -60,8 +71,11 @@ pub use job::Job;
 /// `tokio::task::spawn_blocking`. A settlement is not waited for: the next delivery is taken as soon as a handler has
 /// ended, and settlements travel many in a frame. What becomes of them is in the [`summary`](Worker::summary).
 ///
-/// Delivery is at least once: a handler must bear to see a message again, above all after it lost a lease or the
+/// Delivery is at least once: a handler must be idempotent. It may see a message again, above all after it lost a lease or the
 /// process died.
+///
+/// Messages with the same [key](crate::Message::group_key) are handled one after the other, at any concurrency. A worker of
+/// [`transform`](crate::ConsumerBuilder::transform) publishes what its handler returns, together with the ack.
 ///
 /// # Stopping
 ///
@@ -73,7 +87,6 @@ pub use job::Job;
 ///
 /// A process is asked to end by Ctrl-C at a terminal, and by SIGTERM from Kubernetes, systemd or Docker; that one ends
 /// a process at once that does not watch for it. Drain at both, as the example `work` does.
-#[derive(Debug)]
 pub struct Worker {
     stop: CancellationToken,
     shared: Arc<Shared>,
@@ -90,6 +103,8 @@ pub(crate) struct Handling {
     pub(crate) job_timeout: Duration,
     /// All of them may take so long to end when the worker stops.
     pub(crate) drain_timeout: Duration,
+    /// The worker may hold several messages of a key, and must keep their order itself.
+    pub(crate) orders_keys: bool,
 }
 
 #[derive(Debug)]
@@ -99,18 +114,34 @@ enum State {
 }
 
 impl Worker {
-    pub(crate) fn start<H, F>(consumer: Consumer, handling: Handling, handler: H) -> Self
+    pub(crate) fn start<H, F, O>(
+        client: Client,
+        consumer: Consumer,
+        handling: Handling,
+        handler: H,
+    ) -> Self
     where
         H: Fn(Job) -> F + Send + Sync + 'static,
-        F: Future<Output = Result<(), Failure>> + Send + 'static,
+        F: Future<Output = Result<O, Failure>> + Send + 'static,
+        O: Output,
     {
         let stop = CancellationToken::new();
         let shared = consumer.shared().clone();
         let queue = consumer.queue();
-        let name: Arc<str> = queue.name().into();
-        let span = tracing::debug_span!("worker", queue = &*name);
-        let dispatcher = Dispatcher::new(consumer, name, handling, handler);
-        let task = tokio::spawn(dispatcher.run(stop.clone()).instrument(span));
+        let span = tracing::debug_span!("worker", queue = queue.name());
+        let mut cuts = JoinSet::new();
+        if let Some(name) = shared.group() {
+            let group = client.group(queue.name(), name);
+            cuts.spawn(cut_log::follow(group).instrument(span.clone()));
+        }
+        let (log, writing) = FailureLog::new(client.clone(), shared.group().map(Arc::from));
+        let working = Dispatcher::new(client, consumer, log, handling, handler).run(stop.clone());
+        let task = async move {
+            let (result, ()) = tokio::join!(working, writing);
+            cuts.shutdown().await;
+            result
+        };
+        let task = tokio::spawn(task.instrument(span));
         let state = State::Running(task);
         Self {
             stop,
@@ -125,6 +156,11 @@ impl Worker {
         self.queue.clone()
     }
 
+    /// A handle for a health check. It can be used while another task waits in [`run_until`](Worker::run_until).
+    pub fn health(&self) -> ConsumerHealth {
+        self.shared.health()
+    }
+
     /// What it did so far.
     pub fn summary(&self) -> WorkSummary {
         self.shared.summary()
@@ -137,7 +173,7 @@ impl Worker {
     /// # Errors
     ///
     /// What ended the worker before its time, after its handlers ended: `QUEUE_NOT_FOUND` where the queue was deleted,
-    /// or that no node was to be reached for [`give_up_after`](crate::ConsumerBuilder::give_up_after). Or that the
+    /// or that no node answered for [`give_up_after`](crate::ConsumerBuilder::give_up_after), if you set that. Or that the
     /// drain could not be finished; `CLOSED` where no node answered in time.
     /// [`summary`](Worker::summary) tells of the work all the same.
     pub async fn run_until(&mut self, stop: impl Future) -> Result<WorkSummary> {
@@ -172,6 +208,12 @@ impl Worker {
             State::Ended(result) => result.clone(),
             State::Running(_) => unreachable!("it was awaited"),
         }
+    }
+}
+
+impl fmt::Debug for Worker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.shared.describe("Worker", f)
     }
 }
 

@@ -1,10 +1,10 @@
 //! Opening a stream: which queue, which session, and what it means where that fails.
 
 use bytes::Bytes;
-use ticketrail_proto::error::Reason;
-use ticketrail_proto::v1;
-use ticketrail_proto::v1::consume_request::Frame as Out;
-use ticketrail_proto::v1::consume_response::Frame as In;
+use ticketrail_api::Reason;
+use ticketrail_api::v1;
+use ticketrail_api::v1::consume_request::Frame as Out;
+use ticketrail_api::v1::consume_response::Frame as In;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -13,6 +13,7 @@ use tonic::Code;
 use super::{Driver, End};
 use crate::client::Client;
 use crate::consumer::leases::extend_after;
+use crate::consumer::prefetch::AdaptivePrefetch;
 use crate::consumer::session::{Session, ended};
 use crate::convert;
 use crate::error::{Error, Result};
@@ -52,10 +53,24 @@ impl Driver {
             return End::Broken(error);
         }
         let is_taken = error.is(Reason::SessionMoved);
-        match is_taken || error.is_retryable() || error.is_connection() {
+        // A deadline that passed, or a proxy that gave up: nobody has refused anything.
+        let is_undecided = error.is_outcome_unknown() || error.code() == Code::DeadlineExceeded;
+        let goes_on = is_taken
+            || error.is_retryable()
+            || error.is_connection()
+            || (is_undecided && !self.fails_fast())
+            || (error.is(Reason::NotYet) && self.stop_limiting_bytes());
+        match goes_on {
             true => End::Broken(error),
             false => End::Fatal(error),
         }
+    }
+
+    /// Gives up the limit of bytes that an adaptive prefetch has set by itself; `false` if there is none.
+    fn stop_limiting_bytes(&self) -> bool {
+        let mut state = self.shared.lock();
+        let adaptive = state.adaptive.as_mut();
+        self.opened.is_none() && adaptive.is_some_and(AdaptivePrefetch::stop_limiting_bytes)
     }
 
     /// A stream breaks for what is wrong with its node, whatever the words.
@@ -74,16 +89,19 @@ impl Driver {
             // A session is taken over with its queue, whatever that is called.
             false => self.queue.borrow().clone(),
         };
+        let credit = self.shared.lock().credit();
         let open = v1::ConsumeOpen {
             namespace: self.options.client.namespace.clone(),
             queue,
+            group: self.options.group.clone(),
             exclusive: self.options.exclusive,
-            prefetch: Some(self.shared.lock().prefetch.unwrap_or(self.prefetch())),
-            prefetch_bytes: self.options.prefetch_bytes,
+            prefetch: Some(credit.messages),
+            prefetch_bytes: credit.bytes,
             consumer_priority: self.options.priority,
             lease_duration: self.options.lease.map(convert::to_proto),
             session_id: self.session_id.clone(),
             consumer_name: self.options.name.clone(),
+            key_prefetch: self.options.key_prefetch,
             ..Default::default()
         };
         let first = v1::ConsumeRequest {
@@ -106,7 +124,7 @@ impl Driver {
                     if self.options.exclusive && opened.queue.is_empty() {
                         return Err(knows_no_exclusive(&pick));
                     }
-                    return Ok((Session::new(outbound, inbound, pick), opened));
+                    return Ok((Session::new(outbound, inbound, pick, credit), opened));
                 }
                 Some(_) => {}
                 None => return Err(ended(&pick)),
@@ -118,6 +136,7 @@ impl Driver {
         let (endpoint, resumed) = (&session.pick.endpoint, opened.resumed);
         tracing::debug!(endpoint, resumed, "consume stream opened");
         self.note_queue(&opened);
+        self.note_stream();
         self.has_tried = true;
         self.session_id = opened.session_id;
         self.lease = convert::from_proto(opened.lease_duration).unwrap_or_default();
@@ -147,6 +166,7 @@ impl Driver {
                 "the session has ended, and its queue with it; this one is new"
             );
         }
+        self.shared.lock().queue = queue.as_str().into();
         self.queue.send_replace(queue.clone());
     }
 }

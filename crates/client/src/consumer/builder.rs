@@ -1,0 +1,396 @@
+//! The settings of a consumer or worker, and starting one.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{oneshot, watch};
+use tracing::Instrument;
+
+use super::driver::Driver;
+use super::prefetch::{AdaptivePrefetch, Credit};
+use super::{ConsumedQueue, Consumer, Shared};
+use crate::client::Client;
+use crate::error::{Error, Result};
+use crate::publish::Publication;
+use crate::upgraded::not_yet;
+use crate::worker::{Failure, Handling, Job, Output, Worker};
+
+/// The most unsettled deliveries, unless said otherwise.
+const PREFETCH: u32 = 100;
+/// The most handlers that may run at a time.
+const CONCURRENCY_MAX: u32 = 10_000;
+/// How long a handler may work on a message, unless said otherwise.
+const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+/// How long handlers may take to end when their worker stops, unless said otherwise.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Makes a [`Consumer`], which is a stream of deliveries, or a [`Worker`], which calls a handler with each.
+#[derive(Clone)]
+pub struct ConsumerBuilder {
+    pub(super) client: Client,
+    pub(super) queue: String,
+    pub(super) group: String,
+    pub(super) exclusive: bool,
+    pub(super) name: String,
+    prefetch: Option<u32>,
+    prefetch_bytes: Option<u64>,
+    pub(super) key_prefetch: Option<u32>,
+    /// Its deliveries are acknowledged in transactions.
+    pub(super) transacts: bool,
+    pub(super) priority: Option<i32>,
+    pub(super) lease: Option<Duration>,
+    pub(super) auto_extend: bool,
+    pub(super) give_up_after: Duration,
+    pub(super) wait_for_ready: bool,
+    concurrency: u32,
+    job_timeout: Duration,
+    drain_timeout: Duration,
+}
+
+impl ConsumerBuilder {
+    pub(crate) fn new(client: Client, queue: String) -> Self {
+        Self {
+            client,
+            queue,
+            group: String::new(),
+            exclusive: false,
+            name: String::new(),
+            prefetch: None,
+            prefetch_bytes: None,
+            key_prefetch: None,
+            transacts: false,
+            priority: None,
+            lease: None,
+            auto_extend: false,
+            give_up_after: Duration::MAX,
+            wait_for_ready: true,
+            concurrency: 1,
+            job_timeout: JOB_TIMEOUT,
+            drain_timeout: DRAIN_TIMEOUT,
+        }
+    }
+
+    /// Consumes a stream as a member of this consumer group, which must [exist](Client::declare_group). A stream needs it, and a work
+    /// queue refuses it. The group's settings then stand for the queue's.
+    #[must_use]
+    pub fn group(mut self, group: impl Into<String>) -> Self {
+        self.group = group.into();
+        self
+    }
+
+    /// Makes a queue for this consumer alone: for the answers to its questions, or for a copy of what an exchange sends. Others may
+    /// publish to it and bind it, and nobody else gets messages from it. With an empty name the cluster makes one up, which
+    /// [`Consumer::queue`] tells: see [`Client::exclusive_consumer`].
+    ///
+    /// The queue lives as long as the session of the consumer, which it takes along to other nodes. Where no node can be reached for
+    /// longer than the session's grace (5 s), both end, and the consumer gets another queue, without bindings: [`ConsumedQueue::replaced`]
+    /// tells.
+    ///
+    /// Opening it is refused with `ALREADY_EXISTS` where there is such a queue, and with `NOT_YET` while the cluster is being upgraded from
+    /// release 0.1.0.
+    #[must_use]
+    pub fn exclusive(mut self, exclusive: bool) -> Self {
+        self.exclusive = exclusive;
+        self
+    }
+
+    /// The most unsettled deliveries that this consumer holds: 1..10,000. The default of a plain stream is 100.
+    ///
+    /// By default the prefetch of a [`Worker`] follows its work. It begins at the [`concurrency`](Self::concurrency), so that no
+    /// message waits behind slow handlers while another process is idle. It grows by up to 256 messages and 16 MiB while handlers
+    /// are so quick that they would wait for the cluster. When a message has waited a second for a handler, the worker releases
+    /// all that wait, without using up a delivery, and begins again at the concurrency.
+    #[must_use]
+    pub fn prefetch(mut self, prefetch: u32) -> Self {
+        self.prefetch = Some(prefetch);
+        self
+    }
+
+    /// The most bytes of unsettled deliveries that this consumer holds, at least 1. A larger message comes alone. By default
+    /// there is no limit, except on a [`prefetch`](Self::prefetch) that has grown by itself.
+    #[must_use]
+    pub fn prefetch_bytes(mut self, bytes: u64) -> Self {
+        self.prefetch_bytes = Some(bytes);
+        self
+    }
+
+    /// The most messages of one [key](crate::Message::group_key) that this consumer holds: 1..1,000; default 1. More than 1 saves a round
+    /// trip for each message of a busy key. If one of them fails or is released, the leases of those behind it end, without using up a
+    /// delivery.
+    ///
+    /// A [`Worker`] runs the messages of a key one after the other, and does not begin those behind one that failed. Its
+    /// [`prefetch`](Self::prefetch) is then fixed: by default this number times the [`concurrency`](Self::concurrency), up to 10,000.
+    /// With a plain stream, the order is your task.
+    #[must_use]
+    pub fn key_prefetch(mut self, messages: u32) -> Self {
+        self.key_prefetch = Some(messages);
+        self
+    }
+
+    /// Consumers of a higher priority get messages first while they have credit: -1,000..1,000; 0 where unset.
+    #[must_use]
+    pub fn priority(mut self, priority: i32) -> Self {
+        self.priority = Some(priority);
+        self
+    }
+
+    /// How long each lease lasts instead of the queue's `lease_duration`: 1 ms..12 h, whole milliseconds.
+    #[must_use]
+    pub fn lease(mut self, lease: Duration) -> Self {
+        self.lease = Some(lease);
+        self
+    }
+
+    /// Extends every lease that is held until its [`Leased`] is settled or dropped, so that work may take
+    /// longer than a lease; off where unset. A [`handle`](Self::handle)r's leases are always extended.
+    #[must_use]
+    pub fn auto_extend(mut self, auto_extend: bool) -> Self {
+        self.auto_extend = auto_extend;
+        self
+    }
+
+    /// A name for people, up to 255 bytes, which [`Client::list_consumers`] and `ticketrail queue show` show.
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// How long the consumer may be without a stream before it ends, also at its start. By default it tries for ever.
+    #[must_use]
+    pub fn give_up_after(mut self, duration: Duration) -> Self {
+        self.give_up_after = duration;
+        self
+    }
+
+    /// Whether starting waits for a cluster that is away, as a service should; on by default. Without it, starting fails as a call
+    /// does, within the client's [`timeout`](crate::ClientOptions::timeout). That suits a tool for which a person waits.
+    #[must_use]
+    pub fn wait_for_ready(mut self, wait_for_ready: bool) -> Self {
+        self.wait_for_ready = wait_for_ready;
+        self
+    }
+
+    /// How many calls of a [`handle`](Self::handle)r may run at a time: 1..10,000; 1 where unset, which keeps the
+    /// order of the queue. A [`prefetch`](Self::prefetch) below it bounds them further. A plain stream does not
+    /// look at this.
+    #[must_use]
+    pub fn concurrency(mut self, concurrency: u32) -> Self {
+        self.concurrency = concurrency;
+        self
+    }
+
+    /// How long a [`handle`](Self::handle)r may work on one message; an hour where unset, and zero is no limit. One that has
+    /// not ended by then is dropped where it waits, and its message given back as failed: a job that hangs would keep its
+    /// message for ever, since leases are extended while handlers run. A plain stream does not look at this.
+    ///
+    /// What outlives a handler that is dropped is said at [`drain_timeout`](Self::drain_timeout).
+    #[must_use]
+    pub fn job_timeout(mut self, timeout: Duration) -> Self {
+        self.job_timeout = timeout;
+        self
+    }
+
+    /// How long a [`Worker`] that stops waits for handlers that run; 15 s where unset. Those that have not ended by
+    /// then are dropped where they wait, and their messages are released without using up a delivery. Whoever ends the
+    /// process should allow 11 s more, for the settlements: 26 s where unset, within the 30 s that Kubernetes gives. A plain
+    /// stream does not look at this.
+    ///
+    /// What a handler gave to `spawn_blocking` or to a task of its own outlives it, while its message may already be
+    /// worked on elsewhere.
+    #[must_use]
+    pub fn drain_timeout(mut self, timeout: Duration) -> Self {
+        self.drain_timeout = timeout;
+        self
+    }
+
+    /// Calls a handler with each delivery, in tasks of their own, and settles the delivery by what it returns;
+    /// returns when the queue is known to exist. See [`Worker`].
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub async fn handle<H, F>(self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+    {
+        self.work(handler).await
+    }
+
+    /// As [`handle`](Self::handle), for a handler that returns what is to be published. The ack and these messages are one
+    /// [transaction](Client::transact). So each delivery has its output once, however often its handler is called.
+    ///
+    /// | the transaction | the worker |
+    /// | --- | --- |
+    /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease |
+    /// | is refused because the lease was lost | counts the message as [`lost`](crate::WorkSummary::lost); nothing is published |
+    /// | is refused for good, such as with `UNROUTABLE` | gives the message back as failed, with the refusal as the reason |
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Failure, Job, Publication};
+    ///
+    /// async fn bill(order: Job) -> Result<Vec<Publication>, Failure> {
+    ///     let invoice = format!("invoice for {}", order.text()?);
+    ///     Ok(vec![Publication::to_queue("invoices", invoice)])
+    /// }
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let mut worker = client.consumer("orders").concurrency(16).transform(bill).await?;
+    /// worker.run_until(tokio::signal::ctrl_c()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start); `NOT_YET` until the cluster is upgraded to release 0.3.0.
+    pub async fn transform<H, F>(mut self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<Vec<Publication>, Failure>> + Send + 'static,
+    {
+        self.transacts = true;
+        self.work(handler).await
+    }
+
+    async fn work<H, F, O>(mut self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<O, Failure>> + Send + 'static,
+        O: Output,
+    {
+        let concurrency = self.concurrency;
+        if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
+            let message =
+                format!("`concurrency` is {concurrency}; it must be 1..{CONCURRENCY_MAX}");
+            return Err(Error::invalid("INVALID_FIELD", message));
+        }
+        let per_key = self.key_prefetch.filter(|messages| *messages > 1);
+        if let Some(per_key) = per_key {
+            // An adaptive prefetch releases what waits, which would end the leases behind it.
+            let enough = concurrency.saturating_mul(per_key).min(CONCURRENCY_MAX);
+            self.prefetch.get_or_insert(enough);
+        }
+        let adaptive = self.prefetch.is_none();
+        let adaptive = adaptive.then(|| AdaptivePrefetch::new(concurrency));
+        let handling = Handling {
+            concurrency: concurrency.min(self.prefetch.unwrap_or(concurrency)) as usize,
+            job_timeout: match self.job_timeout.is_zero() {
+                true => Duration::MAX,
+                false => self.job_timeout,
+            },
+            drain_timeout: self.drain_timeout,
+            orders_keys: per_key.is_some(),
+        };
+        let client = self.client.clone();
+        let consumer = self.auto_extend(true).open(adaptive).await?;
+        Ok(Worker::start(client, consumer, handling, handler))
+    }
+
+    /// As [`handle`](Self::handle), for a handler with an error type of its own, such as `anyhow::Result<()>` or
+    /// `Result<(), Box<dyn Error>>`. Every such error is a failed delivery, and its text is the reason.
+    ///
+    /// To reject a message or to choose its delay, return a [`Failure`] from `handle`. There `?` takes an `anyhow::Error`, too.
+    ///
+    /// ```no_run
+    /// use anyhow::Context;
+    /// use ticketrail_client::{Client, Job};
+    ///
+    /// async fn lay_table(job: Job) -> anyhow::Result<()> {
+    ///     let table: u32 = job.text()?.parse().context("no table")?;
+    ///     println!("table {table} is laid");
+    ///     Ok(())
+    /// }
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let worker = client.consumer("tables").try_handle(lay_table).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    // A method of its own: if `handle` took any error, the compiler could not infer the type of `async { Ok(()) }`.
+    pub async fn try_handle<H, F, E>(self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: fmt::Display + 'static,
+    {
+        self.handle(move |job| {
+            let answer = handler(job);
+            async move { answer.await.map_err(Failure::from_any) }
+        })
+        .await
+    }
+
+    /// Opens the stream, and returns when the queue is known to exist. It waits for a cluster that is away, and logs that.
+    ///
+    /// # Errors
+    ///
+    /// `QUEUE_NOT_FOUND`, `QUEUE_IS_EXCLUSIVE`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM` or `INVALID_FIELD`, at once.
+    /// That no node answers, only with [`give_up_after`](Self::give_up_after) or without [`wait_for_ready`](Self::wait_for_ready).
+    pub async fn start(self) -> Result<Consumer> {
+        self.open(None).await
+    }
+
+    async fn open(self, adaptive: Option<AdaptivePrefetch>) -> Result<Consumer> {
+        let client = self.client.clone();
+        let newer = match self.key_prefetch {
+            Some(2..) => Some(not_yet("`key_prefetch`").with_field("key_prefetch")),
+            _ => self.transacts.then(|| not_yet("a transaction")),
+        };
+        let consumer = self.open_stream(adaptive).await?;
+        // Asked only now, since opening waits for a cluster that is away. A question without an answer stops nothing.
+        if let Some(refusal) = newer
+            && matches!(client.is_upgraded().await, Ok(false))
+        {
+            consumer.close().await?;
+            return Err(refusal);
+        }
+        Ok(consumer)
+    }
+
+    async fn open_stream(self, adaptive: Option<AdaptivePrefetch>) -> Result<Consumer> {
+        let given = Credit {
+            messages: self.prefetch.unwrap_or(PREFETCH),
+            bytes: self.prefetch_bytes,
+        };
+        let shared = Arc::new(Shared::new(&self.queue, given, adaptive).in_group(&self.group));
+        let (opened, is_open) = oneshot::channel();
+        let (queue, names) = watch::channel(self.queue.clone());
+        let span = tracing::debug_span!("consumer", queue = self.queue, group = shared.group());
+        let driver = Driver::new(self, shared.clone(), opened, queue);
+        let task = tokio::spawn(driver.run().instrument(span));
+        // Dropped before it is open, it is closed.
+        let mut consumer = Consumer {
+            shared,
+            queue: ConsumedQueue::new(names.clone()),
+            task: Some(task),
+        };
+        match is_open.await {
+            Ok(Ok(())) => {
+                // The first one replaces none.
+                consumer.queue = ConsumedQueue::new(names);
+                Ok(consumer)
+            }
+            Ok(Err(error)) => Err(error),
+            Err(_) => Err(Error::closed("consumer")),
+        }
+    }
+}
+
+impl fmt::Debug for ConsumerBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ConsumerBuilder")
+            .field("queue", &self.queue)
+            .field("group", &self.group)
+            .field("name", &self.name)
+            .field("concurrency", &self.concurrency)
+            .field("prefetch", &self.prefetch)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,69 @@
+//! Releases that the consumer makes by itself. None of them uses up a delivery.
+
+use std::collections::HashSet;
+
+use tokio::time::Instant;
+
+use super::{Asker, Key, Ledger, PendingSettlement};
+use crate::delivery::Receipt;
+use crate::receive::Settlement;
+
+impl Ledger {
+    /// When the oldest delivery came that the user has not taken.
+    pub(in crate::consumer) fn buffered_since(&self) -> Option<Instant> {
+        self.buffer.front().map(|(.., arrived)| *arrived)
+    }
+
+    pub(in crate::consumer) fn buffered_offsets(&self) -> impl Iterator<Item = u64> {
+        self.buffer.iter().map(|(_, delivery, _)| delivery.offset())
+    }
+
+    /// Releases everything that the user has not taken, because the consumer stops.
+    pub(in crate::consumer) fn release_buffer(&mut self) {
+        while let Some((key, delivery, _)) = self.buffer.pop_front() {
+            self.release(key, delivery.receipt().clone(), Asker::Worker);
+        }
+    }
+
+    /// Releases what the user has not taken, from the oldest on, for as long as its offset is chosen. The consumer goes on.
+    pub(in crate::consumer) fn pass_on_while(&mut self, mut is_chosen: impl FnMut(u64) -> bool) {
+        while let Some((key, delivery, _)) = self.buffer.front()
+            && is_chosen(delivery.offset())
+        {
+            self.release(*key, delivery.receipt().clone(), Asker::None);
+            self.buffer.pop_front();
+        }
+    }
+
+    /// Releases a message whose handler did not get to its end. Work that outlives the handler is told to stop.
+    pub(in crate::consumer) fn interrupt(&mut self, key: Key, receipt: Receipt) {
+        if self.leases.is_held(&receipt) {
+            self.leases.tell(&receipt);
+            self.release(key, receipt, Asker::Drain);
+        } else {
+            self.summary.lost += 1;
+        }
+    }
+
+    /// Interrupts every lease for which no settlement has been asked.
+    pub(in crate::consumer) fn interrupt_unsettled(&mut self) {
+        let sent = self.sent.iter().flatten().map(|(_, entry)| entry);
+        let asked = sent
+            .chain(&self.pending)
+            .chain(self.calls.values().flatten());
+        let ending = asked.filter(|entry| !matches!(entry.settlement, Settlement::Extend(_)));
+        let ending: HashSet<Key> = ending.map(|entry| entry.key).collect();
+        let unsettled = self.leases.iter().filter(|(_, key)| !ending.contains(key));
+        let unsettled: Vec<_> = unsettled
+            .map(|(receipt, key)| (key, Receipt::from_bytes(receipt.clone())))
+            .collect();
+        for (key, receipt) in unsettled {
+            self.interrupt(key, receipt);
+        }
+    }
+
+    fn release(&mut self, key: Key, receipt: Receipt, asker: Asker) {
+        let release = PendingSettlement::new(key, receipt, Settlement::Release, asker);
+        self.settle_soon(release);
+    }
+}

@@ -1,0 +1,220 @@
+//! The prefetch of a worker that was given none: it follows the speed of the handlers. Pure bookkeeping.
+//!
+//! Slow handlers get no message before they are free, so that an idle process can have it. Quick handlers would wait for the
+//! cluster most of the time, so they get a short stretch of work ahead. Each change is a command in the cluster's log: it is
+//! made only if it is large.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+/// How long a message may wait for a handler before all that wait are released.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
+/// The work that is fetched ahead lasts so many round trips, within the two bounds below.
+const ROUND_TRIPS_AHEAD: u32 = 4;
+const WORK_AHEAD_MIN: Duration = Duration::from_millis(40);
+const WORK_AHEAD_MAX: Duration = Duration::from_millis(400);
+/// The most messages beyond the concurrency.
+const AHEAD_MAX: u32 = 256;
+/// The most bytes of these messages.
+const AHEAD_BYTES_MAX: u64 = 16 << 20;
+/// The bytes that are allowed for each running handler on top: the largest body, by default.
+const HANDLER_BYTES: u64 = 1 << 20;
+/// The fewest handlers that must have ended before a change.
+const SAMPLES_MIN: u32 = 8;
+/// The largest factor of one change.
+const GROWTH_MAX: u32 = 8;
+
+const _: () = assert!(WORK_AHEAD_MAX.as_millis() * 2 < WAIT_MAX.as_millis());
+
+/// The most that a stream may have unsettled.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Credit {
+    pub(super) messages: u32,
+    pub(super) bytes: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(super) struct AdaptivePrefetch {
+    concurrency: u32,
+    prefetch: u32,
+    /// The highest prefetch since the last release.
+    peak: u32,
+    /// Handlers that ended since the last decision, and their time together.
+    samples: u32,
+    worked: Duration,
+    /// From a settlement to its answer, smoothed.
+    round_trip: Duration,
+    /// `false` in a cluster that is being upgraded from release 0.1.0, which refuses a limit of bytes.
+    limits_bytes: bool,
+    /// The offsets that were released and must come first again: see [`Self::overtakes`].
+    released: HashSet<u64>,
+    /// How many deliveries may still be on their way from before the release.
+    late_max: u32,
+}
+
+impl AdaptivePrefetch {
+    pub(super) fn new(concurrency: u32) -> Self {
+        Self {
+            concurrency,
+            prefetch: concurrency,
+            peak: concurrency,
+            samples: 0,
+            worked: Duration::ZERO,
+            round_trip: Duration::ZERO,
+            limits_bytes: true,
+            released: HashSet::new(),
+            late_max: 0,
+        }
+    }
+
+    pub(super) fn credit(&self) -> Credit {
+        let is_limited = self.limits_bytes && self.prefetch > self.concurrency;
+        let bytes = AHEAD_BYTES_MAX + u64::from(self.concurrency) * HANDLER_BYTES;
+        Credit {
+            messages: self.prefetch,
+            bytes: is_limited.then_some(bytes),
+        }
+    }
+
+    /// Asks for no limit of bytes any more; `false` if it has given that up before.
+    pub(super) fn stop_limiting_bytes(&mut self) -> bool {
+        std::mem::take(&mut self.limits_bytes)
+    }
+
+    /// A settlement was answered after this time.
+    pub(super) fn answered(&mut self, round_trip: Duration) {
+        self.round_trip = (self.round_trip * 7 + round_trip.min(WORK_AHEAD_MAX)) / 8;
+    }
+
+    /// A handler ended after this time.
+    pub(super) fn handled(&mut self, took: Duration) {
+        self.samples += 1;
+        self.worked = self.worked.saturating_add(took);
+        let is_overdue = self.prefetch > self.concurrency && self.worked >= self.work_max();
+        if self.samples < self.prefetch.max(SAMPLES_MIN) && !is_overdue {
+            return;
+        }
+        let wanted = self.wanted().min(self.prefetch * GROWTH_MAX);
+        let ahead = self.prefetch - self.concurrency;
+        let wanted_ahead = wanted - self.concurrency;
+        if wanted_ahead >= 2 * ahead || 2 * wanted_ahead < ahead {
+            self.prefetch = wanted;
+            self.peak = self.peak.max(wanted);
+        }
+        (self.samples, self.worked) = (0, Duration::ZERO);
+    }
+
+    /// A message has waited too long.
+    pub(super) fn fall_back(&mut self) {
+        self.prefetch = self.concurrency;
+        (self.samples, self.worked) = (0, Duration::ZERO);
+    }
+
+    /// The messages at these offsets are released, after the prefetch has fallen back.
+    pub(super) fn releasing(&mut self, offsets: impl Iterator<Item = u64>) {
+        let peak = std::mem::replace(&mut self.peak, self.concurrency);
+        if self.concurrency == 1 {
+            self.released.extend(offsets);
+            self.late_max = peak;
+        }
+    }
+
+    /// Whether this delivery must be released, too, to keep the order for a single handler.
+    ///
+    /// A delivery may have been on its way when older ones were released, and no frame tells when the last of these has come. With
+    /// a prefetch of 1, a released message comes back only after all of them are settled.
+    pub(super) fn overtakes(&mut self, offset: u64) -> bool {
+        let overtakes = self.late_max > 0 && self.released.insert(offset);
+        if overtakes {
+            self.late_max -= 1;
+        } else {
+            self.late_max = 0;
+            self.released.clear();
+        }
+        overtakes
+    }
+
+    /// So much time of handlers is reason to decide, however few have ended.
+    fn work_max(&self) -> Duration {
+        WAIT_MAX * self.concurrency
+    }
+
+    fn wanted(&self) -> u32 {
+        let work_ahead = self.round_trip * ROUND_TRIPS_AHEAD;
+        let work_ahead = work_ahead.clamp(WORK_AHEAD_MIN, WORK_AHEAD_MAX);
+        let mean = self.worked / self.samples;
+        if mean >= work_ahead {
+            return self.concurrency;
+        }
+        let ahead = (work_ahead * self.concurrency).as_nanos() / mean.as_nanos().max(1);
+        self.concurrency + u32::try_from(ahead).map_or(AHEAD_MAX, |ahead| ahead.min(AHEAD_MAX))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The prefetches that follow each other during so many handlers.
+    fn work(prefetch: &mut AdaptivePrefetch, handlers: u32, each_ms: u64) -> Vec<u32> {
+        let mut seen = vec![prefetch.credit().messages];
+        for _ in 0..handlers {
+            prefetch.handled(Duration::from_millis(each_ms));
+            seen.push(prefetch.credit().messages);
+        }
+        seen.dedup();
+        seen
+    }
+
+    #[test]
+    fn only_quick_handlers_get_messages_ahead() {
+        for (concurrency, each_ms, expected) in [
+            (1, 0, vec![1, 8, 64, 257]),
+            (1, 10, vec![1, 5]),
+            (1, 50, vec![1]),
+            (16, 1, vec![16, 128, 272]),
+            (16, 60_000, vec![16]),
+            (10_000, 0, vec![10_000, 10_256]),
+        ] {
+            let mut prefetch = AdaptivePrefetch::new(concurrency);
+            assert_eq!(work(&mut prefetch, 30_000, each_ms), expected);
+        }
+    }
+
+    #[test]
+    fn a_cluster_that_is_far_away_makes_more_handlers_quick() {
+        let mut prefetch = AdaptivePrefetch::new(1);
+        (0..100).for_each(|_| prefetch.answered(Duration::from_millis(60)));
+        assert_eq!(work(&mut prefetch, 100, 50), [1, 5]);
+    }
+
+    #[test]
+    fn work_that_becomes_slow_ends_the_prefetch_and_its_limit_of_bytes() {
+        let mut prefetch = AdaptivePrefetch::new(1);
+        work(&mut prefetch, 80, 0);
+        assert_eq!(prefetch.credit().bytes, Some(17 << 20));
+        assert_eq!(work(&mut prefetch, 10, 100), [257, 1]);
+        assert_eq!(prefetch.credit().bytes, None);
+    }
+
+    #[test]
+    fn what_was_on_its_way_does_not_overtake_what_was_released() {
+        let mut prefetch = AdaptivePrefetch::new(1);
+        work(&mut prefetch, 8, 0);
+        prefetch.fall_back();
+        prefetch.releasing([2, 3].into_iter());
+        assert_eq!(prefetch.credit().messages, 1);
+        let passed_on = [4, 5, 2, 3, 4, 5, 6].map(|offset| prefetch.overtakes(offset));
+        assert_eq!(passed_on, [true, true, false, false, false, false, false]);
+    }
+
+    #[test]
+    fn it_works_again_if_others_took_what_was_released() {
+        let mut prefetch = AdaptivePrefetch::new(1);
+        work(&mut prefetch, 8, 0);
+        prefetch.fall_back();
+        prefetch.releasing([2].into_iter());
+        let passed_on = (3..100).filter(|offset| prefetch.overtakes(*offset));
+        assert_eq!(passed_on.count(), 8);
+    }
+}

@@ -1,0 +1,54 @@
+//! What a producer logs about outages and its end. Each line names where the oldest unconfirmed message goes.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Driver;
+use crate::convert::millis;
+use crate::error::Error;
+use crate::outage::Warning;
+
+impl Driver {
+    pub(super) fn note_outage(&mut self, error: &Error, pause: Duration) {
+        let (reason, unconfirmed) = (error.reason(), self.window.len());
+        // An idle producer misses nothing: it opens a stream with its next message.
+        let warning = (unconfirmed > 0).then(|| self.outage.failed(Instant::now()));
+        let (queue, exchange) = self.destination();
+        match warning.flatten() {
+            Some(Warning::Began) => tracing::warn!(
+                queue, exchange, %error, reason, unconfirmed,
+                "no publish stream; trying again"
+            ),
+            Some(Warning::Lasts(time)) => tracing::warn!(
+                queue, exchange, %error, reason, unconfirmed, outage_ms = millis(time),
+                "still no publish stream"
+            ),
+            None => tracing::debug!(%error, reason, pause_ms = millis(pause), "trying again"),
+        }
+    }
+
+    /// A node has answered a batch.
+    pub(super) fn note_answer(&mut self) {
+        if let Some(time) = self.outage.ended(Instant::now()) {
+            let (queue, exchange) = self.destination();
+            let outage_ms = millis(time);
+            tracing::warn!(queue, exchange, outage_ms, "a publish stream is open again");
+        }
+    }
+
+    pub(super) fn note_end(&self, error: &Error) {
+        let (queue, exchange) = self.destination();
+        let (reason, unconfirmed) = (error.reason(), self.window.len());
+        tracing::warn!(queue, exchange, %error, reason, unconfirmed, "producer ended");
+    }
+
+    /// The queue or the exchange. The routing key of an exchange is left out, since it may tell of a customer.
+    fn destination(&self) -> (Option<&str>, Option<&str>) {
+        match self.window.oldest() {
+            Some(item) if item.exchange.is_empty() => (Some(&item.routing_key), None),
+            Some(item) => (None, Some(&item.exchange)),
+            None => (None, None),
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The calls on one consumer group.
+
+use ticketrail_api::v1;
+
+use super::StreamPosition;
+use crate::call::Repeat;
+use crate::client::Client;
+use crate::error::Result;
+
+/// A consumer group of a stream, by its name: see [`Client::group`].
+///
+/// Each call may fail with `QUEUE_NOT_FOUND`, `NOT_A_STREAM` or `GROUP_NOT_FOUND`, and with what any call may end with: see
+/// [`Error`](crate::Error). [`Client::peek`], [`Client::redrive`] and [`Client::list_consumers`] have the group in their request.
+///
+/// A work queue has pauses, counts, leases and dead letters, too. In those calls an empty name of the group means the work queue
+/// itself, as in the protos.
+#[derive(Debug, Clone)]
+pub struct ConsumerGroup {
+    pub(crate) client: Client,
+    pub(crate) stream: String,
+    pub(crate) name: String,
+}
+
+impl Client {
+    /// Names a consumer group, to show, move, pause, change or delete it. This asks no node, and creates nothing.
+    ///
+    /// ```no_run
+    /// use std::time::Duration;
+    /// use ticketrail_client::{Client, StreamPosition};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let billing = client.group("events", "billing");
+    /// println!("{} messages behind", billing.get().await?.lag);
+    ///
+    /// let yesterday = client.clock().await?.now() - Duration::from_secs(24 * 60 * 60);
+    /// let moved = billing.seek(StreamPosition::Time(yesterday)).await?;
+    /// println!("{} messages come again", moved.replayed);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn group(&self, stream: impl Into<String>, name: impl Into<String>) -> ConsumerGroup {
+        ConsumerGroup {
+            client: self.clone(),
+            stream: stream.into(),
+            name: name.into(),
+        }
+    }
+}
+
+impl ConsumerGroup {
+    /// The name of its stream.
+    pub fn stream(&self) -> &str {
+        &self.stream
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Its position, lag, counts and settings, exact at one point of the log.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`].
+    pub async fn get(&self) -> Result<v1::Group> {
+        let request = v1::GetGroupRequest {
+            namespace: self.client.namespace.clone(),
+            stream: self.stream.clone(),
+            name: self.name.clone(),
+        };
+        let what = "showing a group";
+        let response = self
+            .client
+            .call_newer(what, Repeat::Always, request, async |channel, request| {
+                Client::streams(channel).get_group(request).await
+            })
+            .await?;
+        Ok(response.group.unwrap_or_default())
+    }
+
+    /// Changes the settings that `fields` names, as [`Client::update_queue`] does.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_FIELD`; and see [`ConsumerGroup`].
+    pub async fn update(
+        &self,
+        settings: v1::QueueSettings,
+        fields: impl IntoIterator<Item = impl Into<String>>,
+    ) -> Result<v1::UpdateGroupResponse> {
+        let paths = fields.into_iter().map(Into::into).collect();
+        let request = v1::UpdateGroupRequest {
+            namespace: self.client.namespace.clone(),
+            stream: self.stream.clone(),
+            name: self.name.clone(),
+            settings: Some(settings),
+            update_mask: Some(prost_types::FieldMask { paths }),
+            etag: String::new(),
+        };
+        let what = "changing a group";
+        self.client
+            .call_newer(what, Repeat::Always, request, async |channel, request| {
+                Client::streams(channel).update_group(request).await
+            })
+            .await
+    }
+
+    /// Moves the group backwards or forwards, also while its consumers work. It then gets every message from the new position on, and
+    /// no earlier one. All its leases end. The answer has the `previous_offset`, to go back to.
+    ///
+    /// # Errors
+    ///
+    /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`]. Not repeated where the outcome is unknown, because a second seek would
+    /// deliver again what was done since the first. [`get`](Self::get) tells where the group is.
+    pub async fn seek(&self, to: StreamPosition) -> Result<v1::SeekGroupResponse> {
+        self.send_seek(to, false).await
+    }
+
+    /// What [`seek`](Self::seek) would do now. The group stays where it is.
+    ///
+    /// # Errors
+    ///
+    /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`].
+    pub async fn preview_seek(&self, to: StreamPosition) -> Result<v1::SeekGroupResponse> {
+        self.send_seek(to, true).await
+    }
+
+    async fn send_seek(
+        &self,
+        to: StreamPosition,
+        validate_only: bool,
+    ) -> Result<v1::SeekGroupResponse> {
+        let request = v1::SeekGroupRequest {
+            namespace: self.client.namespace.clone(),
+            stream: self.stream.clone(),
+            name: self.name.clone(),
+            to: Some(to.into()),
+            validate_only,
+        };
+        let repeat = match validate_only {
+            true => Repeat::Always,
+            false => Repeat::IfNothingDone,
+        };
+        let what = "moving a group";
+        self.client
+            .call_newer(what, repeat, request, async |channel, request| {
+                Client::streams(channel).seek_group(request).await
+            })
+            .await
+    }
+
+    /// Deletes the group, with its position and its parked messages. Its consumers end. The stream keeps its messages.
+    ///
+    /// # Errors
+    ///
+    /// See [`ConsumerGroup`]. Not repeated where the outcome is unknown: somebody may have created the group again.
+    pub async fn delete(&self) -> Result<v1::DeleteGroupResponse> {
+        let request = v1::DeleteGroupRequest {
+            namespace: self.client.namespace.clone(),
+            stream: self.stream.clone(),
+            name: self.name.clone(),
+        };
+        let (what, repeat) = ("deleting a group", Repeat::IfNothingDone);
+        self.client
+            .call_newer(what, repeat, request, async |channel, request| {
+                Client::streams(channel).delete_group(request).await
+            })
+            .await
+    }
+}

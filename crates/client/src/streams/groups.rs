@@ -1,0 +1,121 @@
+//! Declaring streams and their groups, and listing the groups.
+
+use ticketrail_api::v1;
+
+use super::StreamPosition;
+use crate::call::Repeat;
+use crate::client::Client;
+use crate::error::{Error, Result};
+use crate::topology::{PAGE_SIZE, QueueOptions};
+
+impl Client {
+    /// Creates a stream unless it exists with the same settings.
+    ///
+    /// The options say what it keeps: [`max_age`](QueueOptions::max_age), [`max_bytes`](QueueOptions::max_bytes) and
+    /// [`max_messages`](QueueOptions::max_messages), or else [`keep_forever`](QueueOptions::keep_forever). Settings about deliveries
+    /// belong to [each group](Client::declare_group). The calls that show, change, purge and delete a queue take a stream, too.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_FIELD` if the options do not say what is kept; `NOT_YET` until the cluster is upgraded to release 0.3.0; and as
+    /// [`declare_queue`](Client::declare_queue).
+    pub async fn declare_stream(
+        &self,
+        name: impl Into<String>,
+        options: QueueOptions,
+    ) -> Result<v1::CreateQueueResponse> {
+        self.declare_queue(name, options.of_stream()).await
+    }
+
+    /// Creates a consumer group at `start`, unless it exists with the same settings. An existing group is not moved. So a program can
+    /// declare its group each time it starts.
+    ///
+    /// A group takes the options about deliveries: lease, retries, dead letters, `on_key_failure`, rate, a single active consumer, and `idle_expiry`.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_FIELD` for any other option; and as [`create_group`](Client::create_group).
+    pub async fn declare_group(
+        &self,
+        stream: impl Into<String>,
+        name: impl Into<String>,
+        start: StreamPosition,
+        options: QueueOptions,
+    ) -> Result<v1::CreateGroupResponse> {
+        if options.has_labels() {
+            let message = "a group has no labels; set them on its stream";
+            return Err(Error::invalid("INVALID_FIELD", message).with_field("labels"));
+        }
+        self.create_group(stream, name, start, options.into()).await
+    }
+
+    /// As [`declare_group`](Client::declare_group), with the settings in the form of the proto.
+    ///
+    /// # Errors
+    ///
+    /// `ALREADY_EXISTS` (the settings that differ are the [violations](Error::violations)), `QUEUE_NOT_FOUND`, `NOT_A_STREAM`,
+    /// `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and what any call may end with: see [`Error`].
+    pub async fn create_group(
+        &self,
+        stream: impl Into<String>,
+        name: impl Into<String>,
+        start: StreamPosition,
+        settings: v1::QueueSettings,
+    ) -> Result<v1::CreateGroupResponse> {
+        let request = v1::CreateGroupRequest {
+            namespace: self.namespace.clone(),
+            stream: stream.into(),
+            name: name.into(),
+            start: Some(start.into()),
+            settings: Some(settings),
+        };
+        let what = "creating a group";
+        self.call_newer(what, Repeat::Always, request, async |channel, request| {
+            Self::streams(channel).create_group(request).await
+        })
+        .await
+    }
+
+    /// A page of the groups of a stream, with their lag. An empty name means all streams of the namespace. `page_token` is the
+    /// `next_page_token` of the page before, and empty for the first page.
+    ///
+    /// # Errors
+    ///
+    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `INVALID_FIELD` for the token; and what any call may end with: see [`Error`].
+    pub async fn list_groups_page(
+        &self,
+        stream: impl Into<String>,
+        page_token: impl Into<String>,
+    ) -> Result<v1::ListGroupsResponse> {
+        let request = v1::ListGroupsRequest {
+            namespace: self.namespace.clone(),
+            stream: stream.into(),
+            page_size: Some(PAGE_SIZE),
+            page_token: page_token.into(),
+        };
+        let what = "listing groups";
+        self.call_newer(what, Repeat::Always, request, async |channel, request| {
+            Self::streams(channel).list_groups(request).await
+        })
+        .await
+    }
+
+    /// All groups of a stream, by name. An empty name means all streams of the namespace.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`list_groups_page`](Client::list_groups_page).
+    pub async fn list_groups(&self, stream: impl Into<String>) -> Result<Vec<v1::Group>> {
+        let stream = stream.into();
+        let mut all = Vec::new();
+        let mut page_token = String::new();
+        loop {
+            let page = self.list_groups_page(&stream, page_token).await?;
+            all.extend(page.groups);
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                return Ok(all);
+            }
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! Reading a stream without a group: nothing is leased, and nothing is written.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost_types::Timestamp;
+use ticketrail_api::v1;
+use tokio::time::Instant;
+use tonic::Code;
+
+use super::StreamPosition;
+use crate::call::Repeat;
+use crate::client::Client;
+use crate::convert::{from_proto, millis, to_proto};
+use crate::error::{Error, Result};
+use crate::message::Message;
+use crate::outage::{Outage, Warning};
+use crate::retry::Backoff;
+
+/// How long one call of a reader that follows waits at the end of the stream.
+const FOLLOW_WAIT: Duration = Duration::from_secs(10);
+
+/// Reads a stream in the order of its offsets, without a group: see [`Client::read_stream`].
+pub struct StreamReader {
+    client: Client,
+    /// The next call.
+    request: v1::ReadStreamRequest,
+    follows: bool,
+    /// The offset of the next page, and the end of the stream at the first page. `None` before the first page.
+    progress: Option<(u64, u64)>,
+    unread: VecDeque<v1::PeekedMessage>,
+    has_failed: bool,
+}
+
+/// A message that a stream keeps. Its `Debug` shows neither the body nor the headers.
+#[derive(Clone)]
+pub struct KeptMessage {
+    message: Message,
+    rest: v1::PeekedMessage,
+}
+
+impl Client {
+    /// Reads a stream from `start` to its present end, or [follows](StreamReader::follow) it. The cluster does not remember the reader,
+    /// and no group notices it. No node is asked before the first read.
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, StreamPosition};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let mut events = client.read_stream("events", StreamPosition::Earliest).follow();
+    /// while let Some(event) = events.next().await {
+    ///     let event = event?;
+    ///     println!("{}: {} bytes", event.offset(), event.body().len());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn read_stream(&self, stream: impl Into<String>, start: StreamPosition) -> StreamReader {
+        StreamReader {
+            client: self.clone(),
+            request: v1::ReadStreamRequest {
+                stream: stream.into(),
+                start: Some(start.into()),
+                ..Default::default()
+            },
+            follows: false,
+            progress: None,
+            unread: VecDeque::new(),
+            has_failed: false,
+        }
+    }
+
+    /// One page of a stream, and the offsets that it keeps. The namespace of the request is filled in.
+    ///
+    /// # Errors
+    ///
+    /// `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`; and what any call may end with: see [`Error`].
+    pub async fn read_stream_page(
+        &self,
+        mut request: v1::ReadStreamRequest,
+    ) -> Result<v1::ReadStreamResponse> {
+        request.namespace = self.namespace.clone();
+        let wait = from_proto(request.wait).unwrap_or_default();
+        self.call_waiting(Repeat::Always, wait, request, async |channel, request| {
+            Self::streams(channel).read_stream(request).await
+        })
+        .await
+    }
+}
+
+impl StreamReader {
+    /// Waits for new messages at the end of the stream, for ever. Like a worker, it also waits for a cluster that is away.
+    #[must_use]
+    pub fn follow(mut self) -> Self {
+        self.follows = true;
+        self
+    }
+
+    /// The most messages that one call fetches: 1..1,000; default 100.
+    #[must_use]
+    pub fn page_size(mut self, messages: u32) -> Self {
+        self.request.max_messages = Some(messages);
+        self
+    }
+
+    /// Fetches the messages with empty bodies.
+    #[must_use]
+    pub fn without_bodies(mut self) -> Self {
+        self.request.without_bodies = true;
+        self
+    }
+
+    /// The next message. `None` at the end, and after an error. Cancelled, it misses nothing.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`next_page`](Self::next_page).
+    pub async fn next(&mut self) -> Option<Result<KeptMessage>> {
+        if self.unread.is_empty() && !self.has_failed {
+            match self.next_page().await {
+                Ok(page) => self.unread = page?.into(),
+                Err(error) => {
+                    self.has_failed = true;
+                    return Some(Err(error));
+                }
+            }
+        }
+        self.unread.pop_front().map(KeptMessage::new).map(Ok)
+    }
+
+    /// The next messages, at least one. `None` at the end. Cancelled or failed, it misses nothing, and may be called again.
+    ///
+    /// # Errors
+    ///
+    /// `POSITION_OUT_OF_RANGE` if retention has cut the messages that come next: a reader never skips them silently.
+    /// `QUEUE_NOT_FOUND` if the stream was deleted, even if another one has its name now. Those of [`Client::read_stream_page`].
+    pub async fn next_page(&mut self) -> Result<Option<Vec<v1::PeekedMessage>>> {
+        let mut messages = Vec::from(std::mem::take(&mut self.unread));
+        while messages.is_empty() {
+            if !self.follows && self.progress.is_some_and(|(next, end)| next >= end) {
+                return Ok(None);
+            }
+            let page = self.fetch().await?;
+            messages = self.advance(page);
+        }
+        Ok(Some(messages))
+    }
+
+    async fn fetch(&self) -> Result<v1::ReadStreamResponse> {
+        let (mut backoff, mut outage) = (Backoff::default(), Outage::default());
+        let queue = self.request.stream.as_str();
+        loop {
+            let error = match self.client.read_stream_page(self.request.clone()).await {
+                Err(error) if self.follows && may_pass(&error) => error,
+                answer => {
+                    if let (Ok(_), Some(time)) = (&answer, outage.ended(Instant::now())) {
+                        tracing::warn!(queue, outage_ms = millis(time), "reading again");
+                    }
+                    return answer;
+                }
+            };
+            match outage.failed(Instant::now()) {
+                Some(Warning::Began) => tracing::warn!(queue, %error, "cannot read; trying again"),
+                Some(Warning::Lasts(time)) => {
+                    tracing::warn!(queue, %error, outage_ms = millis(time), "still cannot read");
+                }
+                None => {}
+            }
+            tokio::time::sleep(backoff.next(error.retry_after())).await;
+        }
+    }
+
+    /// Makes the next call go on behind this page, and returns its messages.
+    fn advance(&mut self, mut page: v1::ReadStreamResponse) -> Vec<v1::PeekedMessage> {
+        let end = self.progress.map_or(page.end_offset, |(_, end)| end);
+        self.progress = Some((page.next_offset, end));
+        self.request.start = Some(StreamPosition::Offset(page.next_offset).into());
+        self.request.incarnation = page.incarnation;
+        match self.follows {
+            // Only now: a first call that waited at `Latest` and was repeated would miss what came in between.
+            true => self.request.wait = Some(to_proto(FOLLOW_WAIT)),
+            false => page.messages.retain(|message| message.offset < end),
+        }
+        page.messages
+    }
+}
+
+fn may_pass(error: &Error) -> bool {
+    error.is_retryable() || error.code() == Code::DeadlineExceeded
+}
+
+impl fmt::Debug for StreamReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StreamReader")
+            .field("stream", &self.request.stream)
+            .field("follows", &self.follows)
+            .finish_non_exhaustive()
+    }
+}
+
+impl KeptMessage {
+    fn new(mut peeked: v1::PeekedMessage) -> Self {
+        Self {
+            message: peeked.message.take().unwrap_or_default().into(),
+            rest: peeked,
+        }
+    }
+
+    /// The payload.
+    pub fn body(&self) -> &Bytes {
+        self.message.body()
+    }
+
+    /// The payload as text.
+    ///
+    /// # Errors
+    ///
+    /// It is not UTF-8.
+    pub fn text(&self) -> Result<&str, std::str::Utf8Error> {
+        self.message.text()
+    }
+
+    /// Body, headers and properties.
+    pub fn message(&self) -> &Message {
+        &self.message
+    }
+
+    /// Its place in the stream, from 0. To continue behind it later, read from the next offset.
+    pub fn offset(&self) -> u64 {
+        self.rest.offset
+    }
+
+    /// Unique in the cluster, growing within a namespace.
+    pub fn message_id(&self) -> u64 {
+        self.rest.message_id
+    }
+
+    /// When it got its offset, in the cluster's time.
+    pub fn published_at(&self) -> Option<&Timestamp> {
+        self.rest.published_at.as_ref()
+    }
+
+    /// The exchange that it was published to; empty is the default exchange.
+    pub fn exchange(&self) -> &str {
+        &self.rest.exchange
+    }
+
+    /// The routing key that it was published with.
+    pub fn routing_key(&self) -> &str {
+        &self.rest.routing_key
+    }
+}
+
+impl fmt::Debug for KeptMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeptMessage")
+            .field("offset", &self.offset())
+            .field("message_id", &self.message_id())
+            .field("body_bytes", &self.body().len())
+            .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reader() -> StreamReader {
+        let client = Client::connect_lazy("127.0.0.1:1").unwrap();
+        client.read_stream("events", StreamPosition::Latest)
+    }
+
+    /// The offsets that the reader takes from a page.
+    fn taken(reader: &mut StreamReader, offsets: std::ops::Range<u64>, end: u64) -> Vec<u64> {
+        let message = |offset| v1::PeekedMessage {
+            offset,
+            ..Default::default()
+        };
+        let messages = reader.advance(v1::ReadStreamResponse {
+            next_offset: offsets.end,
+            messages: offsets.map(message).collect(),
+            first_offset: 0,
+            end_offset: end,
+            incarnation: 7,
+        });
+        messages.iter().map(|message| message.offset).collect()
+    }
+
+    #[tokio::test]
+    async fn a_reader_ends_where_the_stream_ended_at_its_first_page() {
+        let mut reader = reader();
+        assert_eq!(taken(&mut reader, 0..2, 3), [0, 1]);
+        assert_eq!(taken(&mut reader, 2..4, 9), [2]);
+        assert!(reader.next().await.is_none());
+    }
+
+    #[tokio::test]
+    async fn a_follower_waits_only_at_an_offset_of_the_same_stream() {
+        let mut reader = reader().follow();
+        assert_eq!(reader.request.wait, None);
+        assert!(taken(&mut reader, 5..5, 5).is_empty());
+        let next = &reader.request;
+        assert_eq!(next.start, Some(StreamPosition::Offset(5).into()));
+        assert_eq!((next.incarnation, next.wait.is_some()), (7, true));
+        assert_eq!(taken(&mut reader, 5..7, 7), [5, 6]);
+    }
+}

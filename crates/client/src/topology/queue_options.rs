@@ -1,0 +1,285 @@
+//! The settings of a queue, by their names in a topology file and with the durations of `std`.
+
+use std::time::Duration;
+
+use ticketrail_api::v1::{self, DeduplicationMode, KeyFailurePolicy, OverflowPolicy, RejectPolicy};
+
+use super::{Labels, Target};
+use crate::client::Client;
+use crate::convert::to_proto;
+use crate::error::Result;
+
+/// The first wait of a queue without a `retry_backoff`.
+const BACKOFF_FIRST: Duration = Duration::from_secs(1);
+/// Its longest wait.
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// The settings of a queue, for [`Client::declare_queue`], [`Client::declare_stream`] and [`Client::declare_group`]. Each has the name
+/// and the default that it has in a topology file.
+///
+/// Durations count in whole milliseconds. The cluster checks the bounds, and refuses with `INVALID_FIELD`. For the calls that take
+/// [`QueueSettings`](v1::QueueSettings), convert it with `into()`; that leaves the labels out.
+#[derive(Debug, Clone, Default, PartialEq)]
+#[must_use]
+pub struct QueueOptions {
+    settings: v1::QueueSettings,
+    backoff: Option<Backoff>,
+    labels: Labels,
+}
+
+/// The parts of `retry_backoff` that were set. In the proto, setting one part changes the defaults of the others; here it does not.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+struct Backoff {
+    first: Option<Duration>,
+    factor: Option<f64>,
+    max: Option<Duration>,
+    jitter_percent: Option<u32>,
+    first_at_once: Option<bool>,
+}
+
+impl Client {
+    /// Creates a queue unless it exists with the same settings. So a program can declare its queues each time it starts.
+    ///
+    /// ```no_run
+    /// use std::time::Duration;
+    /// use ticketrail_client::{Client, QueueOptions};
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// client.declare_queue("orders.dead", QueueOptions::new()).await?;
+    /// let options = QueueOptions::new()
+    ///     .lease(Duration::from_secs(60))
+    ///     .max_deliveries(3)
+    ///     .dead_letter("orders.dead");
+    /// client.declare_queue("orders", options).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// `ALREADY_EXISTS` if the queue has other settings; and as [`create_queue_with_labels`](Client::create_queue_with_labels).
+    pub async fn declare_queue(
+        &self,
+        name: impl Into<String>,
+        mut options: QueueOptions,
+    ) -> Result<v1::CreateQueueResponse> {
+        let labels = std::mem::take(&mut options.labels);
+        self.create_queue_with_labels(name, options.into(), labels)
+            .await
+    }
+}
+
+impl QueueOptions {
+    /// The defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// How long a consumer may stay silent about a delivery before the message is delivered again: up to 12 h; default 30 s.
+    pub fn lease(mut self, lease: Duration) -> Self {
+        self.settings.lease_duration = Some(to_proto(lease));
+        self
+    }
+
+    /// After so many failed deliveries a message becomes a dead letter, or is parked if the queue has no
+    /// [`dead_letter`](Self::dead_letter). 0 means no limit. The default is 10 with a `dead_letter`, and no limit without one.
+    pub fn max_deliveries(mut self, deliveries: u32) -> Self {
+        self.settings.max_deliveries = Some(deliveries);
+        self
+    }
+
+    /// Where dead letters go: the name of a queue, or a [`Target`].
+    pub fn dead_letter(mut self, target: impl Into<Target>) -> Self {
+        self.settings.dead_letter = Some(target.into().into());
+        self
+    }
+
+    /// Drops or parks rejected messages if there is no [`dead_letter`](Self::dead_letter). By default they are dropped.
+    pub fn on_reject(mut self, policy: RejectPolicy) -> Self {
+        self.settings.set_on_reject(policy);
+        self
+    }
+
+    /// What happens to a [key](crate::Message::group_key) when its message is rejected or has used up its deliveries. By default the key
+    /// goes on. With `Hold` the message is parked in its place, whatever [`dead_letter`](Self::dead_letter) and
+    /// [`on_reject`](Self::on_reject) say. Its key then waits until somebody redrives, replaces, moves or deletes the message.
+    pub fn on_key_failure(mut self, policy: KeyFailurePolicy) -> Self {
+        self.settings.set_on_key_failure(policy);
+        self
+    }
+
+    /// For how long a [deduplication id](crate::Message::deduplication_id) is remembered: for the window, which is the default, or until
+    /// its message is done. A stream has only the window.
+    pub fn deduplication(mut self, mode: DeduplicationMode) -> Self {
+        self.settings.set_deduplication(mode);
+        self
+    }
+
+    /// A deduplication id is remembered for so long after its first message: 20 s to 7 days; default 5 min.
+    pub fn deduplication_window(mut self, window: Duration) -> Self {
+        self.settings.deduplication_window = Some(to_proto(window));
+        self
+    }
+
+    /// The first wait before a failed message is delivered again: up to 366 days; default 1 s. With zero there is never a wait.
+    pub fn retry_backoff(mut self, first: Duration) -> Self {
+        self.backoff.get_or_insert_default().first = Some(first);
+        self
+    }
+
+    /// Each further wait is so many times as long: 1 to 100; default 2.
+    pub fn retry_backoff_factor(mut self, factor: f64) -> Self {
+        self.backoff.get_or_insert_default().factor = Some(factor);
+        self
+    }
+
+    /// The longest wait: up to 366 days. The default is 1 min, or the first wait if that is longer.
+    pub fn retry_backoff_max(mut self, max: Duration) -> Self {
+        self.backoff.get_or_insert_default().max = Some(max);
+        self
+    }
+
+    /// Each wait is shortened by up to this percentage, to spread the retries: 0 to 100; default 25.
+    pub fn retry_backoff_jitter(mut self, percent: u32) -> Self {
+        self.backoff.get_or_insert_default().jitter_percent = Some(percent);
+        self
+    }
+
+    /// Whether the first retry has no wait; default `true`. The waits then begin with the second.
+    pub fn retry_backoff_first_at_once(mut self, at_once: bool) -> Self {
+        self.backoff.get_or_insert_default().first_at_once = Some(at_once);
+        self
+    }
+
+    /// A message expires so long after it first became ready: 1 ms to 366 days; by default never.
+    pub fn message_ttl(mut self, ttl: Duration) -> Self {
+        self.settings.message_ttl = Some(to_proto(ttl));
+        self
+    }
+
+    /// The capacity in messages, whether ready, delayed or in flight: at least 1; by default no limit. A stream keeps so many, and cuts
+    /// the oldest.
+    pub fn max_messages(mut self, messages: u64) -> Self {
+        self.settings.max_messages = Some(messages);
+        self
+    }
+
+    /// The capacity in bytes: at least 1; by default no limit. A stream keeps so many, and cuts the oldest messages.
+    pub fn max_bytes(mut self, bytes: u64) -> Self {
+        self.settings.max_bytes = Some(bytes);
+        self
+    }
+
+    /// A stream keeps each message for so long: 1 s to 100 years; by default no limit.
+    pub fn max_age(mut self, age: Duration) -> Self {
+        self.settings.max_age = Some(to_proto(age));
+        self
+    }
+
+    /// A stream keeps all its messages. A stream without a limit must say so.
+    pub fn keep_forever(mut self) -> Self {
+        self.settings.keep_forever = true;
+        self
+    }
+
+    /// What a full queue does. By default it refuses new messages.
+    pub fn overflow(mut self, policy: OverflowPolicy) -> Self {
+        self.settings.set_overflow(policy);
+        self
+    }
+
+    /// All consumers together get at most so many messages a second: 0.001 to 1,000,000; by default no limit.
+    pub fn messages_per_second(mut self, rate: f64) -> Self {
+        self.settings.messages_per_second = Some(rate);
+        self
+    }
+
+    /// Whether only one consumer gets messages, in order, while the others stand by; default `false`.
+    pub fn single_active_consumer(mut self, single: bool) -> Self {
+        self.settings.single_active_consumer = single;
+        self
+    }
+
+    /// The queue is deleted, with its messages, when it has been unused for so long: 1 s to 366 days; by default never.
+    pub fn idle_expiry(mut self, unused: Duration) -> Self {
+        self.settings.idle_expiry = Some(to_proto(unused));
+        self
+    }
+
+    /// A label that is set also if the queue exists. Its other labels stay.
+    pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
+        self.labels.insert(key.into(), text.into());
+        self
+    }
+
+    pub(crate) fn of_stream(mut self) -> Self {
+        self.settings.set_kind(v1::QueueKind::Stream);
+        self
+    }
+
+    pub(crate) fn has_labels(&self) -> bool {
+        !self.labels.is_empty()
+    }
+}
+
+impl From<QueueOptions> for v1::QueueSettings {
+    fn from(options: QueueOptions) -> Self {
+        Self {
+            retry_backoff: options.backoff.map(Backoff::with_defaults),
+            ..options.settings
+        }
+    }
+}
+
+impl Backoff {
+    fn with_defaults(self) -> v1::RetryBackoff {
+        let first = self.first.unwrap_or(BACKOFF_FIRST);
+        // Zero stands alone, as `none` does in a topology file: the queue is the same, whoever declared it.
+        let waits = !first.is_zero();
+        let max = self.max.or(waits.then(|| first.max(BACKOFF_MAX)));
+        v1::RetryBackoff {
+            base: Some(to_proto(first)),
+            factor: self.factor,
+            max: max.map(to_proto),
+            jitter_percent: self.jitter_percent,
+            first_at_once: self.first_at_once.unwrap_or(waits),
+        }
+    }
+}
+
+#[cfg(test)]
+mod forgotten {
+    use super::*;
+
+    #[test]
+    fn each_setting_of_a_queue_has_its_option() {
+        let seconds = Duration::from_secs;
+        let options = QueueOptions::new()
+            .lease(seconds(60))
+            .max_deliveries(3)
+            .retry_backoff(seconds(2))
+            .retry_backoff_factor(1.5)
+            .retry_backoff_max(seconds(90))
+            .retry_backoff_jitter(10)
+            .retry_backoff_first_at_once(false)
+            .dead_letter("dead")
+            .on_reject(RejectPolicy::Park)
+            .on_key_failure(KeyFailurePolicy::Hold)
+            .deduplication(DeduplicationMode::UntilDone)
+            .deduplication_window(seconds(600))
+            .message_ttl(seconds(3_600))
+            .max_messages(10_000)
+            .max_bytes(1 << 30)
+            .max_age(seconds(604_800))
+            .keep_forever()
+            .overflow(OverflowPolicy::DropHead)
+            .messages_per_second(12.5)
+            .single_active_consumer(true)
+            .idle_expiry(seconds(86_400));
+        assert_eq!(
+            v1::QueueSettings::from(options),
+            ticketrail_proto::checklist::example_settings(),
+            "give the setting a method in crates/client/src/topology/queue_options.rs, and call it here"
+        );
+    }
+}

@@ -1,0 +1,34 @@
+//! The warning of a worker whose group has lost messages. No delivery tells of them, so the group's counts are asked for.
+
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use crate::streams::ConsumerGroup;
+
+/// The time between two looks at the group, and so between two lines.
+const LOOK_PAUSE: Duration = Duration::from_secs(30);
+/// How long a look waits for its answer.
+const LOOK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Logs until it is dropped. The first line has all losses, since most happen while no worker runs.
+pub(super) async fn follow(group: ConsumerGroup) {
+    let mut told = 0_u64;
+    loop {
+        // The consumer reports an outage, and a group that is gone.
+        if let Ok(Ok(found)) = timeout(LOOK_TIMEOUT, group.get()).await {
+            let cut = found.stats.map_or(0, |stats| stats.cut);
+            if cut > told {
+                tracing::warn!(
+                    queue = group.stream(),
+                    group = group.name(),
+                    since_created = cut,
+                    since_last_warning = (told > 0).then(|| cut - told),
+                    "the group has lost messages, which retention or a purge cut before they were done"
+                );
+                told = cut;
+            }
+        }
+        sleep(LOOK_PAUSE).await;
+    }
+}

@@ -1,0 +1,207 @@
+//! One call of a handler, and the settlement that follows from it.
+
+use std::any::Any;
+use std::future::Future;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use ticketrail_api::v1::SettleOutcome;
+use tokio::time::timeout;
+
+use super::failure_log::{Failed, FailureLog};
+use super::key_order::Turn;
+use super::{Failure, Job, Output, output};
+use crate::client::Client;
+use crate::consumer::Worked;
+use crate::convert::millis;
+use crate::delivery::Delivery;
+use crate::error::Error;
+use crate::publish::Publication;
+use crate::receive::Settlement;
+
+/// The program's function, and what its calls need.
+pub(super) struct Handler<H> {
+    client: Client,
+    function: H,
+    job_timeout: Duration,
+}
+
+/// Which delivery, for the log.
+pub(super) struct About {
+    log: FailureLog,
+    queue: Arc<str>,
+    message_id: u64,
+    delivery_count: u32,
+    has_key: bool,
+}
+
+impl<H, F, O> Handler<H>
+where
+    H: Fn(Job) -> F,
+    F: Future<Output = Result<O, Failure>>,
+    O: Output,
+{
+    pub(super) fn new(client: Client, function: H, job_timeout: Duration) -> Self {
+        Self {
+            client,
+            function,
+            job_timeout,
+        }
+    }
+
+    /// Works on one delivery. With a `turn`, it keeps the order of the delivery's key.
+    pub(super) async fn work(
+        self: Arc<Self>,
+        delivery: Delivery,
+        mut worked: Worked,
+        about: About,
+        turn: Option<Turn>,
+    ) {
+        let Some(turn) = turn else {
+            self.call(delivery, worked, about).await;
+            return;
+        };
+        if !worked.is_current(turn.is_in_doubt()).await {
+            return worked.skip();
+        }
+        let answered = worked.answered();
+        match self.call(delivery, worked, about).await {
+            true => turn.acknowledged(),
+            // Only after this answer does the cluster tell the truth about the leases behind it.
+            false => drop(answered.await),
+        }
+    }
+
+    /// Whether the handler ended well while it had the lease.
+    async fn call(&self, delivery: Delivery, worked: Worked, about: About) -> bool {
+        let job = Job::new(delivery, worked.shared().clone());
+        // Also where it panics before it has made its future.
+        let called = async { (self.function)(job).await.map(O::publications) };
+        let called = AssertUnwindSafe(called).catch_unwind();
+        let job_timeout = self.job_timeout;
+        let ended = timeout(job_timeout, called).await.unwrap_or_else(|_| {
+            let why = format!("it did not end within {job_timeout:?} (`job_timeout`)");
+            Ok(Err(Failure::without_location(why)))
+        });
+        match ended {
+            Ok(Ok(None)) => {
+                let is_settled = worked.settle(Settlement::Ack, "", false);
+                about.handled(is_settled);
+                return is_settled;
+            }
+            // Boxed, so that the task of a plain handler stays small.
+            Ok(Ok(Some(output))) => return Box::pin(self.commit(output, worked, about)).await,
+            Ok(Err(failure)) => fail(&failure, worked, about),
+            Err(panic) => {
+                let text = text_of(&*panic);
+                let reason = format!("panic: {text}");
+                let is_settled = worked.settle(Settlement::Nack(None), &reason, true);
+                let failure = Failure::without_location(text.to_owned());
+                about.failed(&failure, true, is_settled);
+            }
+        }
+        false
+    }
+
+    /// Whether the output is published and the delivery acknowledged.
+    async fn commit(&self, output: Vec<Publication>, worked: Worked, about: About) -> bool {
+        worked.begin_transaction();
+        let committed = output::commit(&self.client, &about.queue, worked.receipt(), output).await;
+        let Err(error) = committed else {
+            worked.end_transaction(Ok(SettleOutcome::Ok));
+            about.handled(true);
+            return true;
+        };
+        if error.refused_settlements().is_empty() {
+            fail(&Failure::without_location(error.to_string()), worked, about);
+            return false;
+        }
+        about.output_dropped(&error);
+        worked.end_transaction(match error.is_outcome_unknown() {
+            true => Err(error),
+            false => Ok(SettleOutcome::LeaseLost),
+        });
+        false
+    }
+}
+
+fn fail(failure: &Failure, worked: Worked, about: About) {
+    let settlement = failure.settlement();
+    let is_settled = worked.settle(settlement, &failure.chain(), false);
+    match settlement {
+        Settlement::ReleaseAfter(delay) => about.postponed(failure, delay, is_settled),
+        _ => about.failed(failure, false, is_settled),
+    }
+}
+
+impl About {
+    pub(super) fn new(log: FailureLog, queue: Arc<str>, delivery: &Delivery) -> Self {
+        Self {
+            log,
+            queue,
+            message_id: delivery.message_id(),
+            delivery_count: delivery.delivery_count(),
+            has_key: delivery.group_key().is_some(),
+        }
+    }
+
+    pub(super) fn span(&self) -> tracing::Span {
+        let Self {
+            queue,
+            message_id,
+            delivery_count,
+            ..
+        } = self;
+        tracing::debug_span!("job", queue = &**queue, message_id, delivery_count)
+    }
+
+    fn handled(&self, is_settled: bool) {
+        let (queue, message_id) = (&*self.queue, self.message_id);
+        match is_settled {
+            true => tracing::trace!(queue, message_id, "handled"),
+            false => tracing::warn!(
+                queue,
+                message_id,
+                "handled after the lease was lost: it counts if nobody else got the message"
+            ),
+        }
+    }
+
+    fn output_dropped(&self, error: &Error) {
+        let (queue, message_id) = (&*self.queue, self.message_id);
+        tracing::warn!(queue, message_id, %error, "handled after the lease was lost: the output is dropped");
+    }
+
+    fn postponed(&self, failure: &Failure, delay: Duration, is_settled: bool) {
+        tracing::debug!(
+            queue = &*self.queue,
+            message_id = self.message_id,
+            why = failure.chain(),
+            delay_ms = millis(delay),
+            lease_lost = !is_settled,
+            "not now"
+        );
+    }
+
+    fn failed(self, failure: &Failure, panicked: bool, is_settled: bool) {
+        self.log.add(Failed {
+            queue: self.queue,
+            message_id: self.message_id,
+            delivery_count: self.delivery_count,
+            has_key: self.has_key,
+            reason: failure.chain(),
+            location: failure.location(),
+            panicked,
+            settlement: is_settled.then(|| failure.settlement()),
+        });
+    }
+}
+
+/// What a panic says, as far as it is text.
+fn text_of(panic: &(dyn Any + Send)) -> &str {
+    let literal = panic.downcast_ref::<&str>().copied();
+    let text = || panic.downcast_ref::<String>().map(String::as_str);
+    literal.or_else(text).unwrap_or("not text")
+}

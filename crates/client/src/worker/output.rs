@@ -1,0 +1,90 @@
+//! What a handler returns when it ends well, and how a `transform` commits it together with the ack.
+
+use ticketrail_api::Reason;
+use tonic::Code;
+
+use crate::client::Client;
+use crate::delivery::Receipt;
+use crate::error::{Error, Result};
+use crate::publish::Publication;
+use crate::random_id::random_id;
+use crate::retry::Backoff;
+use crate::transaction::Transaction;
+
+/// The result of a handler.
+pub(crate) trait Output: Send + 'static {
+    /// What is published with the ack; `None` if the ack goes alone.
+    fn publications(self) -> Option<Vec<Publication>>;
+}
+
+impl Output for () {
+    fn publications(self) -> Option<Vec<Publication>> {
+        None
+    }
+}
+
+impl Output for Vec<Publication> {
+    fn publications(self) -> Option<Vec<Publication>> {
+        Some(self)
+    }
+}
+
+/// Acknowledges and publishes in one transaction. Repeats it until it is committed or refused for good.
+///
+/// That is safe also after the cluster has forgotten the request id, because a receipt can be settled only once.
+pub(super) async fn commit(
+    client: &Client,
+    queue: &str,
+    receipt: &Receipt,
+    publications: Vec<Publication>,
+) -> Result<()> {
+    let ack = Transaction::new().ack(receipt).request_id(random_id());
+    let transaction = publications.into_iter().fold(ack, Transaction::publish);
+    let (mut backoff, mut has_warned, mut is_unknown) = (Backoff::default(), false, false);
+    loop {
+        let Err(error) = client.transact(transaction.clone()).await else {
+            return Ok(());
+        };
+        is_unknown |= error.is_outcome_unknown();
+        if !may_succeed_later(&error) {
+            return Err(error.with_outcome_unknown(is_unknown));
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            let reason = error.reason();
+            tracing::warn!(queue, %error, reason, "the output is not committed yet; trying again");
+        }
+        tokio::time::sleep(backoff.next(error.retry_after())).await;
+    }
+}
+
+fn may_succeed_later(error: &Error) -> bool {
+    // An error also has an unknown outcome if an earlier attempt had one. A refusal stands all the same.
+    let is_undecided = matches!(
+        error.code(),
+        Code::DeadlineExceeded | Code::Unknown | Code::Cancelled
+    );
+    error.is_retryable() || is_undecided || error.is(Reason::OutcomeUnknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn only_a_refusal_that_lasts_ends_the_repetitions() {
+        let refused = |retry_after| {
+            Error::from(&ticketrail_api::v1::Refusal {
+                code: Code::Aborted.into(),
+                reason: Reason::TransactionRefused.as_str().to_owned(),
+                retry_after,
+                ..Default::default()
+            })
+        };
+        assert!(may_succeed_later(&refused(Some(Default::default()))));
+        assert!(may_succeed_later(&Error::timed_out("a", Duration::ZERO)));
+        assert!(!may_succeed_later(&refused(None)));
+        let after_a_lost_answer = refused(None).with_outcome_unknown(true);
+        assert!(!may_succeed_later(&after_a_lost_answer));
+    }
+}
