@@ -9,7 +9,7 @@ use ticketrail_client::Error;
 use tokio::signal::unix::SignalKind;
 
 use crate::args::Format;
-use crate::show::option::{in_options, option};
+use crate::show::option::{in_options, of_a_stream, option};
 use crate::signals;
 
 /// What the exit codes mean, for `--help`.
@@ -26,10 +26,15 @@ Exit codes:
 With --output json, an error is one JSON object on the last line of standard error.";
 
 /// Calls and fields of the API, which no verb has: advice that names them is for programs.
-const FOR_PROGRAMS: [&str; 21] = [
+const FOR_PROGRAMS: [&str; 26] = [
     "CreateNamespace",
     "CreateQueue",
     "UpdateQueue",
+    "DeleteQueue",
+    "CreateGroup",
+    "UpdateGroup",
+    "ListGroups",
+    "ReadStream",
     "CreateExchange",
     "UpdateExchange",
     "DeleteExchange",
@@ -66,6 +71,8 @@ pub(crate) enum Failure {
         error: Error,
         hints: Vec<String>,
         effect: Effect,
+        /// The settings that it names are those of a stream.
+        is_of_stream: bool,
     },
     /// The cluster answered, and part of the work was refused; the sentence says what.
     Refused(String),
@@ -130,6 +137,14 @@ impl Failure {
         self
     }
 
+    /// Says whether the settings that it names are those of a stream.
+    pub(crate) fn for_stream(mut self, is_stream: bool) -> Self {
+        if let Self::Cluster { is_of_stream, .. } = &mut self {
+            *is_of_stream = is_stream;
+        }
+        self
+    }
+
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
             Self::Cluster {
@@ -161,6 +176,7 @@ impl Failure {
                 error,
                 hints,
                 effect,
+                is_of_stream,
             } => {
                 let sentence = in_options(for_people(error), error.field());
                 let mut lines = vec![format!("error: {sentence} ({})", error.reason())];
@@ -172,6 +188,9 @@ impl Failure {
                     let subject = option(subject).unwrap_or(subject);
                     format!("  {subject}: {text}")
                 }));
+                if *is_of_stream {
+                    lines = lines.iter().map(|line| of_a_stream(line)).collect();
+                }
                 lines.extend(advice(error, *effect).map(|text| format!("  {text}")));
                 lines.extend(hints.iter().map(|text| format!("  {text}")));
                 lines
@@ -211,10 +230,16 @@ impl Failure {
 
 /// The sentence of the cluster, without advice that only a program can take. What helps here is in the hints.
 pub(crate) fn for_people(error: &Error) -> &str {
-    without_calls(error.message())
+    match error.reason() {
+        // Its items are in the hints, as they were typed.
+        "TRANSACTION_REFUSED" => "the transaction was refused, and nothing was done",
+        _ => without_calls(error.message()),
+    }
 }
 
 fn without_calls(sentence: &str) -> &str {
+    // The rest of that advice names the groups.
+    let sentence = sentence.trim_end_matches(", or only look with ReadStream");
     match sentence.rsplit_once("; ") {
         Some((fact, advice)) if FOR_PROGRAMS.iter().any(|word| advice.contains(word)) => fact,
         _ => sentence,
@@ -250,6 +275,12 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "QUEUE_FULL" => Some(
             "the queue accepts messages again when consumers have acknowledged some: try again, or wait longer with --timeout",
         ),
+        "TOO_MANY_KEYS" => Some(
+            "a key is free again when its messages are done; see those that wait: `ticketrail queue keys QUEUE`",
+        ),
+        "TOO_MANY_DEDUPLICATION_IDS" => Some(
+            "shorten the window with `ticketrail queue update QUEUE --deduplication-window DURATION`, or wait longer with --timeout",
+        ),
         "QUEUE_TOO_SMALL" => Some(
             "see its limits with `ticketrail queue show`, raise them with `ticketrail queue update`",
         ),
@@ -281,6 +312,7 @@ impl From<Error> for Failure {
             error,
             hints: Vec::new(),
             effect: Effect::LookFirst,
+            is_of_stream: false,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Points in time as people write and read them. The zone is that of this machine; what time it is only the cluster says.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::ffi::CStr;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prost_types::Timestamp;
 
@@ -44,6 +45,15 @@ impl Written {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = i64::try_from(now.as_secs()).unwrap_or_default();
         self.in_zone(now, |time| local(time).map_or(0, |shown| shown.tm_gmtoff))
+    }
+
+    /// The same for somebody who looks back: `18:30` is the last 18:30, and a time that clocks show twice is the first of them.
+    pub(crate) fn meant_before(self, now: SystemTime) -> Timestamp {
+        let yesterday = now.checked_sub(Duration::from_secs(DAY.unsigned_abs()));
+        match self {
+            Self::Daily(_) => self.meant(yesterday.unwrap_or(UNIX_EPOCH)),
+            Self::Exact(_) | Self::Local(_) => self.meant(UNIX_EPOCH),
+        }
     }
 
     /// `ahead` says by how many seconds the clocks of the zone are ahead of UTC at a time.
@@ -100,6 +110,16 @@ pub(crate) fn show_local(time: &Timestamp) -> Option<String> {
         minutes.abs() / 60,
         minutes.abs() % 60,
     ))
+}
+
+/// What a clock here shows then, with the name of its zone: `2026-01-31 18:30:00 CET`.
+pub(crate) fn show_with_zone(time: &Timestamp) -> Option<String> {
+    let name = local(time.seconds)?.tm_zone;
+    let shown = show_local(time)?.replace('T', " ");
+    let (clock, ahead) = shown.split_at(shown.len() - "+01:00".len());
+    // SAFETY: `localtime_r` has pointed it at a string of the C library, which stays because this program never changes its zone.
+    let name = (!name.is_null()).then(|| unsafe { CStr::from_ptr(name) }.to_string_lossy());
+    Some(format!("{clock} {}", name.as_deref().unwrap_or(ahead)))
 }
 
 /// Hour and minute of `18:30`.
@@ -159,6 +179,24 @@ mod tests {
         let shown = show_local(&noon).unwrap();
         assert!(shown.starts_with("2026-01-31T12:00:00"), "{shown}");
         assert_eq!(parse_time(&shown), Ok(Written::Exact(noon)));
+    }
+
+    #[test]
+    fn looking_back_a_time_of_the_day_is_in_the_past() {
+        let now = parse_time("2026-01-31 12:00").unwrap().meant(UNIX_EPOCH);
+        for (written, meant) in [
+            ("11:30", "2026-01-31 11:30:00 "),
+            ("12:30", "2026-01-30 12:30:00 "),
+        ] {
+            let found = parse_time(written)
+                .unwrap()
+                .meant_before(now.try_into().unwrap());
+            let shown = show_with_zone(&found).unwrap();
+            assert!(
+                shown.starts_with(meant) && shown.len() > meant.len(),
+                "{shown}"
+            );
+        }
     }
 
     #[test]

@@ -45,12 +45,13 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-const SIZES: [(&str, u64); 5] = [
+const SIZES: [(&str, u64); 6] = [
     ("", 1),
     ("B", 1),
     ("KiB", 1 << 10),
     ("MiB", 1 << 20),
     ("GiB", 1 << 30),
+    ("TiB", 1 << 40),
 ];
 
 /// Reads `64KiB`, `4MiB`, `1GiB`; a bare number is bytes.
@@ -99,7 +100,8 @@ pub(crate) fn show_about(duration: Duration) -> String {
 
 /// The shortest exact form, as it is read again: `1GiB`, `65537B`.
 pub(crate) fn show_size(bytes: u64) -> String {
-    let mut units = SIZES.iter().rev();
+    // Not TiB, which release 0.2.0 cannot read in an exported file.
+    let mut units = SIZES.iter().rev().skip(1);
     let unit = units.find(|(_, size)| bytes >= *size && bytes.is_multiple_of(*size));
     let (name, size) = unit.unwrap_or(&("B", 1));
     format!("{}{name}", bytes / size)

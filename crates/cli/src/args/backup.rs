@@ -45,7 +45,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "FOLDER")]
     pub(crate) from: PathBuf,
     /// Keep messages whose time to live has ended since the backup. They lose their time to live and stay until they are
-    /// consumed. By default they expire when the node starts
+    /// consumed. By default they expire when the node starts. A stream with messages past its --keep-age loses that limit
     #[arg(long)]
     pub(crate) keep_expired: bool,
     #[command(flatten)]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 
+use super::InGroup;
 use super::binding::parse_wanted;
 use super::cancel::{Ids, parse_ids, parse_offsets};
 use super::limits::parse_speed;
@@ -22,6 +23,8 @@ pub(crate) enum Dead {
     List {
         /// The queue that contains the dead letters
         queue: String,
+        #[command(flatten)]
+        in_group: InGroup,
         /// Show at most N messages
         #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
         count: u32,
@@ -34,6 +37,8 @@ pub(crate) enum Dead {
         /// The queue that contains the dead letter
         queue: String,
         #[command(flatten)]
+        in_group: InGroup,
+        #[command(flatten)]
         letter: OneLetter,
     },
     Redrive(Redrive),
@@ -45,6 +50,8 @@ pub(crate) enum Dead {
     Delete {
         /// The queue that contains the dead letters
         queue: String,
+        #[command(flatten)]
+        in_group: InGroup,
         /// Do not ask for confirmation. Required if there is no terminal
         #[arg(long)]
         yes: bool,
@@ -104,6 +111,8 @@ pub(crate) enum Dead {
 pub(crate) struct Redrive {
     /// The queue that contains the dead letters
     pub(crate) queue: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     /// Send them to this queue instead
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) to: Option<String>,
@@ -144,6 +153,8 @@ pub(crate) struct Redrive {
 pub(crate) struct Edit {
     /// The queue that contains the dead letter
     pub(crate) queue: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     #[command(flatten)]
     pub(crate) letter: OneLetter,
     /// The new body
@@ -195,6 +206,9 @@ pub(crate) struct LetterFilter {
     /// Only dead letters that came from this queue
     #[arg(long, value_name = "QUEUE", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) from: Option<String>,
+    /// Only dead letters that came from this group of the stream --from
+    #[arg(long, value_name = "GROUP", requires = "from", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) from_group: Option<String>,
     /// Only messages that became dead letters more than DURATION ago, by the cluster's clock
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) older_than: Option<Duration>,

@@ -3,13 +3,18 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
+use super::InGroup;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lease {
     /// List the holders of leases, with the start and the end of their leases, oldest first
     #[command(alias = "ls", after_help = "Example:\n  ticketrail lease list orders")]
+    #[command(mut_arg("group", |group| group.requires("queue")))]
     List {
-        /// The queue [default: all queues with messages in flight]
+        /// The queue [default: all queues and groups with messages in flight]
         queue: Option<String>,
+        #[command(flatten)]
+        in_group: InGroup,
     },
     /// End leases. The messages become ready again, without using up a delivery
     ///
@@ -18,6 +23,8 @@ pub(crate) enum Lease {
     End {
         /// The queue
         queue: String,
+        #[command(flatten)]
+        in_group: InGroup,
         #[command(flatten)]
         whose: Whose,
     },

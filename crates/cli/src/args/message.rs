@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+use super::InGroup;
 use crate::units::{parse_bytes, parse_duration};
 
 /// Take messages from a queue and print them with their receipts.
@@ -14,6 +15,8 @@ use crate::units::{parse_bytes, parse_duration};
 pub(crate) struct Receive {
     /// The queue
     pub(crate) queue: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     /// Receive at most N messages
     #[arg(long, short = 'n', default_value_t = 1, value_name = "N")]
     pub(crate) count: u32,
@@ -26,6 +29,10 @@ pub(crate) struct Receive {
     /// The duration of the leases, instead of the queue's setting. 0s shows the messages without leasing them
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) lease: Option<Duration>,
+    /// Receive up to N messages of one key: 1 to 1000. Work on them in order. If one fails or is released, the leases of those
+    /// behind it end [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) key_prefetch: Option<u32>,
     /// The name under which `queue show` lists this consumer
     #[arg(long, default_value = "ticketrail receive", value_name = "NAME")]
     pub(crate) name: String,
@@ -46,6 +53,8 @@ pub(crate) struct Settle {
     /// The receipts, as `receive` prints them
     #[arg(required = true)]
     pub(crate) receipts: Vec<String>,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     #[command(flatten)]
     pub(crate) how: SettleHow,
     /// The time until the message is ready again, with --nack or --release
@@ -96,9 +105,11 @@ pub(crate) struct Consume {
         hide_default_value = true
     )]
     pub(crate) queue: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     /// Create the queue for this consumer alone. Others may publish to it and bind it. The queue and its messages are deleted
     /// when this command ends. Implies --ack, unless --exec is given
-    #[arg(long)]
+    #[arg(long, conflicts_with = "group")]
     pub(crate) exclusive: bool,
     /// Acknowledge each printed message. In a pipe, a message is acknowledged when the reader has read it, or after a second in
     /// the pipe
@@ -118,10 +129,10 @@ pub(crate) struct Consume {
     /// The lease is extended while the command runs. After three failed messages in a row, each further message waits, up to a
     /// minute, until a command succeeds.
     ///
-    /// The command gets these variables: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE, TICKETRAIL_EXCHANGE,
-    /// TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID, TICKETRAIL_CONTENT_TYPE and
-    /// TICKETRAIL_HEADER_<KEY>. It also gets TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses
-    /// the same cluster and namespace.
+    /// The command gets these variables: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE, TICKETRAIL_GROUP,
+    /// TICKETRAIL_OFFSET, TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID,
+    /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID and TICKETRAIL_HEADER_<KEY>. It also gets
+    /// TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses the same cluster and namespace.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
     /// Run up to N commands at a time
@@ -154,6 +165,10 @@ pub(crate) struct Consume {
     /// The maximum size of all unsettled messages, such as 4MiB. A larger message is delivered alone
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub(crate) prefetch_bytes: Option<u64>,
+    /// The maximum number of unsettled messages of one key: 1 to 1000. Their commands run one after the other. If one fails, the
+    /// messages behind it come again with it [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) key_prefetch: Option<u32>,
     /// The priority of this consumer: -1000 to 1000. Consumers with a higher priority get messages first [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(-1000..=1000))]
     pub(crate) consumer_priority: Option<i32>,

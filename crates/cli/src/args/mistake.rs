@@ -7,12 +7,12 @@ use clap::{Command, Error};
 
 use crate::failure::Failure;
 
-/// Options that people of other systems look for: what they are called here, or that no release has them yet.
+/// Options that people of other systems look for: what they are called here.
 const ELSEWHERE: [(&str, &str); 13] = [
     ("--json", "write --output json"),
     (
         "--key",
-        "publish takes the key behind the exchange: ticketrail publish --exchange NAME KEY BODY",
+        "publish takes the key behind the exchange: ticketrail publish --exchange NAME KEY BODY; for an order by key, write --group-key KEY",
     ),
     ("--dlq", "write --dead-letter QUEUE"),
     ("--dead-letter-queue", "write --dead-letter QUEUE"),
@@ -32,14 +32,8 @@ const ELSEWHERE: [(&str, &str); 13] = [
         "--expires",
         "messages have --ttl, and queues that nobody uses --idle-expiry",
     ),
-    (
-        "--group-key",
-        "ordering by message group is not in this release",
-    ),
-    (
-        "--deduplication-id",
-        "deduplication by an id is not in this release",
-    ),
+    ("--message-group-id", "write --group-key KEY"),
+    ("--session-id", "write --group-key KEY"),
 ];
 
 /// Verbs that people look for behind a noun, and what does that here.
@@ -51,6 +45,16 @@ const VERBS: [(&str, &str, &str); 7] = [
     ("queue", "info", "show"),
     ("queue", "stats", "show"),
     ("queue", "status", "show"),
+];
+
+/// Verbs that people look for behind `stream`. A stream is a queue, so they are those of `queue`.
+const OF_A_STREAM: [(&str, &str); 6] = [
+    ("create", "queue create NAME --kind stream"),
+    ("list", "queue list"),
+    ("show", "queue show NAME"),
+    ("update", "queue update NAME"),
+    ("purge", "queue purge NAME"),
+    ("delete", "queue delete NAME"),
 ];
 
 /// First words that people try, and what does that here.
@@ -143,6 +147,11 @@ fn verb(error: &Error) -> Option<String> {
     {
         return Some(format!("write ticketrail {verb}"));
     }
+    if let Some((_, verb)) = OF_A_STREAM.iter().find(|(name, _)| *name == wrong)
+        && is_of("stream")
+    {
+        return Some(format!("a stream is a queue: write ticketrail {verb}"));
+    }
     let mut known = VERBS.iter();
     let (noun, _, verb) = known.find(|(noun, name, _)| *name == wrong && is_of(noun))?;
     Some(format!("write ticketrail {noun} {verb}"))
@@ -160,7 +169,7 @@ mod tests {
         for (line, told) in [
             ("ticketrail queue create q --ttl 5s", "--message-ttl"),
             ("ticketrail queue create q --max-length=5", "--max-messages"),
-            ("ticketrail publish q x --group-key a", "is not in this"),
+            ("ticketrail publish q x --session-id a", "--group-key KEY"),
             (
                 "ticketrail queue create q --dlq dead",
                 "--dead-letter QUEUE",
@@ -172,6 +181,11 @@ mod tests {
             ("ticketrail dead replay q", "ticketrail dead redrive"),
             ("ticketrail dead purge q", "ticketrail dead delete"),
             ("ticketrail queue info q", "ticketrail queue show"),
+            (
+                "ticketrail stream create s",
+                "ticketrail queue create NAME --kind stream",
+            ),
+            ("ticketrail stream list", "ticketrail queue list"),
         ] {
             let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
             let error = Arguments::command().try_get_matches_from(&words);

@@ -10,20 +10,25 @@ mod dead;
 mod exchange;
 mod health;
 mod init;
+mod keys;
 mod labels;
 mod lease;
 mod limits;
 mod message;
 mod mistake;
 mod node;
+mod position;
 mod producer;
 mod publish;
 mod queue;
+mod retention;
 mod route;
 mod settings;
 mod single;
+mod stream;
 mod top;
 mod topology;
+mod transact;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -45,6 +50,7 @@ pub(crate) use dead::{Dead, Edit, FailedBy, LetterFilter, OneLetter, Reason, Red
 pub(crate) use exchange::{Exchange, ExchangeType};
 pub(crate) use health::Health;
 pub(crate) use init::Init;
+pub(crate) use keys::{Deduplication, KeyOptions, KeySort, Keys, MessageKeys, OnKeyFailure};
 pub(crate) use labels::{LabelChanges, LabelOptions};
 pub(crate) use lease::{Lease, Whose};
 pub(crate) use limits::{
@@ -53,17 +59,21 @@ pub(crate) use limits::{
 };
 pub(crate) use message::{Consume, Receive, Settle, SettleHow};
 pub(crate) use node::{Dev, Serve};
+pub(crate) use position::{Position, parse_position};
 pub(crate) use producer::Producer;
 pub(crate) use publish::{NameMustBe, Publish};
 pub(crate) use queue::{Peek, Queue, State};
+pub(crate) use retention::{Keep, Kind, RetentionOptions};
 pub(crate) use route::{Explain, Route};
 pub(crate) use settings::{
     BackoffOptions, MaxDeliveries, OnReject, QueueChanges, QueueOptions, RetryOptions,
     TargetOptions, Wait, parse_max_deliveries, parse_wait,
 };
 pub(crate) use single::{Message, Search, WhichMessages};
+pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
 pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, Topology};
+pub(crate) use transact::Transact;
 
 /// Ticketrail: a replicated message broker. Every confirmed message is on the disks of a majority.
 #[derive(Debug, Parser)]
@@ -105,6 +115,19 @@ pub(crate) struct Global {
     pub(crate) timeout: Duration,
 }
 
+impl Global {
+    /// The options of a client that makes the calls of a command.
+    pub(crate) fn client_options(&self) -> ticketrail_client::ClientOptions {
+        ticketrail_client::ClientOptions::new()
+            .namespace(self.namespace.clone())
+            .timeout(self.timeout)
+            .unreachable_max(UNREACHABLE_MAX)
+    }
+}
+
+/// A person is told after so long that no node listens, whatever `--timeout` is.
+const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
+
 /// The nodes of `ticketrail dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = "http://127.0.0.1:7400,7401,7402";
 
@@ -124,10 +147,17 @@ pub(crate) enum Verb {
     Cancel(Cancel),
     Receive(Receive),
     Settle(Settle),
+    Transact(Transact),
     Consume(Consume),
-    /// Create, show, change and delete queues
+    /// Create, show, change and delete queues: work queues and streams
     #[command(subcommand)]
     Queue(Queue),
+    /// Create, show, move and delete consumer groups, which read a stream at their own pace
+    #[command(subcommand)]
+    Group(Group),
+    /// Read a stream without a group. To create one: ticketrail queue create NAME --kind stream
+    #[command(subcommand)]
+    Stream(Stream),
     /// Search for messages in all queues, show what happened to one, and delete or move them
     #[command(subcommand)]
     Message(Message),
@@ -300,6 +330,19 @@ mod tests {
             "ticketrail dead pause 7",
             "ticketrail dead resume 7",
             "ticketrail dead cancel 7",
+            "ticketrail queue create events --kind stream --keep-age 7d --keep-bytes 1TiB",
+            "ticketrail queue update events --keep forever",
+            "ticketrail group create events billing --from 18,220 --lease 1m",
+            "ticketrail group update events billing --no-dead-letter --rate none",
+            "ticketrail group seek events billing --to latest --yes",
+            "ticketrail consume events --group billing --ack --count 3",
+            "ticketrail dead list late --from events --from-group billing",
+            "ticketrail stream read events -n 5 --follow --raw",
+            "ticketrail queue create jobs --on-key-failure hold --deduplication until-done",
+            "ticketrail queue keys events --group billing --key ada --held --sort count --limit 5",
+            "ticketrail publish jobs --lines --group-key-field customer --deduplication-id-field /order/id",
+            "ticketrail consume jobs --exec cat --key-prefetch 10",
+            "ticketrail transact --ack A --ack B --publish a x --publish b y --request-id 7",
             "ticketrail lease list late",
             "ticketrail lease end late --holder 5f0c",
             "ticketrail lease end late --all",
@@ -426,6 +469,17 @@ mod tests {
             "ticketrail dead redrive late --rate fast",
             "ticketrail dead edit late 17 --body a --body-file b",
             "ticketrail producer delete",
+            "ticketrail queue create events --kind stream --keep forever --keep-age 7d",
+            "ticketrail queue create events --kind stream --keep-bytes 0",
+            "ticketrail group create events billing",
+            "ticketrail group seek events billing --to yesterday",
+            "ticketrail consume --exclusive --group billing",
+            "ticketrail lease list --group billing",
+            "ticketrail dead list late --from-group billing",
+            "ticketrail publish jobs x --group-key a --group-key-field customer",
+            "ticketrail receive jobs --key-prefetch 0",
+            "ticketrail transact",
+            "ticketrail transact --publish jobs",
             "ticketrail lease end late",
             "ticketrail lease end late --all --holder 5f0c",
             "ticketrail dev --nodes 0",

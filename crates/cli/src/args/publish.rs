@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use prost_types::Timestamp;
 use ticketrail_client::Clock;
 
+use super::MessageKeys;
 use crate::times::{Written, parse_time};
 use crate::units::parse_duration;
 
@@ -74,6 +75,8 @@ pub(crate) struct Publish {
     /// A header for every message, such as -H source=shop
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_header)]
     pub(crate) headers: Vec<(String, String)>,
+    #[command(flatten)]
+    pub(crate) keys: MessageKeys,
     /// The priority of the messages: 0 to 31. Higher priorities are delivered first [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=31))]
     pub(crate) priority: Option<u32>,

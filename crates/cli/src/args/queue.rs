@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{LabelChanges, LabelOptions, QueueChanges, QueueOptions};
+use super::{InGroup, Keys, LabelChanges, LabelOptions, QueueChanges, QueueOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
@@ -12,7 +12,8 @@ pub(crate) enum Queue {
     /// --on-reject park keeps it.
     #[command(
         alias = "declare",
-        after_help = "Example:\n  ticketrail queue create jobs --message-ttl 1h --max-messages 10000 --dead-letter late"
+        after_help = "Examples:\n  ticketrail queue create jobs --message-ttl 1h --max-messages 10000 --dead-letter late\n  \
+                      ticketrail queue create events --kind stream --keep-age 7d --keep-bytes 10GiB"
     )]
     Create {
         /// The name
@@ -31,6 +32,7 @@ pub(crate) enum Queue {
         name: String,
     },
     /// Change settings of a queue. Settings that you do not name are kept
+    #[command(mut_arg("kind", |kind| kind.hide(true)))]
     Update {
         /// The name
         name: String,
@@ -47,7 +49,7 @@ pub(crate) enum Queue {
         #[command(flatten)]
         changes: LabelChanges,
     },
-    /// Delete a queue
+    /// Delete a queue, or a stream with its groups
     #[command(alias = "rm")]
     Delete {
         /// The name
@@ -57,6 +59,8 @@ pub(crate) enum Queue {
         force: bool,
     },
     /// Delete the ready messages of a queue. Messages in flight stay, and so do parked ones: see `ticketrail dead`
+    ///
+    /// A stream loses all messages that it keeps, for all its groups.
     Purge {
         /// The name
         name: String,
@@ -68,6 +72,7 @@ pub(crate) enum Queue {
         yes: bool,
     },
     Peek(Peek),
+    Keys(Keys),
     /// Stop delivering messages. Publishing continues
     Pause {
         /// The name
@@ -85,6 +90,8 @@ pub(crate) enum Queue {
 pub(crate) struct Peek {
     /// The queue
     pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) in_group: InGroup,
     /// Show at most N messages
     #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
     pub(crate) count: u32,

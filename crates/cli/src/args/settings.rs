@@ -6,7 +6,9 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 
+use super::keys::KeyOptions;
 use super::limits::LimitOptions;
+use super::retention::RetentionOptions;
 use crate::units::parse_duration;
 
 /// The settings of a queue.
@@ -28,11 +30,15 @@ pub(crate) struct QueueOptions {
     #[arg(long)]
     pub(crate) single_active_consumer: bool,
     #[command(flatten)]
+    pub(crate) keys: KeyOptions,
+    #[command(flatten)]
     pub(crate) limits: LimitOptions,
     #[command(flatten)]
     pub(crate) retry: RetryOptions,
     #[command(flatten)]
     pub(crate) backoff: BackoffOptions,
+    #[command(flatten)]
+    pub(crate) retention: RetentionOptions,
 }
 
 /// Where messages go that a queue gives up on.

@@ -17,6 +17,9 @@ pub(crate) fn line(change: &TopologyChange) -> String {
     };
     let subject = match &change.subject {
         Some(Subject::NamespaceItself(_)) => "namespace".to_owned(),
+        Some(Subject::Queue(stream)) if !change.group.is_empty() => {
+            format!("group {} of {}", name(&change.group), name(stream))
+        }
         Some(Subject::Queue(queue)) => format!("queue {}", name(queue)),
         Some(Subject::Exchange(exchange)) => format!("exchange {}", name(exchange)),
         Some(Subject::Binding(binding)) => format!("binding {}", binding::text(binding)),
@@ -67,14 +70,15 @@ pub(crate) fn summary(changes: &[TopologyChange]) -> String {
 
 /// `2 queues, 1 binding`, of one kind of change; empty where there is none.
 pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
-    let words = ["queue", "exchange", "binding", "namespace"];
-    let mut counts = [0_u64; 4];
+    let words = ["queue", "group", "exchange", "binding", "namespace"];
+    let mut counts = [0_u64; 5];
     for change in changes.iter().filter(|change| change.kind() == kind) {
         match change.subject {
-            Some(Subject::Queue(_)) => counts[0] += 1,
-            Some(Subject::Exchange(_)) => counts[1] += 1,
-            Some(Subject::Binding(_)) => counts[2] += 1,
-            Some(Subject::NamespaceItself(_)) => counts[3] += 1,
+            Some(Subject::Queue(_)) if change.group.is_empty() => counts[0] += 1,
+            Some(Subject::Queue(_)) => counts[1] += 1,
+            Some(Subject::Exchange(_)) => counts[2] += 1,
+            Some(Subject::Binding(_)) => counts[3] += 1,
+            Some(Subject::NamespaceItself(_)) => counts[4] += 1,
             None => {}
         }
     }

@@ -10,6 +10,7 @@ use ticketrail_client::{
     Clock, DeadLetterSummary, DeathReason, DeathRecord, FailureKind, Message, last_death,
 };
 
+use super::group::{cell, in_sentence};
 use super::message::{self, header_text};
 use super::{about, duration, failures, name, time};
 use crate::units::{plural, show_about, show_bytes, show_count, show_duration};
@@ -44,7 +45,7 @@ pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
     [
         letter.message_id.to_string(),
         letter.offset.to_string(),
-        told(&|death| name(&death.queue)),
+        told(&|death| cell(&death.queue, &death.group)),
         told(&|death| message::reason(death.reason()).to_owned()),
         told(&|death| age(death.last_time.as_ref(), clock)),
         told(&|death| show_count(death.count)),
@@ -61,18 +62,28 @@ pub(crate) fn row(letter: &PeekedMessage, clock: Clock) -> [String; 10] {
 
 /// What tells a letter from the others of its id: `offset 1, rejected in `shipping``.
 pub(crate) fn place(letter: &PeekedMessage) -> String {
-    let death = last_death(&letter.deaths)
-        .map(|death| format!(", {} in `{}`", in_words(death.reason()), name(&death.queue)));
+    let death = last_death(&letter.deaths).map(|death| {
+        format!(
+            ", {} in {}",
+            in_words(death.reason()),
+            in_sentence(&death.queue, &death.group)
+        )
+    });
     format!("offset {}{}", letter.offset, death.unwrap_or_default())
 }
 
 /// How many there are, from where and why: `3 dead letters in `late`: 2 expired in `jobs`, 1 rejected in `orders``.
-pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str) -> String {
-    let groups = added_up(summary, |group| (&group.source_queue, group.reason));
+pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str, group: &str) -> String {
+    let groups = added_up(summary, |group| {
+        (&group.source_queue, &group.source_group, group.reason)
+    });
     let told = groups.iter().take(GROUPS_TOLD_MAX).map(|(count, same)| {
         let group = same[0];
-        let (count, queue) = (show_count(*count), name(&group.source_queue));
-        format!("{count} {} in `{queue}`", in_words(group.reason()))
+        let (count, queue) = (
+            show_count(*count),
+            in_sentence(&group.source_queue, &group.source_group),
+        );
+        format!("{count} {} in {queue}", in_words(group.reason()))
     });
     let mut told: Vec<String> = told.collect();
     let others = groups.iter().skip(GROUPS_TOLD_MAX);
@@ -81,8 +92,9 @@ pub(crate) fn counted(summary: &DeadLetterSummary, queue: &str) -> String {
         told.push(format!("{} others", show_count(others)));
     }
     format!(
-        "{} in `{queue}`: {}",
+        "{} in {}: {}",
         letters(summary.count()),
+        in_sentence(queue, group),
         told.join(", ")
     )
 }
@@ -137,7 +149,7 @@ pub(crate) fn letters(count: u64) -> String {
 }
 
 /// All of one, for people: what it is, its history, and its body.
-pub(crate) fn whole(letter: &PeekedMessage, queue: &str) -> String {
+pub(crate) fn whole(letter: &PeekedMessage, queue: &str, group: &str) -> String {
     let state = match &letter.time_remaining {
         Some(remaining) => format!("{} ({})", message::state(letter), about(Some(remaining))),
         None => message::state(letter).to_owned(),
@@ -148,8 +160,9 @@ pub(crate) fn whole(letter: &PeekedMessage, queue: &str) -> String {
     };
     let id = letter.message_id;
     let size = show_bytes(letter.body_bytes);
+    let place = in_sentence(queue, group);
     let mut lines = vec![format!(
-        "message {id} in `{queue}`: {state}{delivered}, {size}"
+        "message {id} in {place}: {state}{delivered}, {size}"
     )];
     let failed = letter.failures.as_ref().map(failures::text);
     lines.extend(failed.map(|failed| format!("  {failed}")));
@@ -175,6 +188,8 @@ fn properties(properties: &Properties) -> Vec<String> {
         ),
         ("ttl", duration(properties.ttl.as_ref()).map(show_duration)),
         ("content type", text(&properties.content_type)),
+        ("key", text(&properties.group_key)),
+        ("deduplication id", text(&properties.deduplication_id)),
         ("correlation id", text(&properties.correlation_id)),
         ("reply to", text(&properties.reply_to)),
     ];
@@ -199,7 +214,11 @@ fn history(letter: &PeekedMessage) -> Vec<String> {
     }
     let mut events = vec![(letter.published_at, first)];
     for death in &letter.deaths {
-        let what = format!("{} in `{}`", in_words(death.reason()), name(&death.queue));
+        let what = format!(
+            "{} in {}",
+            in_words(death.reason()),
+            in_sentence(&death.queue, &death.group)
+        );
         if death.count > 1 {
             events.push((death.first_time, what.clone()));
             let times = show_count(death.count);
@@ -313,10 +332,10 @@ mod tests {
         ];
         let text =
             "1,201 dead letters in `late`: 1,200 expired in `jobs`, 1 failed too often in `orders`";
-        assert_eq!(counted(&summary, "late"), text);
+        assert_eq!(counted(&summary, "late", ""), text);
         let others = (0..5).map(|n| group(&format!("more {n}"), DeathReason::Rejected, 1));
         summary.groups.extend(others);
-        assert!(counted(&summary, "late").ends_with(", 2 others"));
+        assert!(counted(&summary, "late", "").ends_with(", 2 others"));
     }
 
     #[test]
@@ -342,14 +361,14 @@ mod tests {
         let lines = ["11   nacked: no table *", " 9   nacked: error 503"];
         assert_eq!(by_failure(&summary), lines);
         let text = "20 dead letters in `late`: 15 failed too often in `jobs`, 5 failed too often in `orders`";
-        assert_eq!(counted(&summary, "late"), text);
+        assert_eq!(counted(&summary, "late", ""), text);
         summary.groups = vec![DeadLetterGroup::default()];
         assert!(by_failure(&summary).is_empty());
     }
 
     #[test]
     fn its_history_is_in_the_order_of_time() {
-        let text = whole(&letter(), "late");
+        let text = whole(&letter(), "late", "");
         let expected = "message 7 in `late`: unknown, 9 B\n  customer: 12\n\n\
                         1970-01-01T00:00:00Z   published to `jobs`\n\
                         1970-01-01T00:01:00Z   rejected in `jobs`\n\

@@ -12,7 +12,7 @@ pub(crate) fn table(events: &[MessageEvent]) -> String {
         table.add_row([
             // Always with milliseconds, so that the column is even.
             time_json(event.time.as_ref()).unwrap_or_default(),
-            name(&event.queue),
+            super::group::cell(&event.queue, &event.group),
             event.offset.to_string(),
             text(event),
         ]);

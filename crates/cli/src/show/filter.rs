@@ -4,7 +4,6 @@ use prost_types::Timestamp;
 use ticketrail_client::MessageFilter;
 
 use super::message::{header_text, shorten};
-use super::name;
 use ticketrail_console::json::filter::{failure_kinds, reasons, value};
 
 /// How many characters of it fit a line of a table.
@@ -28,7 +27,7 @@ pub(super) fn in_short(filter: &MessageFilter) -> String {
         .failure_reason
         .as_ref()
         .or(filter.failure_pattern.as_ref());
-    let source = name(&filter.source_queue);
+    let source = super::group::cell(&filter.source_queue, &filter.source_group);
     let others = [
         ids,
         offsets,

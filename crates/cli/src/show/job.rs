@@ -4,7 +4,7 @@ use ticketrail_client::proto::{Job, JobKind};
 use ticketrail_client::{Clock, JobState};
 
 use super::dead_letter::letters;
-use super::{filter, name};
+use super::{filter, group, name};
 use crate::units::{show_about, show_count};
 pub(crate) use ticketrail_console::json::job::{json, state_word};
 
@@ -25,7 +25,7 @@ fn row(job: &Job, clock: Clock) -> [String; 9] {
     [
         job.id.to_string(),
         what(job) + &rate,
-        name(&job.queue),
+        group::cell(&job.queue, &job.group),
         job.filter
             .as_ref()
             .map(filter::in_short)
@@ -80,7 +80,10 @@ pub(crate) fn done(job: &Job) -> String {
             None => format!("{letters} sent back"),
         },
         JobKind::Delete => format!("{letters} deleted"),
-        JobKind::Undo => format!("{letters} taken back to `{}`", name(&job.queue)),
+        JobKind::Undo => format!(
+            "{letters} taken back to {}",
+            group::in_sentence(&job.queue, &job.group)
+        ),
     }
 }
 

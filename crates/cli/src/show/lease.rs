@@ -21,11 +21,11 @@ pub(crate) fn table(rows: &[[String; 7]]) -> String {
     super::table_of(&TITLES, rows, "QUEUE")
 }
 
-pub(crate) fn row(queue: &str, holder: &LeaseHolder) -> [String; 7] {
+pub(crate) fn row(queue: &str, group: &str, holder: &LeaseHolder) -> [String; 7] {
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let client = Some(holder.client.clone()).filter(|client| !client.is_empty());
     [
-        name(queue),
+        super::group::cell(queue, group),
         or_dash(id(holder).map(|id| name(&id))),
         who(holder).to_owned(),
         or_dash(client),
@@ -54,15 +54,15 @@ mod tests {
         };
         let client = "127.0.0.1:40122";
         let expected = ["", "5f0c", "consumer", client, "6,000", "12m05s", "-"];
-        assert_eq!(row("", &consumer), expected);
+        assert_eq!(row("", "", &consumer), expected);
         let received = LeaseHolder {
             receive_attempt_id: "import 7".into(),
             ..Default::default()
         };
         let expected = ["late", "import 7", "receive", "-", "0", "-", "-"];
-        assert_eq!(row("late", &received), expected);
+        assert_eq!(row("late", "", &received), expected);
         let forgotten = LeaseHolder::default();
-        let row = row("late", &forgotten);
+        let row = row("late", "", &forgotten);
         assert_eq!((id(&forgotten), row[1].as_str()), (None, "-"));
         assert_eq!(json("late", &forgotten)["holder"], Value::Null);
     }

@@ -2,7 +2,7 @@
 
 use ticketrail_client::{OverflowPolicy, QueueSettings};
 
-use super::{duration, name};
+use super::{duration, key, name};
 use crate::units::{show_count, show_duration, show_size};
 pub(crate) use ticketrail_console::json::queue::overflow_word;
 
@@ -71,11 +71,12 @@ pub(super) fn in_short(settings: &QueueSettings) -> String {
     if let Some(idle) = duration(settings.idle_expiry.as_ref()) {
         parts.push(format!("idle {} → deleted", show_duration(idle)));
     }
+    parts.extend(key::in_short(settings));
     parts.join("; ")
 }
 
 /// The most messages, and the most bytes; `unit` stands behind the number of messages.
-fn most(settings: &QueueSettings, unit: &str) -> Vec<String> {
+pub(super) fn most(settings: &QueueSettings, unit: &str) -> Vec<String> {
     let messages = settings.max_messages.map(|max| {
         let many = if max != 1 && !unit.is_empty() {
             "s"

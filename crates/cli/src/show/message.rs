@@ -7,7 +7,7 @@ use ticketrail_client::proto::{CorrectedFrom, PeekedMessage};
 use ticketrail_client::{Clock, DeathRecord, Delivery, Message, Receipt};
 
 use super::name::is_command;
-use super::{Show, about, failures, name, time_json};
+use super::{Show, about, failures, group, key, name, time_json};
 use crate::units;
 pub(crate) use ticketrail_console::json::message::{
     corrected_from_json, deaths_json, extend, failures_json, header_text, message_json,
@@ -92,11 +92,13 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
     let origin = origin(delivery.exchange(), delivery.routing_key());
     lines.extend(origin.map(|origin| format!("  {origin}")));
     if let Some(properties) = delivery.message().properties() {
-        let to_answer = [
+        let texts = [
+            ("key", &properties.group_key),
+            ("deduplication id", &properties.deduplication_id),
             ("reply to", &properties.reply_to),
             ("correlation id", &properties.correlation_id),
         ];
-        let set = to_answer.into_iter().filter(|(_, text)| !text.is_empty());
+        let set = texts.into_iter().filter(|(_, text)| !text.is_empty());
         lines.extend(set.map(|(what, text)| format!("  {what}: {}", name(text))));
     }
     lines.extend(
@@ -132,12 +134,35 @@ pub(crate) fn delivery_line(delivery: &Delivery) -> String {
     };
     let origin = origin(delivery.exchange(), delivery.routing_key());
     let remarks = origin.into_iter().chain(priority(delivery.message()));
+    let remarks = remarks.chain(key::of_message(delivery.message().properties()));
     let remarks: String = remarks.map(|remark| format!(" ({remark})")).collect();
     format!(
         "{}{remarks}{again}{dead}  {}",
         delivery.message_id(),
         body_text(delivery.body())
     )
+}
+
+/// A message of a stream for people, in one line: its offset, its time and its body.
+pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
+    let time = time_json(kept.published_at.as_ref()).unwrap_or_default();
+    let origin = origin(&kept.exchange, &kept.routing_key);
+    let properties = kept
+        .message
+        .as_ref()
+        .and_then(|message| message.properties.as_ref());
+    let remarks = origin.into_iter().chain(key::of_message(properties));
+    let remarks: String = remarks.map(|remark| format!(" ({remark})")).collect();
+    let body = kept
+        .message
+        .as_ref()
+        .map(|message| body_text(&message.body));
+    let line = format!(
+        "{}  {time}{remarks}  {}",
+        kept.offset,
+        body.unwrap_or_default()
+    );
+    line.replace(is_command, " ").trim_end().to_owned()
 }
 
 /// How urgent a message is, where it is not as urgent as any other.
@@ -160,6 +185,7 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let mut remarks = Vec::from_iter(origin(&peeked.exchange, &peeked.routing_key));
     remarks.extend(priority(&message));
+    remarks.extend(key::of_message(message.properties()));
     let expires_at = peeked.expires_at.as_ref();
     remarks.extend(
         expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),
@@ -216,7 +242,7 @@ fn death_text(death: &DeathRecord) -> String {
     format!(
         "{} in {}{times}",
         reason(death.reason()),
-        name(&death.queue)
+        group::cell(&death.queue, &death.group)
     )
 }
 

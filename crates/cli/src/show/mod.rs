@@ -9,7 +9,9 @@ pub(crate) mod exchange;
 mod failures;
 mod filter;
 pub(crate) mod found;
+pub(crate) mod group;
 pub(crate) mod job;
+pub(crate) mod key;
 pub(crate) mod labels;
 pub(crate) mod lease;
 pub(crate) mod limits;
@@ -21,6 +23,7 @@ pub(crate) mod output;
 pub(crate) mod producer;
 pub(crate) mod queue;
 pub(crate) mod route;
+mod stream;
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;

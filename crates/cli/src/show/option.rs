@@ -9,6 +9,8 @@ const OPTIONS: &[(&str, &str)] = &[
     ("properties.content_type", "--content-type"),
     ("properties.correlation_id", "--correlation-id"),
     ("properties.reply_to", "--reply-to"),
+    ("properties.group_key", "--group-key"),
+    ("properties.deduplication_id", "--deduplication-id"),
     ("headers", "--header"),
     ("labels", "--label"),
     ("binding.labels", "--label"),
@@ -18,9 +20,15 @@ const OPTIONS: &[(&str, &str)] = &[
     ("settings.dead_letter.exchange", "--dead-letter-exchange"),
     ("settings.dead_letter", "--dead-letter"),
     ("settings.on_reject", "--on-reject"),
+    ("settings.on_key_failure", "--on-key-failure"),
+    ("settings.deduplication", "--deduplication"),
+    ("settings.deduplication_window", "--deduplication-window"),
     ("settings.message_ttl", "--message-ttl"),
     ("settings.max_messages", "--max-messages"),
     ("settings.max_bytes", "--max-bytes"),
+    ("settings.kind", "--kind"),
+    ("settings.max_age", "--keep-age"),
+    ("settings.keep_forever", "--keep forever"),
     ("settings.overflow", "--overflow"),
     ("settings.messages_per_second", "--rate"),
     ("settings.idle_expiry", "--idle-expiry"),
@@ -44,6 +52,7 @@ const OPTIONS: &[(&str, &str)] = &[
     ("filter.message_ids", "--id"),
     ("filter.reasons", "--reason"),
     ("filter.source_queue", "--from"),
+    ("filter.source_group", "--from-group"),
     ("filter.died_after", "--newer-than"),
     ("filter.died_before", "--older-than"),
     ("filter.headers", "--header"),
@@ -52,7 +61,10 @@ const OPTIONS: &[(&str, &str)] = &[
     ("filter.failure_reason", "--failure"),
     ("filter.failure_pattern", "--failure-pattern"),
     ("to.exchange", "--to-exchange"),
-    ("to.routing_key", "--to"),
+    ("to", "--to"),
+    ("start", "--from"),
+    ("group", "--group"),
+    ("open.group", "--group"),
     ("messages_per_second", "--rate"),
     ("wait", "--wait"),
     ("max_batch_wait", "--batch-wait"),
@@ -60,14 +72,24 @@ const OPTIONS: &[(&str, &str)] = &[
     ("max_messages", "--count"),
     ("consumer_name", "--name"),
     ("open.consumer_name", "--name"),
+    ("key", "--key"),
+    ("key_prefetch", "--key-prefetch"),
+    ("open.key_prefetch", "--key-prefetch"),
+    ("request_id", "--request-id"),
     ("open.prefetch", "--prefetch"),
     ("open.prefetch_bytes", "--prefetch-bytes"),
     ("open.consumer_priority", "--consumer-priority"),
 ];
 
 /// What is said of fields, and how it is said of options.
-const WORDS: [(&str, &str); 2] = [
+const WORDS: [(&str, &str); 5] = [
     ("there is no dead_letter", "there is no --dead-letter"),
+    ("`max_age` says", "--keep-age says"),
+    ("must be true for a stream", "must be given for a stream"),
+    (
+        "`max_age`, `max_bytes` or `max_messages`",
+        "--keep-age, --keep-bytes or --keep-messages",
+    ),
     (", or absent", ", or left out"),
 ];
 
@@ -99,6 +121,12 @@ pub(crate) fn in_options(sentence: &str, field: Option<&str>) -> String {
         }
         None => sentence.to_owned(),
     }
+}
+
+/// The same text for a stream. Its limits have the fields of a work queue's, and other options.
+pub(crate) fn of_a_stream(text: &str) -> String {
+    text.replace("--max-bytes", "--keep-bytes")
+        .replace("--max-messages", "--keep-messages")
 }
 
 #[cfg(test)]

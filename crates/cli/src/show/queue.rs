@@ -1,15 +1,16 @@
 //! Queues: their settings and counts.
 
 use ticketrail_client::proto::Queue;
-use ticketrail_client::{QueueSettings, QueueStats, RejectPolicy};
+use ticketrail_client::{QueueKind, QueueSettings, QueueStats, RejectPolicy};
 
-use super::limits;
 use super::{about, duration, failures, name, time};
+use super::{key, limits, stream};
 use crate::units::{show_bytes, show_count, show_duration};
 pub(crate) use ticketrail_console::json::queue::{json, refuses_messages};
 
-const TITLES: [&str; 9] = [
+const TITLES: [&str; 10] = [
     "NAME",
+    "#KEPT",
     "#READY",
     "#IN FLIGHT",
     "#DELAYED",
@@ -20,18 +21,35 @@ const TITLES: [&str; 9] = [
     "LIMITS",
 ];
 
-/// A table of queues. Where none has a limit, there is no such column. `receivers`: how many programs call Receive on a queue.
+/// A table of queues. Where none has a limit or is a stream, there is no such column. `receivers`: how many programs call Receive on a queue.
 pub(crate) fn table(queues: &[(Queue, QueueStats)], receivers: impl Fn(&Queue) -> u32) -> String {
     let rows = queues
         .iter()
         .map(|(queue, stats)| row(queue, stats, receivers(queue)));
-    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), "LIMITS")
+    super::table_with_optional(&TITLES, &rows.collect::<Vec<_>>(), &["#KEPT", "LIMITS"])
 }
 
-fn row(queue: &Queue, stats: &QueueStats, receivers: u32) -> [String; 9] {
+fn row(queue: &Queue, stats: &QueueStats, receivers: u32) -> [String; 10] {
     let settings = queue.settings.clone().unwrap_or_default();
+    if settings.kind() == QueueKind::Stream {
+        // Its groups have these counts.
+        let none = || "-".to_owned();
+        return [
+            name(&queue.name),
+            show_count(stats.kept),
+            none(),
+            none(),
+            show_count(stats.delayed),
+            none(),
+            none(),
+            show_bytes(queue.stream.unwrap_or_default().bytes),
+            state(queue, stats),
+            stream::in_short(&settings),
+        ];
+    }
     [
         name(&queue.name),
+        String::new(),
         show_count(stats.ready),
         show_count(stats.in_flight),
         show_count(stats.delayed),
@@ -60,9 +78,27 @@ pub(crate) fn pairs(
     pairs.extend(created.map(|created| ("created", created)));
     pairs.extend(super::labels::pairs(&queue.labels));
     pairs.push(("", String::new()));
+    if settings.kind() == QueueKind::Stream {
+        pairs.extend(stream::pairs(
+            &settings,
+            &queue.stream.unwrap_or_default(),
+            stats,
+        ));
+        return pairs;
+    }
     pairs.extend(settings_pairs(&settings, until));
     pairs.extend(limits::pairs(&settings));
-    if settings.single_active_consumer {
+    pairs.extend(key::settings_pairs(&settings));
+    pairs.extend(single_active_pairs(queue));
+    pairs.push(("", String::new()));
+    pairs.extend(stats_pairs(queue, stats, receivers));
+    pairs
+}
+
+pub(super) fn single_active_pairs(queue: &Queue) -> Vec<(&'static str, String)> {
+    let mut pairs = Vec::new();
+    let settings = queue.settings.as_ref();
+    if settings.is_some_and(|settings| settings.single_active_consumer) {
         let text = "one consumer at a time, others stand by";
         pairs.push(("messages go to", text.to_owned()));
         pairs.extend(queue.active_consumer.as_ref().map(|active| {
@@ -71,12 +107,25 @@ pub(crate) fn pairs(
             ("active consumer", text.trim_start().to_owned())
         }));
     }
-    pairs.push(("", String::new()));
-    pairs.extend(stats_pairs(queue, stats, receivers));
     pairs
 }
 
-fn settings_pairs(settings: &QueueSettings, until: Option<&str>) -> [(&'static str, String); 5] {
+pub(super) fn failing_pairs(queue: &Queue, stats: &QueueStats) -> Vec<(&'static str, String)> {
+    let Some(first) = &queue.first_failing else {
+        return Vec::new();
+    };
+    let failed = first.failures.as_ref().map(failures::text);
+    let (id, failed) = (first.message_id, failed.unwrap_or_default());
+    vec![
+        ("failing", show_count(stats.failing)),
+        ("first failing", format!("message {id}: {failed}")),
+    ]
+}
+
+pub(super) fn settings_pairs(
+    settings: &QueueSettings,
+    until: Option<&str>,
+) -> [(&'static str, String); 5] {
     let lease = duration(settings.lease_duration.as_ref()).map(show_duration);
     let max_deliveries = match settings.max_deliveries {
         Some(0) => "no limit".to_owned(),
@@ -127,12 +176,8 @@ fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'stat
         .collect();
     pairs.push(("bytes", show_bytes(stats.bytes)));
     pairs.push(("oldest ready", about(stats.oldest_ready_age.as_ref())));
-    if let Some(first) = &queue.first_failing {
-        let failed = first.failures.as_ref().map(failures::text);
-        let (id, failed) = (first.message_id, failed.unwrap_or_default());
-        pairs.push(("failing", show_count(stats.failing)));
-        pairs.push(("first failing", format!("message {id}: {failed}")));
-    }
+    pairs.extend(key::stats_pairs(stats));
+    pairs.extend(failing_pairs(queue, stats));
     pairs.push(("", String::new()));
     pairs.extend(
         ever.into_iter()
@@ -142,6 +187,9 @@ fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'stat
 }
 
 fn state(queue: &Queue, stats: &QueueStats) -> String {
+    if let Some(kept) = &queue.stream {
+        return stream::state(kept);
+    }
     let mut words = Vec::new();
     if queue.exclusive {
         words.push("exclusive");
@@ -155,6 +203,9 @@ fn state(queue: &Queue, stats: &QueueStats) -> String {
     if queue.dead_letter_blocked {
         words.push("messages parked");
     }
+    if stats.held_keys > 0 {
+        words.push("keys held");
+    }
     if words.is_empty() {
         "open".to_owned()
     } else {
@@ -164,6 +215,9 @@ fn state(queue: &Queue, stats: &QueueStats) -> String {
 
 fn dead_letter_text(settings: &QueueSettings) -> String {
     match &settings.dead_letter {
+        None if settings.max_deliveries == Some(0) => {
+            "nowhere: delivered again after each failure, dropped when expired".to_owned()
+        }
         None => "nowhere: parked after too many failures, dropped when expired".to_owned(),
         Some(target) => {
             let key = target.routing_key.as_deref().map(name);
@@ -178,9 +232,12 @@ fn dead_letter_text(settings: &QueueSettings) -> String {
 
 /// What becomes of messages that a consumer rejects.
 fn rejected_text(settings: &QueueSettings) -> &'static str {
+    let holds = super::key::holds(settings);
     match (&settings.dead_letter, settings.on_reject()) {
+        (Some(_), _) if holds => "parked with a key, dead letters without one",
         (Some(_), _) => "dead letters",
         (None, RejectPolicy::Park) => "parked",
+        (None, _) if holds => "parked with a key, dropped and counted without one",
         (None, RejectPolicy::Drop | RejectPolicy::Unspecified) => "dropped and counted",
     }
 }
@@ -306,6 +363,16 @@ mod tests {
         assert_eq!(told(&queue, "dead letters to"), nowhere);
         assert_eq!(told(&queue, "rejected"), "parked");
         assert!(told(&queue, "messages go to").starts_with("one consumer at a time"));
+        queue.settings.get_or_insert_default().max_deliveries = Some(0);
+        assert_eq!(told(&queue, "max deliveries"), "no limit");
+        let again = "nowhere: delivered again after each failure, dropped when expired";
+        assert_eq!(told(&queue, "dead letters to"), again);
+        queue.settings = Some(QueueSettings {
+            on_key_failure: ticketrail_client::proto::KeyFailurePolicy::Hold.into(),
+            ..Default::default()
+        });
+        let by_key = "parked with a key, dropped and counted without one";
+        assert_eq!(told(&queue, "rejected"), by_key);
     }
 
     #[test]

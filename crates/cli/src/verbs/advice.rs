@@ -9,11 +9,13 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// The files and folders that speak for some verbs only.
-const SPEAK_FOR: [(&str, &[&str]); 21] = [
+const SPEAK_FOR: [(&str, &[&str]); 25] = [
     ("dev/", &["dev", "serve"]),
     (
         "show/option",
-        &["consume", "dead", "exchange", "publish", "queue", "receive"],
+        &[
+            "consume", "dead", "exchange", "publish", "queue", "receive", "transact",
+        ],
     ),
     ("verbs/backup", &["backup", "restore"]),
     ("verbs/bench", &["bench"]),
@@ -24,6 +26,9 @@ const SPEAK_FOR: [(&str, &[&str]); 21] = [
     ("verbs/consume", &["consume"]),
     ("verbs/dead", &["dead"]),
     ("verbs/exchange", &["exchange"]),
+    ("verbs/group", &["group"]),
+    ("verbs/source", &["consume"]),
+    ("verbs/stream", &["stream"]),
     ("verbs/init", &["init", "serve"]),
     ("verbs/lease", &["lease"]),
     ("verbs/message", &["message"]),
@@ -33,6 +38,7 @@ const SPEAK_FOR: [(&str, &[&str]); 21] = [
     ("environment.rs", &["serve"]),
     // Also of the command that it advises.
     ("verbs/route", &["route", "binding"]),
+    ("verbs/transact", &["transact"]),
     ("verbs/topology", &["topology"]),
     ("verbs/top", &["top"]),
 ];

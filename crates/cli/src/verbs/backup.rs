@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use ticketrail_client::proto::BackupBegun;
-use ticketrail_client::{Backup as BackupStream, BackupPart, ClientOptions};
+use ticketrail_client::{Backup as BackupStream, BackupPart};
 use ticketrail_server::backup::{
     self, BackupContents, BackupError, BackupWriter, Identity, LogPosition, Overdue, RestoreError,
 };
@@ -68,9 +68,7 @@ async fn take(context: &Context, to: PathBuf) -> Result {
 async fn begin(context: &Context) -> Result<BackupStream> {
     let mut failed = None;
     for endpoint in by_role(context).await? {
-        let client = ClientOptions::new()
-            .timeout(context.global.timeout)
-            .connect_lazy([&endpoint])?;
+        let client = context.global.client_options().connect_lazy([&endpoint])?;
         match client.backup().await {
             Ok(copy) => return Ok(copy),
             Err(error) => {
@@ -232,6 +230,7 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
     object["backup_cluster_id"] = object["cluster_id"].clone();
     object["backup_node_id"] = object["node_id"].clone();
     object["new_cluster_id"] = json!(format!("{:032x}", restored.cluster_id));
+    object["cut_messages"] = json!(restored.overdue.cut);
     object["expired_messages"] = json!(restored.overdue.messages);
     object["expired_messages_kept"] = json!(keep);
     object["restored"] = json!({
@@ -239,6 +238,9 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
         "node_id": restored.node.0,
         "data_dir": restored.data_dir,
     });
+    if let Some(text) = past_age(restored.overdue, keep).filter(|_| show.is_json()) {
+        show::remark(&text);
+    }
     if show.is_json() && !keep && restored.overdue.messages > 0 {
         show::remark(&expiring(restored.overdue));
     }
@@ -246,6 +248,27 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
 }
 
 fn states(overdue: Overdue, keep: bool) -> String {
+    match past_age(overdue, keep) {
+        Some(streams) => format!("{streams}\n{}", states_of_queues(overdue, keep)),
+        None => states_of_queues(overdue, keep),
+    }
+}
+
+/// What becomes of the messages that streams would have cut since the backup.
+fn past_age(overdue: Overdue, keep: bool) -> Option<String> {
+    let messages = format!("{} message{}", show_count(overdue.cut), plural(overdue.cut));
+    (overdue.cut > 0).then(|| match keep {
+        true => format!(
+            "kept: {messages} past the age limit of a stream; such a stream has no age limit until: ticketrail queue update NAME --keep-age DURATION"
+        ),
+        false => format!(
+            "warning: when the node starts, it cuts {messages} past the age limit of a stream\n  \
+             to keep them, empty the data folder and restore again with --keep-expired"
+        ),
+    })
+}
+
+fn states_of_queues(overdue: Overdue, keep: bool) -> String {
     let count = overdue.messages;
     match (count, keep) {
         (0, _) => STATES.to_owned(),

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use ticketrail_client::{Client, QueueSettings, RejectPolicy};
 
-use super::suggest::quoted;
+use super::source::Source;
 use super::target::{Target, obstacle};
+use crate::show::key::holds;
 
 /// For how long a queue is not asked again after it gave a message up.
 const ASK_EVERY: Duration = Duration::from_secs(1);
@@ -18,6 +19,16 @@ pub(super) enum Failed {
     Nacked { delivery_count: u32 },
     /// It is hopeless.
     Rejected,
+}
+
+impl Failed {
+    /// What was done with a message that is not delivered again.
+    fn word(self) -> &'static str {
+        match self {
+            Self::Nacked { .. } => "given up",
+            Self::Rejected => "rejected",
+        }
+    }
 }
 
 /// What a queue does with such a message.
@@ -51,7 +62,7 @@ fn fate(settings: &QueueSettings, failed: Failed) -> Fate {
 /// Tells where the messages of one queue are that it gave up.
 pub(super) struct Fates {
     client: Client,
-    queue: String,
+    source: Source,
     known: Mutex<Known>,
 }
 
@@ -65,22 +76,22 @@ struct Known {
 }
 
 impl Fates {
-    pub(super) fn new(client: &Client, queue: &str, settings: QueueSettings) -> Self {
+    pub(super) fn new(client: &Client, source: &Source, settings: QueueSettings) -> Self {
         let known = Known {
             settings,
             ..Known::default()
         };
         Self {
             client: client.clone(),
-            queue: queue.to_owned(),
+            source: source.clone(),
             known: Mutex::new(known),
         }
     }
 
-    /// That a message was given up, and where it is now; `None` where it is delivered again.
+    /// That a message was given up, and where it is now; `None` where it is delivered again. `has_key` is absent if that is not known.
     ///
     /// Most failures cost no call: only where the settings that are known say that it is given up are they asked for again.
-    pub(super) async fn given_up(&self, failed: Failed) -> Option<String> {
+    pub(super) async fn given_up(&self, failed: Failed, has_key: Option<bool>) -> Option<String> {
         let mut known = self.lock().clone();
         if fate(&known.settings, failed) == Fate::GivenBack {
             return None;
@@ -89,12 +100,23 @@ impl Fates {
             known = self.ask(known).await;
             *self.lock() = known.clone();
         }
-        known.told(&self.queue, failed)
+        let told = known.told(&self.source, failed)?;
+        let keys = format!("ticketrail queue keys {} --held", self.source.typed());
+        Some(match has_key {
+            Some(true) if holds(&known.settings) => {
+                format!("{}: parked, and its key is held: {keys}", failed.word())
+            }
+            None if holds(&known.settings) => format!(
+                "{}: one with a key is parked, and holds its key: {keys}",
+                failed.word()
+            ),
+            _ => told,
+        })
     }
 
     /// Without an answer, what is known already has to do.
     async fn ask(&self, mut known: Known) -> Known {
-        if let Ok(queue) = self.client.get_queue(&self.queue).await {
+        if let Ok(queue) = self.source.get(&self.client).await {
             known.settings = queue.settings.unwrap_or_default();
         }
         known.until = match Target::of(&known.settings) {
@@ -113,31 +135,28 @@ impl Fates {
 }
 
 impl Known {
-    fn told(&self, queue: &str, failed: Failed) -> Option<String> {
+    fn told(&self, source: &Source, failed: Failed) -> Option<String> {
         let place = match (fate(&self.settings, failed), &self.until) {
             (Fate::GivenBack, _) => return None,
             (Fate::DeadLettered, None) => match Target::of(&self.settings)? {
                 Target::Queue(queue) => format!("now in `{queue}`"),
                 exchange => format!("sent to {exchange}"),
             },
-            (Fate::DeadLettered, until) => parked(queue, until.as_deref()),
-            (Fate::Parked, _) => parked(queue, None),
-            (Fate::Dropped, _) => format!("dropped, as `{queue}` has no dead-letter queue"),
+            (Fate::DeadLettered, until) => parked(source, until.as_deref()),
+            (Fate::Parked, _) => parked(source, None),
+            (Fate::Dropped, _) => format!("dropped, as {source} has no dead-letter queue"),
         };
-        Some(match failed {
-            Failed::Nacked { .. } => format!("given up: {place}"),
-            Failed::Rejected => format!("rejected: {place}"),
-        })
+        Some(format!("{}: {place}", failed.word()))
     }
 }
 
 /// Where a parked message is, and until when: until its target takes it, or else somebody decides.
-pub(super) fn parked(queue: &str, until: Option<&str>) -> String {
+pub(super) fn parked(source: &Source, until: Option<&str>) -> String {
     match until {
-        Some(until) => format!("parked in `{queue}` until {until}"),
+        Some(until) => format!("parked in {source} until {until}"),
         None => format!(
-            "parked in `{queue}` until you decide: ticketrail dead list {}",
-            quoted(queue)
+            "parked in {source} until you decide: ticketrail dead list {}",
+            source.typed()
         ),
     }
 }
@@ -164,35 +183,49 @@ mod tests {
 
     #[test]
     fn only_the_last_failure_gives_a_message_up() {
-        assert_eq!(known(0, Some("dead")).told("orders", LAST), None);
-        assert_eq!(known(4, Some("dead")).told("orders", LAST), None);
+        assert_eq!(known(0, Some("dead")).told(&"orders".into(), LAST), None);
+        assert_eq!(known(4, Some("dead")).told(&"orders".into(), LAST), None);
         let text = "given up: now in `dead`";
-        assert_eq!(known(3, Some("dead")).told("orders", LAST).unwrap(), text);
+        assert_eq!(
+            known(3, Some("dead")).told(&"orders".into(), LAST).unwrap(),
+            text
+        );
         // The limit was lowered since.
-        assert_eq!(known(2, Some("dead")).told("orders", LAST).unwrap(), text);
+        assert_eq!(
+            known(2, Some("dead")).told(&"orders".into(), LAST).unwrap(),
+            text
+        );
     }
 
     #[test]
     fn it_says_where_the_message_is() {
         let mut with_target = known(3, Some("dead"));
         let text = "rejected: now in `dead`";
-        assert_eq!(with_target.told("orders", Failed::Rejected).unwrap(), text);
+        assert_eq!(
+            with_target
+                .told(&"orders".into(), Failed::Rejected)
+                .unwrap(),
+            text
+        );
         with_target.until = Some("there is a queue `dead`".to_owned());
         let text = "given up: parked in `orders` until there is a queue `dead`";
-        assert_eq!(with_target.told("orders", LAST).unwrap(), text);
+        assert_eq!(with_target.told(&"orders".into(), LAST).unwrap(), text);
         let mut to_exchange = known(3, None);
         to_exchange.settings.dead_letter = Some(To::exchange("failed").into());
         let text = "given up: sent to exchange `failed`";
-        assert_eq!(to_exchange.told("orders", LAST).unwrap(), text);
+        assert_eq!(to_exchange.told(&"orders".into(), LAST).unwrap(), text);
 
         let mut without = known(3, None);
         let parked = "parked in `my orders` until you decide: ticketrail dead list 'my orders'";
-        let told = without.told("my orders", LAST).unwrap();
+        let told = without.told(&"my orders".into(), LAST).unwrap();
         assert_eq!(told, format!("given up: {parked}"));
         let text = "rejected: dropped, as `orders` has no dead-letter queue";
-        assert_eq!(without.told("orders", Failed::Rejected).unwrap(), text);
+        assert_eq!(
+            without.told(&"orders".into(), Failed::Rejected).unwrap(),
+            text
+        );
         without.settings.on_reject = RejectPolicy::Park.into();
-        let told = without.told("my orders", Failed::Rejected).unwrap();
+        let told = without.told(&"my orders".into(), Failed::Rejected).unwrap();
         assert_eq!(told, format!("rejected: {parked}"));
     }
 }

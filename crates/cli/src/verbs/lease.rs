@@ -6,6 +6,7 @@ use serde_json::json;
 use ticketrail_client::proto::LeaseHolder;
 use ticketrail_client::{Error, LeasesOf, Reason};
 
+use super::source::Source;
 use super::suggest::{in_same_place, quoted};
 use super::{Context, queue};
 use crate::args::{Lease, Whose};
@@ -15,29 +16,44 @@ use crate::units::{plural, show_count};
 
 pub(super) async fn run(context: &Context, verb: Lease) -> Result {
     match verb {
-        Lease::List { queue } => list(context, queue.as_deref()).await,
-        Lease::End { queue, whose } => end(context, &queue, &whose).await,
+        Lease::List { queue, in_group } => {
+            let source = queue.map(|queue| Source::given(&queue, &in_group));
+            list(context, source.as_ref()).await
+        }
+        Lease::End {
+            queue,
+            in_group,
+            whose,
+        } => end(context, &Source::given(&queue, &in_group), &whose).await,
     }
 }
 
-/// Somebody who holds messages, and the queue that they are of.
-type Held = (String, LeaseHolder);
+/// Somebody who holds messages, and the queue or group that they are of.
+type Held = (Source, LeaseHolder);
 
-async fn list(context: &Context, queue: Option<&str>) -> Result {
+async fn list(context: &Context, queue: Option<&Source>) -> Result {
     let (held, others) = match queue {
-        Some(queue) => held(context, queue).await?,
-        None => all_held(context).await?,
+        // A stream has no leases of its own.
+        Some(source) if source.get(&context.client).await?.stream.is_some() => {
+            all_held(context, groups_with_leases(context, &source.queue).await?).await?
+        }
+        Some(source) => held(context, source).await?,
+        None => all_held(context, all_with_leases(context).await?).await?,
     };
     if context.show.is_json() {
-        for (queue, holder) in &held {
-            context.show.json(&lease::json(queue, holder))?;
+        for (of, holder) in &held {
+            let mut object = lease::json(&of.queue, holder);
+            object["group"] = Some(of.group.as_str())
+                .filter(|group| !group.is_empty())
+                .into();
+            context.show.json(&object)?;
         }
         return Ok(());
     }
     if !held.is_empty() {
-        let rows = held.iter().map(|(of, holder)| match queue {
-            Some(_) => lease::row("", holder),
-            None => lease::row(of, holder),
+        let rows = held.iter().map(|(of, holder)| match queue == Some(of) {
+            true => lease::row("", "", holder),
+            false => lease::row(&of.queue, &of.group, holder),
         });
         context
             .show
@@ -49,28 +65,46 @@ async fn list(context: &Context, queue: Option<&str>) -> Result {
 }
 
 /// Who holds messages of a queue, those first who have had them for the longest time; and how many others do.
-async fn held(context: &Context, queue: &str) -> Result<(Vec<Held>, u64), Error> {
-    let found = context.client.lease_holders(queue).await?;
+async fn held(context: &Context, source: &Source) -> Result<(Vec<Held>, u64), Error> {
+    let found = source.calls(&context.client).lease_holders().await?;
     let others = u64::from(found.holder_count).saturating_sub(found.holders.len() as u64);
     let holders = found.holders.into_iter();
-    let mut held: Vec<Held> = holders.map(|holder| (queue.to_owned(), holder)).collect();
+    let mut held: Vec<Held> = holders.map(|holder| (source.clone(), holder)).collect();
     held.sort_by_key(held_for);
     Ok((held, others))
 }
 
-/// The same of all queues.
-async fn all_held(context: &Context) -> Result<(Vec<Held>, u64)> {
-    let queues = queue::counted(context).await?.into_iter();
-    let queues = queues.filter(|(_, stats)| stats.in_flight > 0);
+/// The queues and groups that have messages in flight.
+async fn all_with_leases(context: &Context) -> Result<Vec<Source>> {
+    let queues = queue::counted(context).await?;
+    let busy = queues.iter().filter(|(_, stats)| stats.in_flight > 0);
+    let mut sources: Vec<Source> = busy.map(|(queue, _)| queue.name.as_str().into()).collect();
+    if queues.iter().any(|(queue, _)| queue.stream.is_some()) {
+        sources.extend(groups_with_leases(context, "").await?);
+    }
+    Ok(sources)
+}
+
+/// The groups of a stream, or of all streams, that have messages in flight.
+async fn groups_with_leases(context: &Context, stream: &str) -> Result<Vec<Source>> {
+    let groups = context.client.list_groups(stream).await?;
+    let busy = groups
+        .iter()
+        .filter(|group| group.stats.is_some_and(|stats| stats.in_flight > 0));
+    Ok(busy.map(Source::from).collect())
+}
+
+/// Who holds messages of these, as [`held`] tells it of one.
+async fn all_held(context: &Context, sources: Vec<Source>) -> Result<(Vec<Held>, u64)> {
     let (mut all, mut others) = (Vec::new(), 0);
-    for (queue, _) in queues {
-        match held(context, &queue.name).await {
+    for source in sources {
+        match held(context, &source).await {
             Ok((held, more)) => {
                 all.extend(held);
                 others += more;
             }
             // Deleted since it was listed.
-            Err(error) if error.is(Reason::QueueNotFound) => {}
+            Err(error) if error.is(Reason::QueueNotFound) || error.is(Reason::GroupNotFound) => {}
             Err(error) => return Err(error.into()),
         }
     }
@@ -84,12 +118,18 @@ fn held_for((_, holder): &Held) -> Reverse<Option<(i64, i32)>> {
 }
 
 /// `queue`: the one that was asked for.
-fn in_words(held: &[Held], others: u64, queue: Option<&str>) -> String {
+fn in_words(held: &[Held], others: u64, queue: Option<&Source>) -> String {
     let messages: u64 = held.iter().map(|(_, holder)| holder.messages).sum();
-    let name = queue.map_or_else(|| "QUEUE".to_owned(), quoted);
+    let mut name = queue.map_or_else(|| "QUEUE".to_owned(), Source::typed);
+    if held
+        .iter()
+        .all(|(of, _)| !of.group.is_empty() && queue != Some(of))
+    {
+        name.push_str(" --group GROUP");
+    }
     let how = match held {
         [] => {
-            let queue = queue.map_or_else(|| "any queue".to_owned(), |queue| format!("`{queue}`"));
+            let queue = queue.map_or_else(|| "any queue".to_owned(), Source::to_string);
             return format!("nobody holds messages of {queue}");
         }
         [(queue, holder)] if others == 0 => {
@@ -99,7 +139,7 @@ fn in_words(held: &[Held], others: u64, queue: Option<&str>) -> String {
             };
             format!(
                 "end the leases of a holder that will not settle them: ticketrail lease end {} {whose}",
-                quoted(queue)
+                queue.typed()
             )
         }
         _ => format!(
@@ -117,28 +157,29 @@ fn in_words(held: &[Held], others: u64, queue: Option<&str>) -> String {
     )
 }
 
-async fn end(context: &Context, queue: &str, whose: &Whose) -> Result {
+async fn end(context: &Context, source: &Source, whose: &Whose) -> Result {
+    let calls = source.calls(&context.client);
     let (of, from) = match &whose.holder {
         None => (LeasesOf::Everybody(true), String::new()),
         Some(wanted) => {
-            let found = context.client.lease_holders(queue).await?;
-            let (id, of) = holder(&found.holders, wanted, queue)?;
+            let found = calls.lease_holders().await?;
+            let (id, of) = holder(&found.holders, wanted, source)?;
             (of, format!(" from {id}"))
         }
     };
-    let ended = context.client.end_leases(queue, of).await?;
+    let ended = calls.end_leases(of).await?;
     let sentence = format!(
-        "{} message{} taken back{from}, and ready again in `{queue}`",
+        "{} message{} taken back{from}, and ready again in {source}",
         show_count(ended),
         plural(ended)
     );
-    let object = json!({ "queue": queue, "ended": ended });
+    let object = json!({ "queue": source.queue, "ended": ended });
     Ok(context.show.done(&sentence, &object)?)
 }
 
 /// The one holder with this id, or whose random id begins so. A name that a program chose must be whole: `worker-1` may have settled its
 /// messages meanwhile, and does not mean `worker-10` then.
-fn holder(holders: &[LeaseHolder], wanted: &str, queue: &str) -> Result<(String, LeasesOf)> {
+fn holder(holders: &[LeaseHolder], wanted: &str, source: &Source) -> Result<(String, LeasesOf)> {
     let named = holders
         .iter()
         .filter_map(|holder| Some((lease::id(holder)?, holder)));
@@ -150,8 +191,8 @@ fn holder(holders: &[LeaseHolder], wanted: &str, queue: &str) -> Result<(String,
         [found] if found.0 == wanted || has_random_id(found.1) => found,
         [] => {
             return Err(Failure::Refused(format!(
-                "nobody of that id holds messages of `{queue}`\n  see who does: ticketrail lease list {}",
-                quoted(queue)
+                "nobody of that id holds messages of {source}\n  see who does: ticketrail lease list {}",
+                source.typed()
             )));
         }
         others => {
@@ -203,7 +244,7 @@ mod tests {
 
     #[test]
     fn the_beginning_of_a_random_id_is_enough() {
-        let found = |wanted| holder(&holders(), wanted, "late");
+        let found = |wanted| holder(&holders(), wanted, &"late".into());
         let (id, of) = found("5f0").unwrap();
         assert_eq!(id, "5f0c");
         assert_eq!(of, LeasesOf::SessionId(vec![0x5f, 0x0c].into()));
@@ -218,10 +259,10 @@ mod tests {
     fn it_says_how_many_are_held_and_what_to_do() {
         let held = |holders: Vec<LeaseHolder>| -> Vec<Held> {
             let holders = holders.into_iter();
-            holders.map(|holder| ("late".to_owned(), holder)).collect()
+            holders.map(|holder| ("late".into(), holder)).collect()
         };
         let all = held(holders());
-        let text = in_words(&all, 0, Some("late"));
+        let text = in_words(&all, 0, Some(&"late".into()));
         assert!(text.starts_with("5 messages held; "), "{text}");
         // Whoever is first may be a healthy one.
         let command = "ticketrail lease end late --holder HOLDER";
@@ -232,7 +273,7 @@ mod tests {
         let text = in_words(&all[..1], 3, None);
         assert!(text.starts_with("2 messages held, and 3 others"), "{text}");
         assert!(text.ends_with("lease end QUEUE --holder HOLDER"), "{text}");
-        let nobody = in_words(&[], 0, Some("late"));
+        let nobody = in_words(&[], 0, Some(&"late".into()));
         assert_eq!(nobody, "nobody holds messages of `late`");
     }
 
@@ -244,7 +285,7 @@ mod tests {
                 held_for,
                 ..Default::default()
             };
-            (String::new(), holder)
+            (Source::from(""), holder)
         };
         let mut held: Vec<Held> = [Some(5), None, Some(725)].map(for_seconds).into();
         held.sort_by_key(held_for);

@@ -15,6 +15,7 @@ mod consume;
 mod dead;
 mod exchange;
 mod fate;
+mod group;
 mod health;
 mod init;
 mod labels;
@@ -23,20 +24,25 @@ mod man;
 mod message;
 mod namespace;
 mod parked;
+mod position;
 mod producer;
 mod publish;
 mod queue;
 mod receive;
 mod route;
+mod source;
+mod stream;
 mod suggest;
 mod target;
 mod top;
 pub(crate) mod topology;
+mod transact;
 
-use ticketrail_client::{Client, ClientOptions, Clock};
+use ticketrail_client::{Client, Clock};
 
 use crate::args::{
-    Arguments, Binding, Dead, Exchange, Global, Lease, Message, Namespace, Producer, Queue, Verb,
+    Arguments, Binding, Dead, Exchange, Global, Group, Lease, Message, Namespace, Producer, Queue,
+    Verb,
 };
 use crate::failure::{Effect, Failure, Result};
 use crate::show::Show;
@@ -53,10 +59,7 @@ pub(crate) struct Context {
 
 impl Context {
     fn new(global: Global) -> Result<Self> {
-        let options = ClientOptions::new()
-            .namespace(global.namespace.clone())
-            .timeout(global.timeout);
-        let client = options.connect_lazy([&global.endpoints])?;
+        let client = global.client_options().connect_lazy([&global.endpoints])?;
         Ok(Self {
             client,
             show: Show::new(global.output),
@@ -77,6 +80,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     let of_verb = OfVerb {
         may_create: !removes(&arguments.verb),
         with_exchange: with_exchange(&arguments.verb),
+        with_group: with_group(&arguments.verb),
+        wants_stream: wants_stream(&arguments.verb),
     };
     let global = arguments.global.clone();
     let Err(failure) = dispatch(arguments).await else {
@@ -115,11 +120,31 @@ fn with_exchange(verb: &Verb) -> &'static str {
     }
 }
 
+/// How this verb is done to one group of the stream NAME.
+fn with_group(verb: &Verb) -> &'static str {
+    match verb {
+        Verb::Queue(Queue::Pause { .. }) => "pause one group: ticketrail group pause NAME GROUP",
+        Verb::Queue(Queue::Resume { .. }) => "resume one group: ticketrail group resume NAME GROUP",
+        _ => source::ADD_GROUP,
+    }
+}
+
+/// A queue that is missing has to be a stream.
+fn wants_stream(verb: &Verb) -> bool {
+    match verb {
+        Verb::Group(_) | Verb::Stream(_) => true,
+        Verb::Consume(args) => args.in_group.group.is_some(),
+        Verb::Receive(args) => args.in_group.group.is_some(),
+        _ => false,
+    }
+}
+
 /// What is not there need not be created for it.
 fn removes(verb: &Verb) -> bool {
     matches!(
         verb,
         Verb::Queue(Queue::Delete { .. } | Queue::Purge { .. })
+            | Verb::Group(Group::Delete(_))
             | Verb::Cancel(_)
             | Verb::Message(Message::Delete { .. })
             | Verb::Dead(Dead::Delete { .. })
@@ -136,6 +161,7 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
         Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
+        Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete(_)),
         // What came since would be sent or deleted, too, or taken from whoever works on it.
         Verb::Dead(verb) => !matches!(verb, Dead::Redrive(_) | Dead::Delete { .. }),
         Verb::Lease(verb) => !matches!(verb, Lease::End { .. }),
@@ -157,8 +183,11 @@ async fn dispatch(arguments: Arguments) -> Result {
         Verb::Cancel(args) => cancel::run(&context()?, args).await,
         Verb::Receive(args) => receive::receive(&context()?, args).await,
         Verb::Settle(args) => receive::settle(&context()?, args).await,
+        Verb::Transact(args) => transact::run(&context()?, args).await,
         Verb::Consume(args) => consume::run(&context()?, args).await,
         Verb::Queue(verb) => queue::run(&context()?, verb).await,
+        Verb::Group(verb) => group::run(&context()?, verb).await,
+        Verb::Stream(verb) => stream::run(&context()?, verb).await,
         Verb::Message(verb) => message::run(&context()?, verb).await,
         Verb::Dead(verb) => dead::run(&context()?, verb).await,
         Verb::Lease(verb) => lease::run(&context()?, verb).await,

@@ -1,9 +1,12 @@
 //! Messages that are parked, and what they wait for: whatever is done with a queue says so.
 
+use ticketrail_client::QueueStats;
 use ticketrail_client::proto::Queue;
 
 use super::Context;
 use super::fate::parked;
+use super::queue::keys;
+use super::source::Source;
 use super::suggest::{in_same_place, quoted};
 use super::target::{Target, obstacle};
 use crate::failure::{Effect, Failure, Result};
@@ -18,14 +21,16 @@ pub(super) async fn count(context: &Context, queue: &str) -> Result<u64> {
 }
 
 /// Says of a queue that messages are parked in it, if there are any, and what they wait for.
-pub(super) async fn tell(context: &Context, queue: &Queue, count: u64) {
+pub(super) async fn tell(context: &Context, source: &Source, queue: &Queue, stats: &QueueStats) {
+    keys::tell_held(context, source, stats);
+    let count = stats.parked.saturating_sub(stats.held_keys);
     if count == 0 {
         return;
     }
     let until = until(context, queue).await;
     let place = match queue.settings.as_ref().and_then(Target::of) {
-        Some(target) if until.is_none() => format!("on the way from `{}` to {target}", queue.name),
-        _ => parked(&queue.name, until.as_deref()),
+        Some(target) if until.is_none() => format!("on the way from {source} to {target}"),
+        _ => parked(source, until.as_deref()),
     };
     let text = format!("{} {place}", messages(count));
     show::remark(&in_same_place(&text, &context.global));
@@ -38,21 +43,27 @@ pub(super) async fn until(context: &Context, queue: &Queue) -> Option<String> {
 }
 
 /// Why messages that a queue gave up are parked in it.
-pub(super) async fn why(context: &Context, queue: &str) -> Option<String> {
+pub(super) async fn why(context: &Context, source: &Source) -> Option<String> {
     // Without an answer nothing is said.
-    let found = context.client.get_queue(queue).await.ok()?;
+    let found = source.get(&context.client).await.ok()?;
+    if found.settings.as_ref().is_some_and(show::key::holds) {
+        let (name, keys) = (source.with_noun(), source.typed());
+        return Some(format!(
+            "a parked message with a key holds that key in {name}: ticketrail queue keys {keys} --held"
+        ));
+    }
     let until = until(context, &found).await;
     let target = found.settings.as_ref().and_then(Target::of);
-    Some(reason(queue, target, until.as_deref()))
+    Some(reason(source, target, until.as_deref()))
 }
 
-fn reason(queue: &str, target: Option<Target<'_>>, until: Option<&str>) -> String {
+fn reason(source: &Source, target: Option<Target<'_>>, until: Option<&str>) -> String {
     let why = match (target, until) {
         (None, _) => "it has no dead-letter target".to_owned(),
         (Some(_), Some(until)) => format!("they move on when {until}"),
         (Some(target), None) => format!("they are on the way to {target}"),
     };
-    format!("messages that `{queue}` gave up on are parked in it: {why}")
+    format!("messages that {source} gave up on are parked in it: {why}")
 }
 
 /// The same in one line for many queues: their names, and how many messages are parked in each.
@@ -82,7 +93,7 @@ mod tests {
 
     #[test]
     fn what_is_parked_says_what_it_waits_for() {
-        let reason = |target, until| reason("jobs", target, until);
+        let reason = |target, until| reason(&"jobs".into(), target, until);
         let text = "messages that `jobs` gave up on are parked in it: it has no dead-letter target";
         assert_eq!(reason(None, None), text);
         let late = Some(Target::Queue("late"));

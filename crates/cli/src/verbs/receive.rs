@@ -11,6 +11,7 @@ use ticketrail_client::{
 };
 
 use super::fate::{Failed, Fates};
+use super::source::Source;
 use super::{Context, queue};
 use crate::args::{Receive, Settle, SettleHow};
 use crate::failure::{Failure, Result};
@@ -24,20 +25,21 @@ const PATIENCE_MIN: Duration = Duration::from_secs(1);
 const PEEK_PAGE: u32 = 200;
 
 pub(super) async fn receive(context: &Context, args: Receive) -> Result {
+    let source = Source::given(&args.queue, &args.in_group);
     let mut wanted = Wanted::up_to(args.count)
+        .group(&source.group)
         .name(&args.name)
         .wait(args.wait)
         .max_batch_wait(args.batch_wait);
     if let Some(lease) = args.lease {
         wanted = wanted.lease(lease);
     }
+    if let Some(messages) = args.key_prefetch {
+        wanted = wanted.key_prefetch(messages);
+    }
     let deliveries = context.client.receive(&args.queue, wanted).await?;
     if deliveries.is_empty() && !context.show.is_json() {
-        let text = match queue::is_paused(context, &args.queue).await {
-            true => queue::paused(&args.queue),
-            false => format!("nothing is ready in `{}`", args.queue),
-        };
-        show::remark(&text);
+        show::remark(&why_nothing(context, &source).await);
     }
     if args.ack && !deliveries.is_empty() {
         return print_and_acknowledge(context, &args, &deliveries).await;
@@ -47,6 +49,22 @@ pub(super) async fn receive(context: &Context, args: Receive) -> Result {
         context.show.body(&text, is_only(&args))?;
     }
     Ok(())
+}
+
+async fn why_nothing(context: &Context, source: &Source) -> String {
+    let calls = source.calls(&context.client);
+    let (is_paused, stats) = tokio::join!(queue::is_paused(context, source), calls.stats());
+    if is_paused {
+        return queue::paused(source);
+    }
+    let all_wait = queue::keys::all_wait(context, source, &stats.unwrap_or_default());
+    all_wait.unwrap_or_else(|| format!("nothing is ready in {source}"))
+}
+
+/// A receipt as `receive` prints it.
+pub(super) fn receipt(text: &str) -> Result<Receipt> {
+    message::parse_receipt(text)
+        .ok_or_else(|| Failure::Usage(format!("`{text}` is not a receipt of `receive`")))
 }
 
 fn printed(context: &Context, args: &Receive, delivery: &Delivery) -> Vec<u8> {
@@ -112,16 +130,16 @@ pub(super) fn acknowledged_text(acknowledged: u64, given_back: u64) -> String {
 }
 
 pub(super) async fn settle(context: &Context, args: Settle) -> Result {
-    let receipts = args.receipts.iter().map(|text| {
-        message::parse_receipt(text)
-            .ok_or_else(|| Failure::Usage(format!("`{text}` is not a receipt of `receive`")))
-    });
+    let receipts = args.receipts.iter().map(|text| receipt(text));
     let receipts: Vec<Receipt> = receipts.collect::<Result<_>>()?;
+    let source = Source::given(&args.queue, &args.in_group);
     let settings = match args.how.nack || args.how.reject {
         // Only to say more; without an answer it is settled all the same.
-        true => context.client.get_queue(&args.queue).await.ok(),
+        true => source.get(&context.client).await.ok(),
         false => None,
     };
+    // A receipt tells its group to the cluster, but not to us.
+    let settings = settings.filter(|queue| queue.stream.is_none());
     let settings = settings.and_then(|queue| queue.settings);
     let failures = match &settings {
         Some(settings) => failures(context, &args, settings, &receipts).await,
@@ -151,7 +169,7 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
     if let Some(settings) = settings {
         let done = failures.into_iter().zip(&outcomes);
         let done = done.filter(|(_, outcome)| **outcome == SettleOutcome::Ok);
-        let fates = Fates::new(&context.client, &args.queue, settings);
+        let fates = Fates::new(&context.client, &source, settings);
         tell_given_up(&fates, done.filter_map(|(failed, _)| failed)).await;
     }
     all_settled(&outcomes)
@@ -171,7 +189,8 @@ async fn failures(
     if settings.max_deliveries.unwrap_or(0) == 0 {
         return Vec::new();
     }
-    let counts = delivery_counts(context, &args.queue, receipts).await;
+    let source = Source::given(&args.queue, &args.in_group);
+    let counts = delivery_counts(context, &source, receipts).await;
     let counts = counts.unwrap_or_default().into_iter();
     let failed = |delivery_count| Failed::Nacked { delivery_count };
     counts.map(|count| count.map(failed)).collect()
@@ -180,7 +199,7 @@ async fn failures(
 /// How often each of these messages was delivered, as far as its lease lasts.
 async fn delivery_counts(
     context: &Context,
-    queue: &str,
+    source: &Source,
     receipts: &[Receipt],
 ) -> Result<Vec<Option<u32>>, Error> {
     let cluster_id = context.client.cluster().await?.cluster_id;
@@ -198,12 +217,11 @@ async fn delivery_counts(
     // What was received together are mostly neighbours, of which one page has many.
     while let Some(first) = left.pop_first() {
         let request = PeekRequest {
-            queue: queue.to_owned(),
             states: vec![MessageState::InFlight.into()],
             from_offset: first,
             page_size: Some(PEEK_PAGE),
             without_bodies: true,
-            ..Default::default()
+            ..source.peek()
         };
         for peeked in context.client.peek(request).await?.messages {
             left.remove(&peeked.offset);
@@ -218,7 +236,7 @@ async fn delivery_counts(
 async fn tell_given_up(fates: &Fates, failures: impl Iterator<Item = Failed>) {
     let mut told: BTreeMap<String, u64> = BTreeMap::new();
     for failed in failures {
-        if let Some(fate) = fates.given_up(failed).await {
+        if let Some(fate) = fates.given_up(failed, None).await {
             *told.entry(fate).or_default() += 1;
         }
     }

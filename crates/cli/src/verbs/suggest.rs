@@ -10,10 +10,13 @@ use crate::failure::{Failure, for_people};
 use crate::show;
 
 /// Verbs that are advised and act in a namespace.
-const IN_A_NAMESPACE: [&str; 10] = [
-    "binding", "cancel", "dead", "exchange", "lease", "message", "producer", "publish", "queue",
-    "route",
+const IN_A_NAMESPACE: [&str; 12] = [
+    "binding", "cancel", "dead", "exchange", "group", "lease", "message", "producer", "publish",
+    "queue", "route", "stream",
 ];
+
+const CREATE_STREAM: &str =
+    "create a stream: ticketrail queue create NAME --kind stream --keep-age 7d";
 
 /// So many namespaces are asked for a queue that is missing.
 const NAMESPACES_ASKED_MAX: usize = 20;
@@ -25,6 +28,10 @@ pub(super) struct OfVerb {
     pub(super) may_create: bool,
     /// The command for an exchange, NAME, that was given as a queue.
     pub(super) with_exchange: &'static str,
+    /// The advice where the stream NAME was given without a group.
+    pub(super) with_group: &'static str,
+    /// Whether it works only on a stream.
+    pub(super) wants_stream: bool,
 }
 
 /// Adds to a refusal what may help: to one about an unknown name, which one may have been meant, or how to create it.
@@ -41,6 +48,9 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb)
         "EXCHANGE_NOT_FOUND" => exchange(context, error, may_create).await,
         "NAMESPACE_NOT_FOUND" => namespace(context, error, may_create).await,
         "PRODUCER_NOT_FOUND" => producer(context, error).await,
+        "GROUP_NOT_FOUND" => group(error, may_create),
+        "GROUP_REQUIRED" => group_required(error, verb.with_group),
+        "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
         "NODE_NOT_FOUND" => members(context).await,
         _ => None,
     };
@@ -69,12 +79,42 @@ async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Opt
     if wanted.is_empty() {
         return None;
     }
-    let here = missing_queue(context, wanted, for_people(error), verb.may_create).await;
-    let hints = [in_other_namespace(context, wanted).await, here];
+    let may_create = verb.may_create && !verb.wants_stream;
+    let here = missing_queue(context, wanted, for_people(error), may_create).await;
+    let stream = verb.may_create && verb.wants_stream;
+    let stream = stream.then(|| CREATE_STREAM.replace("NAME", &quoted(wanted)));
+    let hints = [in_other_namespace(context, wanted).await, here, stream];
     hints
         .into_iter()
         .flatten()
         .reduce(|one, other| format!("{one}\n  {other}"))
+}
+
+/// The refusal itself has the nearest name.
+fn group(error: &Error, may_create: bool) -> Option<String> {
+    let (stream, group) = (
+        quoted(error.metadata("queue")?),
+        quoted(error.metadata("group")?),
+    );
+    let list = format!("see its groups: ticketrail group list {stream}");
+    Some(match may_create {
+        true => {
+            format!("{list}\n  create it: ticketrail group create {stream} {group} --from earliest")
+        }
+        false => list,
+    })
+}
+
+fn group_required(error: &Error, with_group: &str) -> Option<String> {
+    let stream = error.metadata("queue")?;
+    let name = quoted(stream);
+    let way = match error.metadata("groups") {
+        Some("0") => super::group::none_yet(Some(stream)),
+        _ => with_group.replace("NAME", &name),
+    };
+    Some(format!(
+        "{way}\n  or only look: ticketrail stream read {name}"
+    ))
 }
 
 /// Who names no namespace may have forgotten it.

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use ticketrail_client::proto::Properties;
 use ticketrail_client::{
     Client, ClientOptions, Failure, Message, Publication, QueueSettings, Reason, SettleOutcome,
-    Settlement, Wanted, proto,
+    Settlement, Wanted,
 };
 
 use crate::dev::{Dev, base_port};
@@ -34,6 +33,9 @@ async fn promises_of_the_library() {
     a_repeated_attempt_gets_the_same_leases(&client).await;
     a_handler_may_say_not_now(&client).await;
     a_queue_of_its_own_ends_with_its_consumer(&client).await;
+    crate::client_short::all(&dev).await;
+    crate::client_streams::all(&client).await;
+    crate::client_keys::all(&client).await;
     a_session_outlives_its_node(&client, &mut dev).await;
 }
 
@@ -43,7 +45,7 @@ async fn a_refused_message_fails_alone_and_the_others_keep_their_order(client: &
     for number in 0..500 {
         let queue = if number == 200 { "nowhere" } else { "pipeline" };
         let message = match number {
-            300 => of_a_group(),
+            300 => Message::new("").group_key("k".repeat(129)),
             400 => Message::new(vec![0; 2 << 20]),
             // More than a frame may have: nobody looks into it.
             401 => Message::new(vec![0; 7 << 20]),
@@ -60,7 +62,7 @@ async fn a_refused_message_fails_alone_and_the_others_keep_their_order(client: &
     }
     let expected = [
         (200, "UNROUTABLE"),
-        (300, "NOT_YET"),
+        (300, "INVALID_FIELD"),
         (400, "INVALID_FIELD"),
         (401, "INVALID_FIELD"),
     ];
@@ -81,19 +83,6 @@ async fn a_refused_message_fails_alone_and_the_others_keep_their_order(client: &
         client.queue_stats("pipeline").await.unwrap().acknowledged,
         496
     );
-}
-
-/// What no release does yet.
-fn of_a_group() -> Message {
-    let properties = Properties {
-        group_key: "a".to_owned(),
-        ..Default::default()
-    };
-    let message = proto::Message {
-        properties: Some(properties),
-        ..Default::default()
-    };
-    message.into()
 }
 
 async fn a_producer_waits_while_its_queue_is_full(client: &Client) {

@@ -3,11 +3,15 @@
 
 mod chosen;
 mod client;
+mod client_keys;
+mod client_short;
+mod client_streams;
 mod console;
 mod consume;
 mod dead_letters;
 mod dev;
 mod growing;
+mod keys;
 mod labels;
 mod machine;
 mod mended;
@@ -18,4 +22,5 @@ mod questions;
 mod queues;
 mod routing;
 mod scripts;
+mod streams;
 mod verbs;

@@ -17,6 +17,8 @@ fn a_queue_does_what_it_was_told_and_tells_what_it_gives_up_on() {
     a_queue_that_nobody_uses_ends(&dev);
     whatever_is_done_with_a_queue_says_what_becomes_of_its_messages(&dev);
     a_look_says_that_there_is_more(&dev);
+    crate::streams::all(&dev);
+    crate::keys::all(&dev, folder.path());
 }
 
 fn settings(dev: &Dev, queue: &str) -> Value {

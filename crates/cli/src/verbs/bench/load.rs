@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use ticketrail_client::{Client, ClientOptions, OpenedProducer};
+use ticketrail_client::{Client, OpenedProducer};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -312,6 +312,7 @@ impl<'a> LoadRun<'a> {
                 .consumer(queue(place))
                 .prefetch(plan.prefetch)
                 .name(format!("ticketrail bench ({})", std::process::id()))
+                .wait_for_ready(false)
                 .give_up_after(self.context.global.timeout)
                 .start()
         });
@@ -338,9 +339,7 @@ impl<'a> LoadRun<'a> {
         let nodes = self.context.client.endpoints().count().max(1);
         let mut clients = Vec::with_capacity(count);
         while clients.len() < count {
-            let options = ClientOptions::new()
-                .namespace(self.context.global.namespace.clone())
-                .timeout(self.context.global.timeout);
+            let options = self.context.global.client_options();
             let client = options.connect_lazy([&self.context.global.endpoints])?;
             let more = nodes.min(count - clients.len());
             clients.extend(std::iter::repeat_n(client, more));

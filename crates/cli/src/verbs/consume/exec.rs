@@ -12,9 +12,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::fate::{Failed, Fates};
 use super::super::receive::is_settled;
+use super::super::source::Source;
 use super::command::{Commands, Ended, allow_files_for};
+use super::key_order::KeyOrder;
 use super::pace::Pace;
-use super::{all_in_time, variables};
+use super::{all_in_time, give_back, variables};
 use crate::args::{Consume, Global};
 use crate::failure::{Failure, Result};
 use crate::show::output::is_reader_gone;
@@ -34,6 +36,7 @@ pub(super) struct Work<'a> {
     worker: Arc<Worker>,
     /// Commands, until their messages are settled.
     running: JoinSet<Result<Done>>,
+    keys: KeyOrder,
     pace: Pace,
     /// How many messages were taken.
     seen: u64,
@@ -43,6 +46,8 @@ pub(super) struct Work<'a> {
 /// What came of a message.
 struct Done {
     message_id: u64,
+    key: Option<String>,
+    is_acknowledged: bool,
     began: Instant,
     /// The command works: it did what it should, or found the message hopeless.
     is_well: bool,
@@ -57,6 +62,7 @@ impl<'a> Work<'a> {
         command: &str,
         commands: Commands,
         fates: Fates,
+        keys: KeyOrder,
     ) -> Self {
         allow_files_for(args.jobs);
         let limit = match args.job_timeout.is_zero() {
@@ -66,7 +72,7 @@ impl<'a> Work<'a> {
         let worker = Worker {
             command: command.to_owned(),
             global: global.clone(),
-            queue: args.queue.clone(),
+            source: super::source(args),
             limit,
             retry_after: args.retry_after,
             not_now: args.not_now,
@@ -78,6 +84,7 @@ impl<'a> Work<'a> {
             args,
             worker: Arc::new(worker),
             running: JoinSet::new(),
+            keys,
             pace: Pace::default(),
             seen: 0,
             lost: 0,
@@ -93,7 +100,8 @@ impl<'a> Work<'a> {
         let taken = self.take(&mut consumer, stop).await;
         // What was not begun goes back at once, however long the others take.
         consumer.stop();
-        let ended = self.all_ended(stop).await;
+        let waiting = self.keys.take_waiting();
+        let (_, ended) = tokio::join!(give_back(waiting.into_iter()), self.all_ended(stop));
         let closed = consumer.close().await;
         let is_unread = |result: &Result| matches!(result, Err(Failure::BrokenPipe));
         if is_unread(&taken) || is_unread(&ended) {
@@ -116,7 +124,7 @@ impl<'a> Work<'a> {
             let idle = self.args.idle;
             let idle = idle.filter(|_| takes && self.running.is_empty());
             tokio::select! {
-                delivery = consumer.next(), if takes => match delivery {
+                delivery = self.keys.next(consumer), if takes => match delivery {
                     Some(delivery) => {
                         self.seen += 1;
                         self.begin(delivery?).await?;
@@ -148,6 +156,9 @@ impl<'a> Work<'a> {
     fn note(&mut self, ended: Result<Result<Done>, JoinError>) -> Result {
         let done = ended.map_err(|error| Failure::local("a command", error))??;
         self.lost += u64::from(!done.is_settled);
+        if let Some(key) = done.key {
+            self.keys.ended(key, done.is_acknowledged);
+        }
         if done.is_well {
             self.pace.succeeded();
         } else if self
@@ -184,7 +195,7 @@ impl<'a> Work<'a> {
 struct Worker {
     command: String,
     global: Global,
-    queue: String,
+    source: Source,
     /// How long the command may take.
     limit: Duration,
     /// How long a message waits whose command failed, if it is not for the queue to say.
@@ -218,6 +229,7 @@ impl Worker {
             return postpone(delivery, delay, began).await;
         }
         let (message_id, delivery_count) = (delivery.message_id(), delivery.delivery_count());
+        let key = delivery.group_key().map(str::to_owned);
         let (failed, settling) = match ended {
             Ended::Code(0) => {
                 self.has_run.store(true, Ordering::Relaxed);
@@ -240,7 +252,7 @@ impl Worker {
         let is_settled = is_settled(settling.await?);
         if let Some(failed) = failed {
             let fate = match is_settled {
-                true => self.fates.given_up(failed).await,
+                true => self.fates.given_up(failed, Some(key.is_some())).await,
                 false => Some("its lease had already ended".to_owned()),
             };
             let fate = fate.as_deref().unwrap_or("will be retried");
@@ -250,6 +262,8 @@ impl Worker {
         }
         Ok(Done {
             message_id,
+            key,
+            is_acknowledged: is_settled && failed.is_none(),
             began,
             is_well: !matches!(failed, Some(Failed::Nacked { .. })),
             is_settled,
@@ -275,7 +289,7 @@ impl Worker {
     fn command_for(&self, delivery: &Leased) -> Command {
         let mut command = Command::new("sh");
         command.args(["-c", self.command.as_str()]);
-        variables::set(&mut command, &self.global, &self.queue, delivery);
+        variables::set(&mut command, &self.global, &self.source, delivery);
         command
     }
 }
@@ -283,6 +297,7 @@ impl Worker {
 /// The command works, and cannot begin with this message yet.
 async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<Done> {
     let message_id = delivery.message_id();
+    let key = delivery.group_key().map(str::to_owned);
     let is_settled = is_settled(delivery.release_after(delay).await?);
     let fate = match is_settled {
         true => format!(
@@ -296,6 +311,8 @@ async fn postpone(delivery: Leased, delay: Duration, began: Instant) -> Result<D
     ));
     Ok(Done {
         message_id,
+        key,
+        is_acknowledged: false,
         began,
         is_well: true,
         is_settled,

@@ -4,24 +4,34 @@ mod acknowledge;
 mod command;
 mod exclusive;
 mod exec;
+mod key_order;
 mod last_line;
 mod pace;
 mod relay;
 pub(super) mod variables;
 mod view;
 
+use std::time::Duration;
+
 use ticketrail_client::{CancellationToken, Consumer, Leased, Settling};
 
 use super::Context;
 use super::fate::Fates;
 use super::receive::is_settled;
+use super::source::Source;
 use crate::args::Consume;
 use crate::failure::{Failure, Result};
-use crate::show::{message, remark};
+use crate::show::{duration, message, remark};
 use crate::signals;
 use crate::units::{plural, show_count};
 use command::Commands;
 use exec::Work;
+use key_order::KeyOrder;
+
+/// The largest prefetch that is chosen here.
+const PREFETCH_MAX: u32 = 10_000;
+/// The lease of a queue that could not be asked for its own.
+const LEASE: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
     // A look would keep messages for others, and there are none.
@@ -44,7 +54,7 @@ pub(super) async fn run(context: &Context, mut args: Consume) -> Result {
     }
     let done = done?;
     if args.idle.is_some() && !args.exclusive && !stop.is_cancelled() {
-        tell_delayed(context, &args.queue).await;
+        tell_delayed(context, &source(&args)).await;
     }
     all_counted(&args, done)
 }
@@ -54,13 +64,18 @@ async fn start(context: &Context, args: &Consume) -> Result<Consumer> {
     let mut consumer = context
         .client
         .consumer(&args.queue)
+        .group(source(args).group)
         .exclusive(args.exclusive)
         .prefetch(prefetch(args))
         .auto_extend(true)
         .name(args.name.clone().unwrap_or_else(usual_name))
+        .wait_for_ready(false)
         .give_up_after(context.global.timeout);
     if let Some(bytes) = args.prefetch_bytes {
         consumer = consumer.prefetch_bytes(bytes);
+    }
+    if let Some(messages) = args.key_prefetch {
+        consumer = consumer.key_prefetch(messages);
     }
     if let Some(priority) = args.consumer_priority {
         consumer = consumer.priority(priority);
@@ -78,17 +93,20 @@ async fn consume(
     stop: &CancellationToken,
 ) -> Result<u64> {
     // Without an answer it is taken for one with the usual settings: they only say what is told of it.
-    let queue = context.client.get_queue(&args.queue).await;
+    let source = source(args);
+    let queue = source.get(&context.client).await;
     let queue = queue.unwrap_or_default();
     if queue.paused {
-        remark(&super::queue::paused(&args.queue));
+        remark(&super::queue::paused(&source));
     }
-    super::queue::tell_blocked(context, &queue).await;
+    super::queue::tell_blocked(context, &source, &queue).await;
     match (&args.exec, args.ack) {
         (Some(command), _) => {
             let settings = queue.settings.unwrap_or_default();
-            let fates = Fates::new(&context.client, &args.queue, settings);
-            let work = Work::new(&context.global, args, command, commands, fates);
+            let lease = duration(settings.lease_duration.as_ref()).unwrap_or(LEASE);
+            let keys = KeyOrder::new((args.key_prefetch > Some(1)).then_some(lease));
+            let fates = Fates::new(&context.client, &source, settings);
+            let work = Work::new(&context.global, args, command, commands, fates, keys);
             work.run(consumer, stop).await
         }
         (None, true) => acknowledge::run(context, args, prefetch(args), consumer, stop).await,
@@ -113,29 +131,38 @@ fn all_counted(args: &Consume, done: u64) -> Result {
 }
 
 /// An end because nothing came reads as if all was done: says what is still to come.
-async fn tell_delayed(context: &Context, queue: &str) {
+async fn tell_delayed(context: &Context, source: &Source) {
     // What was asked for is done, whatever comes of this.
-    let stats = context.client.queue_stats(queue).await;
-    let delayed = stats.map_or(0, |stats| stats.delayed);
+    let stats = source.calls(&context.client).stats().await;
+    let stats = stats.unwrap_or_default();
+    if let Some(text) = super::queue::keys::all_wait(context, source, &stats) {
+        remark(&text);
+    }
+    let delayed = stats.delayed;
     if delayed > 0 {
         remark(&format!(
-            "{} message{} of `{queue}` will be ready after a while",
+            "{} message{} of {source} will be ready after a while",
             show_count(delayed),
             plural(delayed)
         ));
     }
 }
 
+fn source(args: &Consume) -> Source {
+    Source::given(&args.queue, &args.in_group)
+}
+
 fn prefetch(args: &Consume) -> u32 {
     let wanted = match (&args.exec, args.ack) {
-        (Some(_), _) => u32::from(args.jobs),
+        (Some(_), _) => u32::from(args.jobs) * args.key_prefetch.unwrap_or(1),
         (None, true) => acknowledge::PREFETCH,
         (None, false) => return view::held_max(args),
     };
     let count = args
         .count
         .map_or(wanted, |count| u32::try_from(count).unwrap_or(u32::MAX));
-    args.prefetch.unwrap_or_else(|| wanted.min(count).max(1))
+    args.prefetch
+        .unwrap_or_else(|| wanted.min(count).clamp(1, PREFETCH_MAX))
 }
 
 /// A message as it is printed.

@@ -5,19 +5,24 @@ use tokio::process::Command;
 
 use crate::args::Global;
 use crate::show::message::header_text;
+use crate::verbs::source::Source;
 
 const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
 const HEADER: &str = "TICKETRAIL_HEADER_";
 /// Each is set for each message, empty where it has no such thing: none is left over from a `consume` around this one.
-const OF_A_MESSAGE: [&str; 8] = [
+const OF_A_MESSAGE: [&str; 12] = [
     MESSAGE_ID,
     "TICKETRAIL_QUEUE",
+    "TICKETRAIL_GROUP",
+    "TICKETRAIL_OFFSET",
     "TICKETRAIL_DELIVERY_COUNT",
     "TICKETRAIL_EXCHANGE",
     "TICKETRAIL_ROUTING_KEY",
     "TICKETRAIL_REPLY_TO",
     "TICKETRAIL_CORRELATION_ID",
     "TICKETRAIL_CONTENT_TYPE",
+    "TICKETRAIL_GROUP_KEY",
+    "TICKETRAIL_DEDUPLICATION_ID",
 ];
 
 /// Whether this process is the command of a `consume`, or was started by one.
@@ -31,7 +36,7 @@ pub(crate) fn is_of_a_message(name: &str) -> bool {
 }
 
 /// Gives a command its variables.
-pub(super) fn set(command: &mut Command, global: &Global, queue: &str, delivery: &Delivery) {
+pub(super) fn set(command: &mut Command, global: &Global, source: &Source, delivery: &Delivery) {
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(is_of_a_message) {
             command.env_remove(name);
@@ -44,13 +49,17 @@ pub(super) fn set(command: &mut Command, global: &Global, queue: &str, delivery:
     let properties = message.properties().cloned().unwrap_or_default();
     let values: [String; OF_A_MESSAGE.len()] = [
         delivery.message_id().to_string(),
-        queue.to_owned(),
+        source.queue.clone(),
+        source.group.clone(),
+        delivery.offset().to_string(),
         delivery.delivery_count().to_string(),
         delivery.exchange().to_owned(),
         delivery.routing_key().to_owned(),
         properties.reply_to,
         properties.correlation_id,
         properties.content_type,
+        properties.group_key,
+        properties.deduplication_id,
     ];
     let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
     let headers = message.headers();

@@ -74,10 +74,10 @@ pub(super) async fn run(
     closed?;
     if look.is_told {
         remark(&format!(
-            "{} message{} released to `{}`, without using up a delivery",
+            "{} message{} released to {}, without using up a delivery",
             show_count(given_back),
             plural(given_back),
-            args.queue
+            super::source(args)
         ));
     }
     Ok(shown)
@@ -134,7 +134,8 @@ impl Look<'_> {
     async fn tell(&mut self) {
         self.is_told = true;
         let shown = self.shown.len() as u64;
-        let stats = self.context.client.queue_stats(&self.args.queue);
+        let calls = super::source(self.args).calls(&self.context.client);
+        let stats = calls.stats();
         let all = match timeout(ASK_MAX, stats).await {
             Ok(Ok(stats)) => shown + stats.ready,
             // It is shown all the same.

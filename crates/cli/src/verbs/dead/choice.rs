@@ -14,7 +14,7 @@ use crate::show::dead_letter::place;
 use crate::units::show_count;
 use crate::verbs::command_line::again;
 use crate::verbs::queue::each_message;
-use crate::verbs::suggest::quoted;
+use crate::verbs::source::Source;
 
 /// So many letters of one id are offered to choose from.
 const OFFERED_MAX: u32 = 50;
@@ -24,7 +24,7 @@ const NAMED_MAX: u32 = 10_000;
 /// The one letter that the command is for. Where several fit, the refusal has the whole command for each.
 pub(super) async fn one(
     context: &Context,
-    queue: &str,
+    source: &Source,
     letter: &OneLetter,
 ) -> Result<PeekedMessage> {
     let filter = MessageFilter {
@@ -34,8 +34,8 @@ pub(super) async fn one(
         ..MessageFilter::default()
     };
     let most = letter.offset.map_or(OFFERED_MAX, |_| 1);
-    let mut found = all(context, look(queue, Some(filter)), most).await?;
-    let name = quoted(queue);
+    let mut found = all(context, look(source, Some(filter)), most).await?;
+    let name = source.typed();
     if let [first, _, ..] = &found[..] {
         let id = first.message_id;
         let offered = found.iter().map(|letter| {
@@ -44,7 +44,7 @@ pub(super) async fn one(
         });
         let offered: String = offered.collect();
         return Err(Failure::Refused(format!(
-            "several dead letters in `{queue}` have the id {id}: choose one{offered}"
+            "several dead letters in {source} have the id {id}: choose one{offered}"
         )));
     }
     found.pop().ok_or_else(|| {
@@ -55,7 +55,7 @@ pub(super) async fn one(
         ];
         let named: String = named.into_iter().flatten().collect();
         Failure::Refused(format!(
-            "`{queue}` has no dead letter{named}\n  see which it has: ticketrail dead list {name}"
+            "{source} has no dead letter{named}\n  see which it has: ticketrail dead list {name}"
         ))
     })
 }
@@ -64,7 +64,7 @@ pub(super) async fn one(
 /// offsets, so that it fits no others in a queue that is created again. False where it names none.
 pub(super) async fn named(
     context: &Context,
-    queue: &str,
+    source: &Source,
     filter: &mut MessageFilter,
 ) -> Result<bool> {
     if filter.message_ids.is_empty() && filter.offsets.is_empty() {
@@ -72,7 +72,7 @@ pub(super) async fn named(
     }
     let request = PeekRequest {
         without_bodies: true,
-        ..look(queue, Some(filter.clone()))
+        ..look(source, Some(filter.clone()))
     };
     let found = all(context, request, NAMED_MAX).await;
     let found = found.map_err(|failure| failure.with_effect(Effect::Nothing))?;

@@ -16,9 +16,20 @@ use super::{Context, choice, consent, remark};
 use crate::args::Edit;
 use crate::failure::{Failure, Result};
 use crate::records::{Records, Split};
+use crate::verbs::source::Source;
+use crate::verbs::suggest::quoted;
 
 pub(super) async fn run(context: &Context, args: &Edit) -> Result {
-    let letter = choice::one(context, &args.queue, &args.letter).await?;
+    let source = Source::given(&args.queue, &args.in_group);
+    let letter = choice::one(context, &source, &args.letter).await?;
+    let of_a_group = last_death(&letter.deaths).filter(|death| !death.group.is_empty());
+    if let (None, Some(death)) = (&args.to, of_a_group) {
+        return Err(Failure::Usage(format!(
+            "{} gave it up, and a new message cannot go to one group alone: say --to {} for all groups, or name another queue",
+            Source::new(&death.queue, &death.group),
+            quoted(&death.queue)
+        )));
+    }
     let old = letter.message.clone().unwrap_or_default();
     let mut draft = None;
     let body = match (&args.body, &args.body_file) {
@@ -41,9 +52,8 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     // An empty name is the queue that gave it up.
     let queue = args.to.as_deref().unwrap_or_default();
     let publication = Publication::to_queue(queue, Message::from(message));
-    let replaced = context
-        .client
-        .correct_dead_letter(&args.queue, &letter, publication);
+    let calls = source.calls(&context.client);
+    let replaced = calls.correct_dead_letter(&letter, publication);
     let published = replaced.await.map_err(|error| match draft {
         // Nobody likes to write it again.
         Some(draft) => {

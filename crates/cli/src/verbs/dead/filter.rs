@@ -53,6 +53,7 @@ fn without_ages(filter: &LetterFilter) -> Result<MessageFilter> {
         offsets: each(&filter.offsets, "--offset")?,
         reasons: reasons.map(|reason| death(*reason).into()).collect(),
         source_queue: filter.from.clone().unwrap_or_default(),
+        source_group: filter.from_group.clone().unwrap_or_default(),
         died_after: None,
         died_before: None,
         headers: filter.headers.iter().map(header).collect(),
@@ -111,6 +112,10 @@ pub(super) fn typed(filter: &LetterFilter) -> String {
             .from
             .as_ref()
             .map(|queue| format!("--from {}", quoted(queue))),
+        filter
+            .from_group
+            .as_ref()
+            .map(|group| format!("--from-group {}", quoted(group))),
         filter
             .older_than
             .map(|age| format!("--older-than {}", show_duration(age))),

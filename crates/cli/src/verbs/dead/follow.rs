@@ -8,9 +8,10 @@ use ticketrail_client::{CancellationToken, JobState};
 
 use super::{Context, remark, spinner};
 use crate::failure::{Effect, Failure, Result};
-use crate::show::{dead_letter, job, name};
+use crate::show::{dead_letter, group, job};
 use crate::signals;
 use crate::units::{show_count, show_duration};
+use crate::verbs::source::Source;
 use crate::verbs::suggest::{in_same_place, quoted};
 
 /// Waits until a job has ended, or has itself waited for as long as --timeout says. Whoever stops waiting leaves it running.
@@ -75,7 +76,10 @@ async fn tell_undone(context: &Context, ended: &Job) -> Result {
     let (done, left) = match sent(&jobs, ended).filter(|sent| *sent > ended.moved) {
         Some(sent) => {
             let (back, all) = (show_count(ended.moved), dead_letter::letters(sent));
-            let done = format!("{back} of {all} taken back to `{}`", name(&ended.queue));
+            let done = format!(
+                "{back} of {all} taken back to {}",
+                group::in_sentence(&ended.queue, &ended.group)
+            );
             (done, sent - ended.moved)
         }
         None => (job::done(ended), ended.left),
@@ -116,20 +120,21 @@ fn tell(context: &Context, ended: &Job, done: &str, count: u64) -> Result {
 /// Why some were left alone.
 fn left(ended: &Job, count: u64) -> String {
     let letters = dead_letter::letters(count);
-    let name = quoted(&ended.queue);
+    let source = Source::new(&ended.queue, &ended.group);
+    let name = source.typed();
     match ended.kind() {
         JobKind::Undo => {
             format!("{letters} could not be taken back: delivered or removed since")
         }
         JobKind::Delete => format!(
-            "{letters} left in `{}`, because consumers have leased them: ticketrail lease list {name}",
-            ended.queue
+            "{letters} left in {source}, because consumers have leased them: ticketrail lease list {name}"
         ),
         JobKind::Redrive | JobKind::Unspecified => {
             let exchange = ended.to.as_ref().map_or("", |to| to.exchange.as_str());
             let (why, first_hint) = match exchange {
                 "" => (
-                    "consumers have leased them, or they have no target".to_owned(),
+                    "consumers have leased them, they have no target, or their stream has cut them"
+                        .to_owned(),
                     String::new(),
                 ),
                 exchange => (
@@ -143,10 +148,9 @@ fn left(ended: &Job, count: u64) -> String {
                 ),
             };
             format!(
-                "{letters} left in `{}`: {why}\n  {first_hint}\
+                "{letters} left in {source}: {why}\n  {first_hint}\
                  see their leases: ticketrail lease list {name}\n  \
-                 send them elsewhere: ticketrail dead redrive {name} --to OTHER",
-                ended.queue
+                 send them elsewhere: ticketrail dead redrive {name} --to OTHER"
             )
         }
     }

@@ -10,18 +10,19 @@ use crate::show::{self, dead_letter};
 use crate::units::show_count;
 use crate::verbs::parked;
 use crate::verbs::queue::each_message;
+use crate::verbs::source::Source;
 use crate::verbs::suggest::quoted;
 use crate::verbs::target::Target;
 
 pub(super) async fn list(
     context: &Context,
-    queue: &str,
+    source: &Source,
     filter: &LetterFilter,
     count: u32,
 ) -> Result {
     let wanted = filter::wanted(context, filter).await?;
     let clock = context.clock().await?;
-    let request = look(queue, wanted.clone());
+    let request = look(source, wanted.clone());
     let (mut rows, mut first, mut are_parked) = (Vec::new(), None, false);
     let rest = each_message(context, request, count, |letter| {
         first.get_or_insert((letter.message_id, letter.offset));
@@ -37,7 +38,7 @@ pub(super) async fn list(
     if context.show.is_json() {
         // What was asked for is shown, whatever comes of this.
         if rest.is_some()
-            && let Ok(summary) = counted(context, queue, wanted).await
+            && let Ok(summary) = counted(context, source, wanted).await
         {
             tell_more(context, &summary, count);
         }
@@ -46,12 +47,12 @@ pub(super) async fn list(
     if !rows.is_empty() {
         context.show.line(&dead_letter::table(&rows))?;
     }
-    let summary = counting(context.client.summarize_failures(queue, wanted)).await?;
+    let summary = counting(source.calls(&context.client).summarize_failures(wanted)).await?;
     if summary.count() == 0 {
-        return tell_none(context, queue, filter).await;
+        return tell_none(context, source, filter).await;
     }
     tell_more(context, &summary, count);
-    tell(context, queue, &summary);
+    tell(context, source, &summary);
     let failures = dead_letter::by_failure(&summary);
     // The table says the same of a single letter.
     if summary.count() > 1 && !failures.is_empty() {
@@ -60,10 +61,10 @@ pub(super) async fn list(
             failures.join("\n  ")
         ));
     }
-    if are_parked && let Some(why) = parked::why(context, queue).await {
+    if are_parked && let Some(why) = parked::why(context, source).await {
         remark(context, &why);
     }
-    let (name, typed) = (quoted(queue), filter::typed(filter));
+    let (name, typed) = (source.typed(), filter::typed(filter));
     let id = first.map_or_else(
         || "ID".to_owned(),
         |(id, offset)| format!("{id} --offset {offset}"),
@@ -82,12 +83,12 @@ pub(super) async fn list(
     Ok(())
 }
 
-pub(super) async fn show(context: &Context, queue: &str, which: &OneLetter) -> Result {
-    let letter = choice::one(context, queue, which).await?;
-    let text = dead_letter::whole(&letter, queue);
+pub(super) async fn show(context: &Context, source: &Source, which: &OneLetter) -> Result {
+    let letter = choice::one(context, source, which).await?;
+    let text = dead_letter::whole(&letter, &source.queue, &source.group);
     context.show.done(&text, &dead_letter::json(&letter))?;
     if !context.show.is_json() {
-        let (name, id, offset) = (quoted(queue), letter.message_id, letter.offset);
+        let (name, id, offset) = (source.typed(), letter.message_id, letter.offset);
         let hints = format!(
             "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
              changed: ticketrail dead edit {name} {id} --offset {offset}"
@@ -97,22 +98,21 @@ pub(super) async fn show(context: &Context, queue: &str, which: &OneLetter) -> R
     Ok(())
 }
 
-pub(super) fn look(queue: &str, filter: Option<MessageFilter>) -> PeekRequest {
+pub(super) fn look(source: &Source, filter: Option<MessageFilter>) -> PeekRequest {
     PeekRequest {
-        queue: queue.to_owned(),
         filter,
         dead_letters_only: true,
-        ..PeekRequest::default()
+        ..source.peek()
     }
 }
 
 /// Counts those that fit.
 pub(super) async fn counted(
     context: &Context,
-    queue: &str,
+    source: &Source,
     filter: Option<MessageFilter>,
 ) -> Result<DeadLetterSummary> {
-    counting(context.client.summarize_dead_letters(queue, filter)).await
+    counting(source.calls(&context.client).summarize_dead_letters(filter)).await
 }
 
 /// Waits for a summary. Where the cluster has to read each letter, that takes a while.
@@ -142,8 +142,11 @@ fn tell_more(context: &Context, summary: &DeadLetterSummary, shown: u32) {
 }
 
 /// Says how many there are, from where and why, and how many of them nobody can move.
-pub(super) fn tell(context: &Context, queue: &str, summary: &DeadLetterSummary) {
-    remark(context, &dead_letter::counted(summary, queue));
+pub(super) fn tell(context: &Context, source: &Source, summary: &DeadLetterSummary) {
+    remark(
+        context,
+        &dead_letter::counted(summary, &source.queue, &source.group),
+    );
     if summary.in_flight > 0 {
         let (are, stay) = match summary.in_flight {
             1 => ("is", "stays"),
@@ -152,26 +155,26 @@ pub(super) fn tell(context: &Context, queue: &str, summary: &DeadLetterSummary) 
         let text = format!(
             "{} of them {are} leased by consumers, and {stay}: ticketrail lease list {}",
             show_count(summary.in_flight),
-            quoted(queue)
+            source.typed()
         );
         remark(context, &text);
     }
 }
 
 /// There are none: says so, and where else to look.
-pub(super) async fn tell_none(context: &Context, queue: &str, filter: &LetterFilter) -> Result {
+pub(super) async fn tell_none(context: &Context, source: &Source, filter: &LetterFilter) -> Result {
     if !filter::typed(filter).is_empty() {
-        let all = counted(context, queue, None).await?;
+        let all = counted(context, source, None).await?;
         if all.count() > 0 {
-            remark(context, &format!("no dead letter in `{queue}` fits"));
-            tell(context, queue, &all);
+            remark(context, &format!("no dead letter in {source} fits"));
+            tell(context, source, &all);
             return Ok(());
         }
     }
-    let found = context.client.get_queue(queue).await?;
+    let found = source.get(&context.client).await?;
     let settings = found.settings.unwrap_or_default();
     let elsewhere = match Target::of(&settings) {
-        Some(Target::Queue(target)) if target != queue => format!(
+        Some(Target::Queue(target)) if target != source.queue => format!(
             "; it sends its dead letters to `{target}`: ticketrail dead list {}",
             quoted(target)
         ),
@@ -179,11 +182,12 @@ pub(super) async fn tell_none(context: &Context, queue: &str, filter: &LetterFil
             "; it sends its dead letters to exchange `{exchange}`: ticketrail binding list --exchange {}",
             quoted(exchange)
         ),
+        _ if found.stream.is_some() => format!(
+            "; each of its groups has its own: ticketrail dead list {} --group GROUP",
+            source.typed()
+        ),
         _ => String::new(),
     };
-    remark(
-        context,
-        &format!("`{queue}` has no dead letters{elsewhere}"),
-    );
+    remark(context, &format!("{source} has no dead letters{elsewhere}"));
     Ok(())
 }

@@ -8,6 +8,7 @@ mod jobs;
 mod list;
 mod work;
 
+use super::source::Source;
 use super::suggest::in_same_place;
 use super::{Context, consent};
 use crate::args::Dead;
@@ -18,17 +19,32 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
     match verb {
         Dead::List {
             queue,
+            in_group,
             filter,
             count,
-        } => list::list(context, &queue, &filter, count).await,
-        Dead::Show { queue, letter } => list::show(context, &queue, &letter).await,
+        } => list::list(context, &Source::given(&queue, &in_group), &filter, count).await,
+        Dead::Show {
+            queue,
+            in_group,
+            letter,
+        } => list::show(context, &Source::given(&queue, &in_group), &letter).await,
         Dead::Redrive(args) => work::redrive(context, &args).await,
         Dead::Delete {
             queue,
+            in_group,
             filter,
             yes,
             detach,
-        } => work::delete(context, &queue, &filter, yes, detach).await,
+        } => {
+            work::delete(
+                context,
+                &Source::given(&queue, &in_group),
+                &filter,
+                yes,
+                detach,
+            )
+            .await
+        }
         Dead::Undo { job } => work::undo(context, job).await,
         Dead::Edit(args) => edit::run(context, &args).await,
         Dead::Jobs { count } => jobs::list(context, count).await,

@@ -13,17 +13,19 @@ use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter::letters;
 use crate::show::job;
 use crate::verbs::route::leads_nowhere;
+use crate::verbs::source::Source;
 use crate::verbs::suggest::quoted;
 
 pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
-    let (mut filter, summary) = chosen(context, &args.queue, &args.filter).await?;
+    let source = Source::given(&args.queue, &args.in_group);
+    let (mut filter, summary) = chosen(context, &source, &args.filter).await?;
     if summary.count() == 0 {
-        return nothing(context, &args.queue, &args.filter).await;
+        return nothing(context, &source, &args.filter).await;
     }
     let checked = check_target(context, args).await;
     checked.map_err(|failure| failure.with_effect(Effect::Nothing))?;
     if !context.show.is_json() {
-        tell(context, &args.queue, &summary);
+        tell(context, &source, &summary);
     }
     // A script is not asked: what is sent can be taken back.
     if !args.yes && consent::can_ask() {
@@ -33,7 +35,8 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
         filter = choice::as_counted(filter, &summary);
     }
     let request = RedriveDeadLettersRequest {
-        queue: args.queue.clone(),
+        queue: source.queue,
+        group: source.group,
         filter,
         to: target(args),
         messages_per_second: args.rate,
@@ -46,26 +49,26 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
 /// The filter for a job, and the letters that fit it now.
 async fn chosen(
     context: &Context,
-    queue: &str,
+    source: &Source,
     filter: &LetterFilter,
 ) -> Result<(Option<MessageFilter>, DeadLetterSummary)> {
     let mut wanted = filter::wanted(context, filter).await?;
     if let Some(filter) = &mut wanted
-        && !choice::named(context, queue, filter).await?
+        && !choice::named(context, source, filter).await?
     {
         return Ok((wanted, DeadLetterSummary::default()));
     }
-    let summary = counted(context, queue, wanted.clone()).await?;
+    let summary = counted(context, source, wanted.clone()).await?;
     Ok((wanted, summary))
 }
 
 /// Where no letter fits there is no job.
-async fn nothing(context: &Context, queue: &str, filter: &LetterFilter) -> Result {
+async fn nothing(context: &Context, source: &Source, filter: &LetterFilter) -> Result {
     if context.show.is_json() {
-        let object = json!({ "job": null, "queue": queue, "moved": 0, "left": 0 });
+        let object = json!({ "job": null, "queue": source.queue, "moved": 0, "left": 0 });
         context.show.json(&object)?;
     }
-    tell_none(context, queue, filter).await
+    tell_none(context, source, filter).await
 }
 
 /// Refuses a target that is something else than it is said to be, or that sends no letter anywhere.
@@ -121,27 +124,30 @@ fn question(args: &Redrive) -> String {
 
 pub(super) async fn delete(
     context: &Context,
-    queue: &str,
+    source: &Source,
     filter: &LetterFilter,
     yes: bool,
     detach: bool,
 ) -> Result {
-    let (mut wanted, summary) = chosen(context, queue, filter).await?;
+    let (mut wanted, summary) = chosen(context, source, filter).await?;
     let count = summary.count();
     if count == 0 {
-        return nothing(context, queue, filter).await;
+        return nothing(context, source, filter).await;
     }
     if !context.show.is_json() {
-        tell(context, queue, &summary);
+        tell(context, source, &summary);
     }
     if !yes {
-        let what = format!("{} in `{queue}`", letters(count));
+        let what = format!("{} in {source}", letters(count));
         if !consent::to_delete(what).await? {
             return Err(Failure::Refused("nothing was deleted".to_owned()));
         }
         wanted = choice::as_counted(wanted, &summary);
     }
-    let job = context.client.delete_dead_letters(queue, wanted).await;
+    let job = source
+        .calls(&context.client)
+        .delete_dead_letters(wanted)
+        .await;
     let job = job.map_err(not_begun)?;
     wait_for(context, &job, detach).await
 }

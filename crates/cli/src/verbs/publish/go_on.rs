@@ -71,6 +71,19 @@ pub(super) fn unreadable(args: &Publish, read: u64, error: &io::Error) -> Failur
     Failure::Local(lines.join("\n  "))
 }
 
+/// A message lacks the field that has its key or its id.
+pub(super) fn lacks_field(args: &Publish, place: Place, lack: &str) -> Failure {
+    let mut lines = vec![format!("{} {lack}", place.in_words(args))];
+    match &args.idempotent {
+        Some(_) => lines.push(
+            "correct that message in the input, and run the same command again: nothing is stored twice".to_owned(),
+        ),
+        None if place.number - 1 > args.skip => lines.push(go_on(place.number - 1)),
+        None => {}
+    }
+    Failure::Refused(lines.join("\n  "))
+}
+
 /// That the last message was not published, since it is still being written, and how it will be.
 pub(super) fn left_out(args: &Publish, place: Place) -> String {
     let skip = match &args.idempotent {

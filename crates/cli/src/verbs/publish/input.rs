@@ -5,8 +5,8 @@ use std::io;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use super::go_on::unreadable;
-use super::{source, split};
+use super::go_on::{lacks_field, unreadable};
+use super::{keys, source, split};
 use crate::args::Publish;
 use crate::failure::Result;
 use crate::records::{Record, Records, Split};
@@ -82,6 +82,10 @@ impl<'a> Input<'a> {
         if record.is_unfinished {
             self.unfinished = Some(place);
             return Ok(None);
+        }
+        if place.number > self.args.skip {
+            let checked = keys::check(&self.args.keys, &record.body);
+            checked.map_err(|lack| lacks_field(self.args, place, &lack))?;
         }
         self.taken += 1;
         Ok(Some((place, record.body)))

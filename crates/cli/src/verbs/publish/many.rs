@@ -12,7 +12,7 @@ use super::before::{self, Before};
 use super::delayed::{self, Waiting};
 use super::go_on::{left_out, refused, stopped};
 use super::input::{Input, Place};
-use super::{Context, destination_json, publication};
+use super::{Context, destination_json, keys, publication};
 use crate::args::Publish;
 use crate::failure::{Failure, Result};
 use crate::records::Records;
@@ -115,6 +115,8 @@ pub(super) struct Tally {
     stored: u64,
     /// Those of them that are confirmed and in no queue.
     dropped: u64,
+    /// Those of them that had been stored before.
+    duplicates: u64,
     /// The ids of those that are stored and wait for their time.
     ids: Waiting,
     /// The last one that is stored.
@@ -152,6 +154,7 @@ async fn count(
                 Some((place, Ok(published))) => {
                     tally.stored += 1;
                     tally.dropped += u64::from(published.queues == 0 && !published.duplicate);
+                    tally.duplicates += u64::from(published.duplicate);
                     // Beside other publishers hardly two ids are neighbours, and each takes space.
                     if are_delayed {
                         tally.ids.add(&published);
@@ -190,7 +193,10 @@ fn report(
 ) -> Result {
     let rate = tally.stored as f64 / elapsed.as_secs_f64().max(0.001);
     let dropped = if args.optional { tally.dropped } else { 0 };
-    let stored = tally.stored - dropped;
+    // Without ids, a duplicate was stored by an earlier attempt of this command.
+    let has_ids = keys::has_ids(&args.keys);
+    let duplicates = if has_ids { tally.duplicates } else { 0 };
+    let stored = tally.stored - dropped - duplicates;
     if context.show.is_json() {
         let mut object = destination_json(args);
         object["stored"] = stored.into();
@@ -199,6 +205,9 @@ fn report(
         object["messages_per_second"] = rate.round().into();
         if args.optional {
             object["dropped"] = dropped.into();
+        }
+        if has_ids {
+            object["duplicates"] = duplicates.into();
         }
         if !args.correct.is_empty() {
             object["corrected"] = tally.corrected.into();
@@ -224,6 +233,10 @@ fn report(
         let rate = show_count(rate.round() as u64);
         let ready = delayed::in_words(args);
         sentence.push_str(&format!(" in {} ({rate}/s){ready}", show_about(elapsed)));
+    }
+    if duplicates > 0 {
+        let count = show_count(duplicates);
+        sentence.push_str(&format!("; {count} had been stored before"));
     }
     context.show.line(&sentence)?;
     delayed::tell(context, args, &tally.ids);

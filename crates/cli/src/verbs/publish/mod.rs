@@ -6,6 +6,7 @@ mod correction;
 mod delayed;
 mod go_on;
 mod input;
+mod keys;
 mod many;
 
 use std::fs::File;
@@ -34,6 +35,10 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
     if split != Split::Whole {
         if args.body.as_ref().is_some_and(|body| body != "-") {
             let text = "--lines, --whole-lines, --stanzas and --separator cut a file or standard input, not a BODY";
+            return Err(Failure::Usage(text.to_owned()));
+        }
+        if args.keys.deduplication_id.is_some() {
+            let text = "with one --deduplication-id only the first message would be stored: give --deduplication-id-field";
             return Err(Failure::Usage(text.to_owned()));
         }
         let records = Records::new(open(&args)?, split).growing(args.whole_lines);
@@ -81,6 +86,9 @@ fn with_key(args: &Publish) -> String {
 }
 
 async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
+    if let Err(lack) = keys::check(&args.keys, &body) {
+        return Err(Failure::Refused(format!("{} {lack}", source(args))));
+    }
     let answer = tokio::select! {
         answer = context.client.publish([publication(args, body)]) => answer,
         by = signals::stop_signal() => {
@@ -115,6 +123,10 @@ fn stored(args: &Publish, published: &Published) -> String {
     let (id, queues) = (published.message_id, published.queues);
     let ready = delayed::in_words(args);
     match &args.exchange {
+        // Otherwise it was an attempt of this command that stored it.
+        _ if published.duplicate && queues == 0 && keys::has_ids(&args.keys) => {
+            format!("message {id} had been stored before")
+        }
         None => format!("message {id} stored in `{}`{ready}", args.key),
         Some(exchange) if queues == 0 => {
             format!("message {id} reached no queue through `{exchange}`, and was dropped")
@@ -199,7 +211,7 @@ fn open(args: &Publish) -> Result<Box<dyn BufRead + Send>> {
 }
 
 fn publication(args: &Publish, body: Bytes) -> Publication {
-    let mut message = Message::new(body);
+    let mut message = keys::add(&args.keys, Message::new(body));
     for (key, value) in &args.headers {
         message = message.header(key, value.as_str());
     }

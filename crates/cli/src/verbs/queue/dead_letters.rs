@@ -43,9 +43,11 @@ pub(super) fn tell_dropped(context: &Context, queue: &Queue) {
         settings.dead_letter.is_none() && settings.on_reject() != RejectPolicy::Park
     });
     if drops && !context.show.is_json() {
-        show::remark(
-            "no dead-letter queue: rejected messages are dropped (--dead-letter or --on-reject park keeps them)",
-        );
+        let holds = queue.settings.as_ref().is_some_and(show::key::holds);
+        let which = if holds { " without a key" } else { "" };
+        show::remark(&format!(
+            "no dead-letter queue: rejected messages{which} are dropped (--dead-letter or --on-reject park keeps them)"
+        ));
     }
 }
 

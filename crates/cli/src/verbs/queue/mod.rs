@@ -1,23 +1,27 @@
 //! `ticketrail queue ...`
 
 mod dead_letters;
+mod forecast;
+pub(super) mod keys;
 mod needed;
 mod peek;
 pub(super) mod settings;
 mod single_active;
+mod stream;
 mod workers;
 
 use std::collections::BTreeSet;
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt};
 use serde_json::{Value, json};
 use ticketrail_client::proto::Queue as QueueInfo;
-use ticketrail_client::{Labelled, Labels, QueueStats};
+use ticketrail_client::{Error, Labelled, Labels, QueueStats};
 
+use super::source::Source;
 use super::suggest::quoted;
 use super::target::Target;
 use super::{Context, labels, parked};
-use crate::args::{Queue, QueueChanges, QueueOptions};
+use crate::args::{Kind, Queue, QueueChanges, QueueOptions};
 use crate::failure::{Failure, Result};
 use crate::show;
 use crate::units::{plural, show_count};
@@ -26,7 +30,7 @@ pub(super) use peek::each_message;
 use settings::Update;
 pub(super) use settings::{declared, retry_options};
 pub(super) use single_active::tell_blocked;
-use workers::Workers;
+pub(super) use workers::Workers;
 
 /// How many queues are asked for their counts at a time, where the list has none.
 const STATS_AT_ONCE: usize = 16;
@@ -51,6 +55,7 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
             yes: _,
         } => purge(context, name, include_delayed).await,
         Queue::Peek(args) => peek::run(context, args).await,
+        Queue::Keys(args) => keys::run(context, args).await,
         Queue::Pause { name } => pause(context, name).await,
         Queue::Resume { name } => resume(context, name).await,
     }
@@ -58,6 +63,11 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
 
 async fn create(context: &Context, name: String, options: QueueOptions, labels: Labels) -> Result {
     let settings = settings::declared(&options)?;
+    let is_stream = options.retention.kind == Some(Kind::Stream);
+    stream::check_limits(&name, &options, is_stream)?;
+    if is_stream {
+        stream::check_retention(&settings)?;
+    }
     let also = labels::also_set(&labels);
     let created = context
         .client
@@ -70,9 +80,9 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
             let hint = format!(
                 "see it with `ticketrail queue show {name}`, change it with `ticketrail queue update {name}`"
             );
-            return Err(Failure::from(error).hint(hint));
+            return Err(Failure::from(error).for_stream(is_stream).hint(hint));
         }
-        Err(error) => return Err(error.into()),
+        Err(error) => return Err(Failure::from(error).for_stream(is_stream)),
     };
     let queue = response.queue.unwrap_or_default();
     let sentence = match response.already_existed {
@@ -82,9 +92,16 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     let mut object = show::queue::json(&queue, None);
     object["already_existed"] = response.already_existed.into();
     context.show.done(&sentence, &object)?;
+    if is_stream {
+        if !response.already_existed {
+            forecast::tell(context, &queue.settings.unwrap_or_default(), 0).await;
+        }
+        return Ok(());
+    }
     if let Some(target) = queue.settings.as_ref().and_then(Target::of) {
         dead_letters::look_at(context, &name, target).await;
     }
+    keys::explain_hold(context, &options, queue.settings.as_ref());
     if !response.already_existed && options.on_reject.is_none() {
         dead_letters::tell_dropped(context, &queue);
     }
@@ -105,7 +122,7 @@ pub(super) async fn counted(context: &Context) -> Result<Vec<(QueueInfo, QueueSt
             break;
         }
     }
-    let counted: Vec<(QueueInfo, Option<QueueStats>)> = stream::iter(queues)
+    let counted: Vec<(QueueInfo, Option<QueueStats>)> = futures::stream::iter(queues)
         .map(|mut queue: QueueInfo| async move {
             // A node of release 0.1.0 leaves them out.
             if let Some(stats) = queue.stats.take() {
@@ -156,25 +173,24 @@ async fn list(context: &Context) -> Result {
 
 async fn show(context: &Context, name: String) -> Result {
     let queue = context.client.get_queue(&name).await?;
-    let workers = Workers::ask(context, Some(&name));
+    let source = Source::from(name.as_str());
+    let workers = Workers::ask(context, Some(&source));
     let (stats, workers) = tokio::join!(context.client.queue_stats(&name), workers);
     let stats = stats?;
     if context.show.is_json() {
         return Ok(context.show.json(&object(&queue, &stats, &workers))?);
     }
+    if queue.stream.is_some() {
+        return stream::show(context, &queue, &stats).await;
+    }
     let until = parked::until(context, &queue).await;
     let receivers = workers.receivers(queue.incarnation);
     let pairs = show::queue::pairs(&queue, &stats, receivers, until.as_deref());
     context.show.line(&show::pairs(&pairs))?;
-    if let Some(workers) = workers.of_queue(queue.incarnation)
-        && let Some(text) = show::consumer::text(&workers, context.clock().await?)
-    {
-        context.show.line(&format!("\n{text}"))?;
-    }
-    workers.tell_gap();
-    parked::tell(context, &queue, stats.parked).await;
+    workers.show_of(context, queue.incarnation).await?;
+    parked::tell(context, &source, &queue, &stats).await;
     if stats.consumers > 0 {
-        tell_blocked(context, &queue).await;
+        tell_blocked(context, &source, &queue).await;
     }
     Ok(())
 }
@@ -187,42 +203,65 @@ fn object(queue: &QueueInfo, stats: &QueueStats, workers: &Workers) -> Value {
     object
 }
 
-async fn update(context: &Context, name: String, changes: QueueChanges) -> Result {
-    let mut update = Update::new(&changes)?;
+/// What the options change in a queue or a group, as it is now.
+pub(super) async fn planned_update(
+    context: &Context,
+    source: &Source,
+    changes: &QueueChanges,
+) -> Result<Update> {
+    if changes.settings.retention.kind.is_some() {
+        let text = "--kind cannot be changed: create another queue";
+        return Err(Failure::Usage(text.to_owned()));
+    }
+    let mut update = Update::new(changes)?;
     if update.fields.is_empty() {
         let text = "nothing to change: name at least one setting, such as --lease 1m";
         return Err(Failure::Usage(text.to_owned()));
     }
-    if update.has_parts() {
-        let queue = context.client.get_queue(&name).await?;
-        if settings::never_waits(&queue.settings.unwrap_or_default()) {
-            update = update.completed(&changes);
+    if update.has_parts() || update.has_limits() {
+        let queue = source.get(&context.client).await?;
+        stream::check_limits(&source.queue, &changes.settings, queue.stream.is_some())?;
+        if update.has_parts() && settings::never_waits(&queue.settings.unwrap_or_default()) {
+            update = update.completed(changes);
         }
     }
-    let Update { settings, fields } = update;
+    Ok(update)
+}
+
+/// Why an update was refused, with what helps.
+pub(super) fn not_updated(error: Error) -> Failure {
+    // The new wait may be longer than the longest one that stays.
+    let field = error.field().unwrap_or_default();
+    match field.ends_with("retry_backoff.max") {
+        true => Failure::from(error).hint("the longest wait cannot be shorter than the first: set --retry-backoff and --retry-backoff-max together"),
+        false => Failure::from(error),
+    }
+}
+
+async fn update(context: &Context, name: String, changes: QueueChanges) -> Result {
+    let source = Source::from(name.as_str());
+    let Update { settings, fields } = planned_update(context, &source, &changes).await?;
     let has_new_target = settings.dead_letter.is_some();
     let sentence = format!("queue `{name}` changed: {}", fields.join(", "));
     let updated = context.client.update_queue(&name, settings, fields).await;
-    let response = updated.map_err(|error| {
-        // The new wait may be longer than the longest one that stays.
-        let field = error.field().unwrap_or_default();
-        match field.ends_with("retry_backoff.max") {
-            true => Failure::from(error).hint("the longest wait cannot be shorter than the first: set --retry-backoff and --retry-backoff-max together"),
-            false => Failure::from(error),
-        }
-    })?;
+    let is_stream = changes.settings.retention.first_given().is_some();
+    let response = updated.map_err(|error| not_updated(error).for_stream(is_stream))?;
     let queue = response.queue.unwrap_or_default();
     context
         .show
         .done(&sentence, &show::queue::json(&queue, None))?;
+    if let (Some(kept), Some(settings)) = (queue.stream, &queue.settings) {
+        forecast::tell(context, settings, kept.bytes).await;
+    }
     let target = queue.settings.as_ref().and_then(Target::of);
     if let Some(target) = target.filter(|_| has_new_target) {
         dead_letters::look_at(context, &name, target).await;
     }
+    keys::explain_hold(context, &changes.settings, queue.settings.as_ref());
     if changes.no_dead_letter && !context.show.is_json() {
         dead_letters::tell_dropped(context, &queue);
-        let parked = parked::count(context, &name).await;
-        parked::tell(context, &queue, parked.unwrap_or_default()).await;
+        let stats = context.client.queue_stats(&name).await;
+        parked::tell(context, &source, &queue, &stats.unwrap_or_default()).await;
     }
     Ok(())
 }
@@ -249,7 +288,7 @@ async fn delete(context: &Context, name: String, force: bool) -> Result {
         _ => Failure::from(error),
     })?;
     let (messages, bindings) = (response.deleted_messages, response.deleted_bindings);
-    let mut with = gone_with_it(messages, bindings);
+    let mut with = gone_with_it(messages, bindings, response.deleted_groups.into());
     if parked > 0 {
         with.push_str(&format!(" (parked: {})", show_count(parked)));
     }
@@ -259,6 +298,7 @@ async fn delete(context: &Context, name: String, force: bool) -> Result {
         "deleted_messages": messages,
         "deleted_parked": parked,
         "deleted_bindings": bindings,
+        "deleted_groups": response.deleted_groups,
     });
     context
         .show
@@ -269,8 +309,12 @@ async fn delete(context: &Context, name: String, force: bool) -> Result {
     Ok(())
 }
 
-fn gone_with_it(messages: u64, bindings: u64) -> String {
-    let counts = [("message", messages), ("binding", bindings)];
+fn gone_with_it(messages: u64, bindings: u64, groups: u64) -> String {
+    let counts = [
+        ("message", messages),
+        ("binding", bindings),
+        ("group", groups),
+    ];
     let counts = counts.into_iter().filter(|(_, count)| *count > 0);
     let counts =
         counts.map(|(what, count)| format!("{} {what}{}", show_count(count), plural(count)));
@@ -284,37 +328,40 @@ async fn purge(context: &Context, name: String, include_delayed: bool) -> Result
     let response = context.client.purge_queue(&name, include_delayed).await?;
     let count = response.purged;
     let sentence = format!(
-        "{} message{} removed from `{name}`",
+        "{} message{} removed from `{name}`{}",
         show_count(count),
-        plural(count)
+        plural(count),
+        stream::for_groups(response.groups)
     );
     // What was asked for is done, whatever comes of this.
-    let parked = parked::count(context, &name).await.ok();
-    let object = json!({ "queue": name, "purged": count, "parked": parked });
+    let stats = context.client.queue_stats(&name).await.ok();
+    let parked = stats.map(|stats| stats.parked);
+    let object =
+        json!({ "queue": name, "purged": count, "parked": parked, "groups": response.groups });
     context.show.done(&sentence, &object)?;
-    if let Some(parked) = parked.filter(|parked| *parked > 0 && !context.show.is_json())
+    if let Some(stats) = stats.filter(|stats| stats.parked > 0 && !context.show.is_json())
         && let Ok(queue) = context.client.get_queue(&name).await
     {
-        parked::tell(context, &queue, parked).await;
+        parked::tell(context, &name.as_str().into(), &queue, &stats).await;
     }
     Ok(())
 }
 
 /// Whether a queue grants no messages at the moment, as far as can be told.
-pub(super) async fn is_paused(context: &Context, name: &str) -> bool {
-    let queue = context.client.get_queue(name).await;
+pub(super) async fn is_paused(context: &Context, source: &Source) -> bool {
+    let queue = source.get(&context.client).await;
     queue.is_ok_and(|queue| queue.paused)
 }
 
 /// Says so, and what to do.
-pub(super) fn paused(name: &str) -> String {
-    let resume = format!("ticketrail queue resume {}", quoted(name));
-    format!("queue `{name}` is paused and delivers no messages until: {resume}")
+pub(super) fn paused(source: &Source) -> String {
+    let (name, resume) = (source.with_noun(), source.command("resume"));
+    format!("{name} is paused and delivers no messages until: {resume}")
 }
 
 async fn pause(context: &Context, name: String) -> Result {
     context.client.pause_queue(&name).await?;
-    let sentence = paused(&name);
+    let sentence = paused(&name.as_str().into());
     Ok(context
         .show
         .done(&sentence, &json!({ "queue": name, "paused": true }))?)
@@ -334,9 +381,10 @@ mod tests {
 
     #[test]
     fn a_deleted_queue_says_what_went_with_it() {
-        assert_eq!(gone_with_it(0, 0), "");
-        assert_eq!(gone_with_it(1, 0), ", and 1 message with it");
+        assert_eq!(gone_with_it(0, 0, 0), "");
+        assert_eq!(gone_with_it(1, 0, 0), ", and 1 message with it");
         let both = ", and 1,200 messages and 1 binding with it";
-        assert_eq!(gone_with_it(1_200, 1), both);
+        assert_eq!(gone_with_it(1_200, 1, 0), both);
+        assert_eq!(gone_with_it(0, 0, 2), ", and 2 groups with it");
     }
 }

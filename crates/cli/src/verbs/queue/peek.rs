@@ -7,18 +7,19 @@ use super::Context;
 use crate::args::{Peek, State};
 use crate::failure::Result;
 use crate::show::{self, message};
+use crate::verbs::source::Source;
 
 /// How many messages a page asks for.
 const PAGE: u32 = 200;
 
 pub(super) async fn run(context: &Context, args: Peek) -> Result {
     let mut table = show::table(&message::PEEKED_TITLES);
+    let source = Source::given(&args.name, &args.in_group);
     let request = PeekRequest {
-        queue: args.name.clone(),
         states: args.state.iter().map(|state| wire(*state).into()).collect(),
         from_offset: args.from,
         without_bodies: args.no_bodies,
-        ..Default::default()
+        ..source.peek()
     };
     let with_body = !args.no_bodies;
     let clock = context.clock().await?;
@@ -38,7 +39,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
     if !table.is_empty() {
         context.show.line(&show::lines(&table))?;
     } else if !context.show.is_json() {
-        show::remark(&format!("nothing to see in `{}`", args.name));
+        show::remark(&format!("nothing to see in {source}"));
     }
     if is_any(context, rest).await {
         show::remark(&format!(

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use ticketrail_client::{
-    DeadLetterTarget, OverflowPolicy, QueueSettings, RejectPolicy, RetryBackoff, Target,
+    DeadLetterTarget, DeduplicationMode, KeyFailurePolicy, OverflowPolicy, QueueKind,
+    QueueSettings, RejectPolicy, RetryBackoff, Target,
 };
 
 use crate::args::{
-    BackoffOptions, OnReject, Overflow, QueueChanges, QueueOptions, RetryOptions, TargetOptions,
-    Wait,
+    BackoffOptions, Deduplication, Kind, OnKeyFailure, OnReject, Overflow, QueueChanges,
+    QueueOptions, RetryOptions, TargetOptions, Wait,
 };
 use crate::failure::{Failure, Result};
 
@@ -51,16 +52,25 @@ impl Update {
             Said::Parts => parts(&options.retry),
             Said::All(backoff) => (Some(backoff), vec![BACKOFF]),
         };
-        let limits = &options.limits;
+        let (limits, keep) = (&options.limits, &options.retention);
         let has_target = target(&options.target).is_some();
+        let has_window = options.keys.deduplication_window.is_some();
         let fields = [
             ("lease_duration", options.lease.is_some()),
             ("max_deliveries", options.max_deliveries.is_some()),
             ("dead_letter", has_target || changes.no_dead_letter),
             ("on_reject", options.on_reject.is_some()),
+            ("on_key_failure", options.keys.on_key_failure.is_some()),
+            ("deduplication", options.keys.deduplication.is_some()),
+            ("deduplication_window", has_window),
             ("message_ttl", limits.message_ttl.is_some()),
-            ("max_messages", limits.max_messages.is_some()),
-            ("max_bytes", limits.max_bytes.is_some()),
+            (
+                "max_messages",
+                limits.max_messages.or(keep.keep_messages).is_some(),
+            ),
+            ("max_bytes", limits.max_bytes.or(keep.keep_bytes).is_some()),
+            ("max_age", keep.keep_age.is_some()),
+            ("keep_forever", keep.keep.is_some()),
             ("overflow", limits.overflow.is_some()),
             ("messages_per_second", limits.rate.is_some()),
             ("idle_expiry", limits.idle_expiry.is_some()),
@@ -83,6 +93,12 @@ impl Update {
     pub(super) fn has_parts(&self) -> bool {
         let mut fields = self.fields.iter();
         fields.any(|field| field.starts_with(BACKOFF) && *field != BACKOFF)
+    }
+
+    /// Whether a capacity or a retention changes.
+    pub(super) fn has_limits(&self) -> bool {
+        let limits = ["max_messages", "max_bytes", "max_age", "keep_forever"];
+        self.fields.iter().any(|field| limits.contains(field))
     }
 
     /// The same for a queue that never waits, and has no parts that could stay as they are.
@@ -239,6 +255,16 @@ fn with_backoff(options: &QueueOptions, retry_backoff: Option<RetryBackoff>) -> 
         Some(OnReject::Drop) => RejectPolicy::Drop,
         Some(OnReject::Park) => RejectPolicy::Park,
     };
+    let on_key_failure = match options.keys.on_key_failure {
+        None => KeyFailurePolicy::Unspecified,
+        Some(OnKeyFailure::GoOn) => KeyFailurePolicy::GoOn,
+        Some(OnKeyFailure::Hold) => KeyFailurePolicy::Hold,
+    };
+    let deduplication = match options.keys.deduplication {
+        None => DeduplicationMode::Unspecified,
+        Some(Deduplication::Window) => DeduplicationMode::Window,
+        Some(Deduplication::UntilDone) => DeduplicationMode::UntilDone,
+    };
     let limits = &options.limits;
     let overflow = match limits.overflow {
         None => OverflowPolicy::Unspecified,
@@ -248,20 +274,34 @@ fn with_backoff(options: &QueueOptions, retry_backoff: Option<RetryBackoff>) -> 
     };
     let message_ttl = limits.message_ttl.and_then(|ttl| ttl.0);
     let idle_expiry = limits.idle_expiry.and_then(|idle| idle.0);
+    let keep = &options.retention;
+    let kind = match keep.kind {
+        None => QueueKind::Unspecified,
+        Some(Kind::Work) => QueueKind::Work,
+        Some(Kind::Stream) => QueueKind::Stream,
+    };
     QueueSettings {
+        kind: kind.into(),
+        max_age: keep.keep_age.and_then(|age| age.0).map(wire_duration),
+        keep_forever: keep.keep.is_some(),
         lease_duration: options.lease.map(wire_duration),
         max_deliveries: options.max_deliveries.and_then(|max| max.0),
         dead_letter: target(&options.target),
         on_reject: on_reject.into(),
         message_ttl: message_ttl.map(wire_duration),
-        max_messages: limits.max_messages.and_then(|max| max.0),
-        max_bytes: limits.max_bytes.and_then(|max| max.0),
+        max_messages: limits
+            .max_messages
+            .or(keep.keep_messages)
+            .and_then(|max| max.0),
+        max_bytes: limits.max_bytes.or(keep.keep_bytes).and_then(|max| max.0),
         overflow: overflow.into(),
         messages_per_second: limits.rate.and_then(|rate| rate.0),
         idle_expiry: idle_expiry.map(wire_duration),
         retry_backoff,
         single_active_consumer: options.single_active_consumer,
-        ..Default::default()
+        on_key_failure: on_key_failure.into(),
+        deduplication: deduplication.into(),
+        deduplication_window: options.keys.deduplication_window.map(wire_duration),
     }
 }
 

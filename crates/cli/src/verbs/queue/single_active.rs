@@ -5,29 +5,29 @@ use ticketrail_client::proto::Queue;
 use crate::show::{self, about};
 use crate::units::{plural, show_count};
 use crate::verbs::Context;
+use crate::verbs::source::Source;
 use crate::verbs::suggest::{in_same_place, quoted};
 
 /// Says so where somebody who received messages keeps the consumers waiting. That lease is not cut short: its holder may be at work, and nobody
 /// else may be meanwhile.
-pub(in crate::verbs) async fn tell_blocked(context: &Context, queue: &Queue) {
+pub(in crate::verbs) async fn tell_blocked(context: &Context, source: &Source, queue: &Queue) {
     let settings = queue.settings.as_ref();
     if !settings.is_some_and(|settings| settings.single_active_consumer) {
         return;
     }
     // What was asked for is done, whatever comes of this.
-    let leases = context.client.lease_holders(&queue.name).await;
+    let leases = source.calls(&context.client).lease_holders().await;
     let holders = leases.unwrap_or_default().holders;
     let Some(holder) = holders.iter().find(|holder| holder.session_id.is_empty()) else {
         return;
     };
-    let name = quoted(&queue.name);
+    let name = source.typed();
     let end = match show::lease::id(holder).as_deref().map(quoted) {
         Some(id) => format!("ticketrail lease end {name} --holder={id}"),
         None => format!("ticketrail lease end {name} --all"),
     };
     let text = format!(
-        "`{}` has a single active consumer, which gets nothing while a receive has leased {} message{}, for up to {}; if nobody works on that: {end}",
-        queue.name,
+        "{source} has a single active consumer, which gets nothing while a receive has leased {} message{}, for up to {}; if nobody works on that: {end}",
         show_count(holder.messages),
         plural(holder.messages),
         about(holder.lease_remaining.as_ref()),

@@ -6,15 +6,16 @@ use ticketrail_client::Reason;
 use ticketrail_client::proto::{ListConsumersRequest, ListConsumersResponse, QueueConsumers};
 
 use super::Context;
-use crate::failure::for_people;
+use crate::failure::{Result, for_people};
 use crate::show;
+use crate::verbs::source::Source;
 
 /// The table of `queue show` has at most this many consumers.
 const ROWS_MAX: u32 = 20;
 
 /// The answer of the cluster, and what it lacks.
 #[derive(Debug, Default)]
-pub(super) struct Workers {
+pub(in crate::verbs) struct Workers {
     by_incarnation: HashMap<u64, QueueConsumers>,
     /// A queue that is not listed has no consumer.
     is_complete: bool,
@@ -23,11 +24,16 @@ pub(super) struct Workers {
 }
 
 impl Workers {
-    /// Asks for those of one queue, or of all queues of the namespace.
-    pub(super) async fn ask(context: &Context, queue: Option<&str>) -> Self {
-        let is_table = queue.is_some() && !context.show.is_json();
+    /// Asks for those of one queue or group, or for all of the namespace.
+    pub(in crate::verbs) async fn ask(context: &Context, source: Option<&Source>) -> Self {
+        let is_table = source.is_some() && !context.show.is_json();
         let request = ListConsumersRequest {
-            queue: queue.unwrap_or_default().to_owned(),
+            queue: source
+                .map(|source| source.queue.clone())
+                .unwrap_or_default(),
+            group: source
+                .map(|source| source.group.clone())
+                .unwrap_or_default(),
             consumers_per_queue: is_table.then_some(ROWS_MAX),
             ..ListConsumersRequest::default()
         };
@@ -59,19 +65,30 @@ impl Workers {
     }
 
     /// Those of one queue; none if the cluster cannot tell.
-    pub(super) fn of_queue(&self, incarnation: u64) -> Option<QueueConsumers> {
+    pub(in crate::verbs) fn of_queue(&self, incarnation: u64) -> Option<QueueConsumers> {
         let listed = self.by_incarnation.get(&incarnation).cloned();
         listed.or_else(|| self.is_complete.then(QueueConsumers::default))
     }
 
     /// The number of programs that call Receive, as far as they are known.
-    pub(super) fn receivers(&self, incarnation: u64) -> u32 {
+    pub(in crate::verbs) fn receivers(&self, incarnation: u64) -> u32 {
         let listed = self.by_incarnation.get(&incarnation);
         listed.map_or(0, |workers| workers.receiver_count)
     }
 
+    /// Prints the table of those of one queue or group.
+    pub(in crate::verbs) async fn show_of(&self, context: &Context, incarnation: u64) -> Result {
+        if let Some(workers) = self.of_queue(incarnation)
+            && let Some(text) = show::consumer::text(&workers, context.clock().await?)
+        {
+            context.show.line(&format!("\n{text}"))?;
+        }
+        self.tell_gap();
+        Ok(())
+    }
+
     /// Says so if consumers may be missing.
-    pub(super) fn tell_gap(&self) {
+    pub(in crate::verbs) fn tell_gap(&self) {
         if let Some(gap) = &self.gap {
             show::remark(&format!("programs that call Receive may be missing: {gap}"));
         }

@@ -3,17 +3,16 @@
 //! Where a terminal is narrow, columns go in the order of how little they would be missed; a name keeps what is
 //! left of the line.
 
-use std::time::Duration;
-
 use ratatui::Frame;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Clear, Paragraph, Row, Table};
-use ticketrail_client::overview::{NodeRow, Overview, QueueRow};
+use ticketrail_client::overview::{NodeRow, Overview};
 use ticketrail_client::proto::NodeRole;
 
 use super::super::parked;
+use super::rows;
 use super::view::View;
 use crate::args::SortBy;
 use crate::show;
@@ -78,8 +77,10 @@ const NODES: [Column; 9] = [
     column("STATE", 7, Text, None),
 ];
 
-const QUEUES: [Column; 10] = [
+const QUEUES: [Column; 12] = [
     column("QUEUE", 9, Text, Some(SortBy::Name)),
+    column("KEPT", 3, Number, None),
+    column("LAG", 8, Number, None),
     column("READY", 8, Number, Some(SortBy::Depth)),
     column("IN FLIGHT", 5, Number, Some(SortBy::InFlight)),
     column("DELAYED", 1, Number, None),
@@ -91,10 +92,13 @@ const QUEUES: [Column; 10] = [
     column("STATE", 2, Text, None),
 ];
 
+/// Columns that a table without rows does not have.
+const OF_STREAMS: [&str; 2] = ["KEPT", "LAG"];
+
 /// The lines that show everything.
 pub(super) fn height(seen: &Overview, view: &View, width: u16) -> u16 {
     let nodes = seen.nodes.len() + 1;
-    let queues = view.rows(&seen.queues).len() + 1;
+    let queues = rows::all(seen, view).len() + 1;
     let lines = 3 + remarks(seen, width).len() + nodes + queues;
     // The nodes have half of it at most.
     u16::try_from(lines.max(2 * nodes)).unwrap_or(u16::MAX)
@@ -105,12 +109,7 @@ pub(super) fn all(frame: &mut Frame, seen: &Overview, view: &mut View, keys: boo
     let area = frame.area();
     let remarks = remarks(seen, area.width);
     let nodes = table(&NODES, None, seen.nodes.iter().map(node_cells).collect());
-    let rows = view.rows(&seen.queues);
-    let queues = table(
-        &QUEUES,
-        Some(view),
-        rows.into_iter().map(queue_cells).collect(),
-    );
+    let queues = table(&QUEUES, Some(view), rows::all(seen, view));
     // The queues keep a line where the nodes are many.
     let nodes_height = (seen.nodes.len() as u16 + 1).min(area.height / 2);
     let areas = Layout::vertical([
@@ -199,6 +198,12 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
             show_count(seen.queues.len() as u64)
         ));
     }
+    if seen.more_groups {
+        let shown = show_count(seen.groups.len() as u64);
+        remarks.push(format!(
+            "only the first {shown} groups by name: ticketrail group list shows all"
+        ));
+    }
     let lines = remarks.iter().flat_map(|remark| wrapped(remark, width));
     lines.collect()
 }
@@ -240,42 +245,6 @@ fn node_cells(node: &NodeRow) -> (Vec<String>, Style) {
         _ if node.why_not_well.is_some() => Style::new().fg(Color::Yellow),
         (true, Some(NodeRole::Leader)) => Style::new().add_modifier(Modifier::BOLD),
         (true, _) => Style::new(),
-    };
-    (cells, style)
-}
-
-fn queue_cells(queue: &QueueRow) -> (Vec<String>, Style) {
-    let rate = |rate: Option<f64>| match rate {
-        None => "-".to_owned(),
-        Some(rate) if rate > 0.0 && rate < 10.0 => format!("{rate:.1}"),
-        Some(rate) => show_count(rate.round() as u64),
-    };
-    let age = |age: Option<Duration>| age.map_or_else(|| "-".to_owned(), show_about);
-    let cells = vec![
-        show::name(&queue.name),
-        show_count(queue.ready),
-        show_count(queue.in_flight),
-        show_count(queue.delayed),
-        // Where nothing is parked at all, there is no such column.
-        match queue.parked {
-            0 => String::new(),
-            parked => show_count(parked),
-        },
-        rate(queue.published_per_second),
-        rate(queue.acknowledged_per_second),
-        age(queue.oldest_ready_age),
-        queue.consumers.to_string(),
-        match (queue.paused, queue.full) {
-            (true, true) => "paused, full",
-            (true, false) => "paused",
-            (false, true) => "full",
-            (false, false) => "",
-        }
-        .to_owned(),
-    ];
-    let style = match queue.paused || queue.full {
-        true => Style::new().fg(Color::Yellow),
-        false => Style::new(),
     };
     (cells, style)
 }
@@ -346,7 +315,8 @@ impl Drawn<'_> {
         // A column that says nothing is none, unless it is the first.
         let says = |place: usize| {
             let mut cells = self.rows.iter().map(|(cells, _)| &cells[place]);
-            place == 0 || self.rows.is_empty() || cells.any(|cell| !cell.is_empty())
+            let is_usual = !OF_STREAMS.contains(&self.columns[place].title);
+            place == 0 || (self.rows.is_empty() && is_usual) || cells.any(|cell| !cell.is_empty())
         };
         let mut kept: Vec<(usize, u16)> = (0..self.columns.len())
             .filter(|place| says(*place))

@@ -1,7 +1,7 @@
 //! What one look saw, for programs.
 
 use serde_json::{Value, json};
-use ticketrail_client::overview::{NodeRow, Overview, QueueRow};
+use ticketrail_client::overview::{GroupRow, NodeRow, Overview, QueueRow};
 
 use super::super::cluster::refused_json;
 use super::view::View;
@@ -18,6 +18,8 @@ pub(super) fn object(seen: &Overview, view: &View) -> Value {
         "nodes": seen.nodes.iter().map(node).collect::<Vec<_>>(),
         "queues": view.rows(&seen.queues).into_iter().map(queue).collect::<Vec<_>>(),
         "more_queues": seen.more_queues,
+        "groups": seen.groups.iter().map(group).collect::<Vec<_>>(),
+        "more_groups": seen.more_groups,
         "queues_age_seconds": seen.queues_age.as_secs_f64(),
         "error": error.map(|error| json!({ "reason": error.reason(), "message": error.message() })),
     })
@@ -53,7 +55,19 @@ fn queue(queue: &QueueRow) -> Value {
         "receivers": queue.workers.as_ref().map(|workers| workers.receiver_count),
         "paused": queue.paused,
         "full": queue.full,
+        "kept": queue.stream.map(|_| queue.stats.kept),
     })
+}
+
+fn group(group: &GroupRow) -> Value {
+    let mut object = queue(&group.row);
+    object["stream"] = group.row.name.as_str().into();
+    object["name"] = group.name.as_str().into();
+    object["next_offset"] = group.next_offset.into();
+    object["lag"] = group.lag.into();
+    object["lag_seconds"] = group.lag_time.as_secs_f64().into();
+    object["cut"] = group.row.stats.cut.into();
+    object
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 
 mod draw;
 mod json;
+mod rows;
 mod view;
 
 use std::io::IsTerminal;

@@ -85,6 +85,7 @@ fn each_setting_has_an_option() {
     let command = update_command();
     each_setting(advice, |setting| {
         let long = option_of(setting).and_then(|option| option.strip_prefix("--"));
+        let long = long.and_then(|long| long.split(' ').next());
         long.is_some() && command.get_arguments().any(|arg| arg.get_long() == long)
     });
 }
@@ -98,7 +99,8 @@ fn an_update_names_each_setting() {
             return true;
         };
         let argument = match value {
-            Value::Boolean(true) => option.to_owned(),
+            // Such as `--keep forever`.
+            Value::Boolean(true) => option.replace(' ', "="),
             Value::String(text) => format!("{option}={text}"),
             other => format!("{option}={other}"),
         };

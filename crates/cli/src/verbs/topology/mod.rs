@@ -3,12 +3,14 @@
 mod file;
 #[cfg(test)]
 mod forgotten;
+mod group;
 mod header;
 mod mistake;
 mod partly;
 mod read;
 #[cfg(test)]
 mod tests;
+mod value;
 mod write;
 
 use std::fs::File;
@@ -22,6 +24,7 @@ use ticketrail_client::proto::{ApplyTopologyRequest, ChangeKind, TopologyChange}
 use ticketrail_console::plan;
 
 use super::queue::look_at_declared;
+use super::source::Source;
 use super::suggest::quoted;
 use super::{Context, consent};
 use crate::args::{ApplyFile, Topology};
@@ -130,6 +133,9 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
 fn obstacles(planned: &[TopologyChange]) -> Vec<String> {
     let full = planned.iter().filter(|change| change.messages > 0);
     let commands = full.filter_map(|change| match &change.subject {
+        Some(Subject::Queue(queue)) if !change.group.is_empty() => {
+            Some(Source::new(queue, &change.group).command("delete"))
+        }
         Some(Subject::Queue(queue)) => {
             Some(format!("ticketrail queue delete {} --force", quoted(queue)))
         }

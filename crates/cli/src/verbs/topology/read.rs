@@ -8,16 +8,19 @@ use serde::{Deserialize, Deserializer};
 use ticketrail_client::{Binding, Labels, QueueSettings, proto};
 use toml::{Spanned, Value};
 
+use super::group::WrittenGroup;
 use super::header::Wanted;
 use super::mistake::Lines;
 use super::partly::{self, Mistakes};
+use super::value::{
+    duration, duration_or_none, max_bytes, max_deliveries, max_messages, messages_per_second, wait,
+};
 use crate::args::{
-    ExchangeType, HeadersMatch, LimitOptions, MaxDeliveries, OnReject, OrNone, Overflow,
-    QueueOptions, RetryOptions, TargetOptions, Wait, parse_duration_or_none, parse_max_bytes,
-    parse_max_deliveries, parse_max_messages, parse_rate, parse_wait,
+    Deduplication, ExchangeType, HeadersMatch, Keep, KeyOptions, Kind, LimitOptions, MaxDeliveries,
+    OnKeyFailure, OnReject, OrNone, Overflow, QueueOptions, RetentionOptions, RetryOptions,
+    TargetOptions, Wait,
 };
 use crate::show::change::written_name;
-use crate::units::parse_duration;
 use crate::verbs::binding::X_MATCH;
 use crate::verbs::{exchange, queue};
 
@@ -31,6 +34,8 @@ pub(super) struct Declared {
     pub(super) topology: proto::Topology,
     /// The lines of queues, exchanges and bindings, in their order.
     lines: [Vec<usize>; 3],
+    /// The lines of the groups of each queue.
+    group_lines: Vec<Vec<usize>>,
     /// The line of the namespace's own labels.
     labels_line: Option<usize>,
 }
@@ -49,37 +54,46 @@ struct Written {
 /// The settings of a queue: the options of `queue create`, with the same values and mostly by the same names.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default, expecting = "settings")]
-struct WrittenQueue {
+pub(super) struct WrittenQueue {
     #[serde(deserialize_with = "duration")]
-    lease: Option<Duration>,
+    pub(super) lease: Option<Duration>,
     #[serde(deserialize_with = "max_deliveries")]
-    max_deliveries: Option<MaxDeliveries>,
-    dead_letter: Option<WrittenTarget>,
-    on_reject: Option<OnReject>,
-    #[serde(deserialize_with = "duration_or_none")]
-    message_ttl: Option<OrNone<Duration>>,
-    #[serde(deserialize_with = "max_messages")]
-    max_messages: Option<OrNone<u64>>,
-    #[serde(deserialize_with = "max_bytes")]
-    max_bytes: Option<OrNone<u64>>,
-    overflow: Option<Overflow>,
-    #[serde(deserialize_with = "messages_per_second")]
-    messages_per_second: Option<OrNone<f64>>,
-    #[serde(deserialize_with = "duration_or_none")]
-    idle_expiry: Option<OrNone<Duration>>,
-    single_active_consumer: bool,
-    #[serde(deserialize_with = "wait")]
-    retry_backoff: Option<Wait>,
-    retry_backoff_factor: Option<f64>,
+    pub(super) max_deliveries: Option<MaxDeliveries>,
+    pub(super) dead_letter: Option<WrittenTarget>,
+    pub(super) on_reject: Option<OnReject>,
+    pub(super) on_key_failure: Option<OnKeyFailure>,
+    pub(super) deduplication: Option<Deduplication>,
     #[serde(deserialize_with = "duration")]
-    retry_backoff_max: Option<Duration>,
-    retry_backoff_jitter: Option<u32>,
-    retry_backoff_first_at_once: Option<bool>,
-    labels: WrittenLabels,
+    pub(super) deduplication_window: Option<Duration>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) message_ttl: Option<OrNone<Duration>>,
+    #[serde(deserialize_with = "max_messages")]
+    pub(super) max_messages: Option<OrNone<u64>>,
+    #[serde(deserialize_with = "max_bytes")]
+    pub(super) max_bytes: Option<OrNone<u64>>,
+    pub(super) overflow: Option<Overflow>,
+    #[serde(deserialize_with = "messages_per_second")]
+    pub(super) messages_per_second: Option<OrNone<f64>>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) idle_expiry: Option<OrNone<Duration>>,
+    pub(super) single_active_consumer: bool,
+    #[serde(deserialize_with = "wait")]
+    pub(super) retry_backoff: Option<Wait>,
+    pub(super) retry_backoff_factor: Option<f64>,
+    #[serde(deserialize_with = "duration")]
+    pub(super) retry_backoff_max: Option<Duration>,
+    pub(super) retry_backoff_jitter: Option<u32>,
+    pub(super) retry_backoff_first_at_once: Option<bool>,
+    pub(super) kind: Option<Kind>,
+    #[serde(deserialize_with = "duration_or_none")]
+    pub(super) max_age: Option<OrNone<Duration>>,
+    pub(super) keep_forever: bool,
+    pub(super) groups: BTreeMap<String, Spanned<WrittenGroup>>,
+    pub(super) labels: WrittenLabels,
 }
 
 #[derive(Debug, Default)]
-struct WrittenLabels(Labels);
+pub(super) struct WrittenLabels(Labels);
 
 impl<'de> Deserialize<'de> for WrittenLabels {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -90,7 +104,7 @@ impl<'de> Deserialize<'de> for WrittenLabels {
 
 /// Where dead letters go.
 #[derive(Debug, Default)]
-struct WrittenTarget(TargetOptions);
+pub(super) struct WrittenTarget(TargetOptions);
 
 impl<'de> Deserialize<'de> for WrittenTarget {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -160,6 +174,7 @@ impl Declared {
         let mut declared = Self {
             topology: proto::Topology::default(),
             lines: Default::default(),
+            group_lines: Vec::new(),
             labels_line: None,
         };
         if let Some(labels) = written.labels {
@@ -170,6 +185,15 @@ impl Declared {
             let line = lines.number(written.span().start);
             let mut written = written.into_inner();
             let labels = std::mem::take(&mut written.labels.0);
+            let (mut groups, mut group_lines) = (Vec::new(), Vec::new());
+            for (name, group) in std::mem::take(&mut written.groups) {
+                let line = lines.number(group.span().start);
+                group_lines.push(line);
+                match group.into_inner().declared(name) {
+                    Ok(group) => groups.push(group),
+                    Err(mistake) => mistakes.add(line, mistake),
+                }
+            }
             match written.settings() {
                 Ok(settings) => {
                     let settings = Some(settings);
@@ -177,9 +201,11 @@ impl Declared {
                         name,
                         settings,
                         labels,
+                        groups,
                     };
                     declared.topology.queues.push(queue);
                     declared.lines[0].push(line);
+                    declared.group_lines.push(group_lines);
                 }
                 Err(mistake) => mistakes.add(line, mistake),
             }
@@ -251,12 +277,16 @@ impl Declared {
         if field == "topology.labels" {
             return self.labels_line;
         }
+        let place = |part: &str| -> Option<usize> {
+            let (_, rest) = field.split_once(part)?;
+            rest.split_once(']')?.0.parse().ok()
+        };
+        if let (Some(queue), Some(group)) = (place("queues["), place("groups[")) {
+            return self.group_lines.get(queue)?.get(group).copied();
+        }
         let parts = ["queues[", "exchanges[", "bindings["];
-        parts.iter().zip(&self.lines).find_map(|(part, lines)| {
-            let (_, rest) = field.split_once(*part)?;
-            let (place, _) = rest.split_once(']')?;
-            lines.get(place.parse::<usize>().ok()?).copied()
-        })
+        let mut parts = parts.into_iter().zip(&self.lines);
+        parts.find_map(|(part, lines)| lines.get(place(part)?).copied())
     }
 }
 
@@ -266,15 +296,20 @@ fn setting(field: &str) -> Option<&str> {
         return Some("labels");
     }
     let (_, name) = field.split_once("].")?;
+    let name = match name.starts_with("groups[") {
+        true => name.split_once("].")?.1,
+        false => name,
+    };
     let name = name.strip_prefix("settings.").unwrap_or(name);
     Some(match name {
         "routing_key" => "key",
+        "start" | "start.offset" | "start.time" => "from",
         same => written_name(same),
     })
 }
 
 impl WrittenQueue {
-    fn settings(self) -> Result<QueueSettings, String> {
+    pub(super) fn settings(self) -> Result<QueueSettings, String> {
         let retry = RetryOptions {
             retry_backoff: self.retry_backoff,
             retry_backoff_factor: self.retry_backoff_factor,
@@ -288,6 +323,11 @@ impl WrittenQueue {
             target: self.dead_letter.unwrap_or_default().0,
             on_reject: self.on_reject,
             single_active_consumer: self.single_active_consumer,
+            keys: KeyOptions {
+                on_key_failure: self.on_key_failure,
+                deduplication: self.deduplication,
+                deduplication_window: self.deduplication_window,
+            },
             limits: LimitOptions {
                 message_ttl: self.message_ttl,
                 max_messages: self.max_messages,
@@ -297,6 +337,12 @@ impl WrittenQueue {
                 idle_expiry: self.idle_expiry,
             },
             retry,
+            retention: RetentionOptions {
+                kind: self.kind,
+                keep_age: self.max_age,
+                keep: self.keep_forever.then_some(Keep::Forever),
+                ..RetentionOptions::default()
+            },
             ..QueueOptions::default()
         };
         // All that can be wrong with them together.
@@ -340,50 +386,4 @@ impl WrittenBinding {
             Some(HeadersMatch::All) | None => binding.into(),
         })
     }
-}
-
-fn duration<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
-    typed(from, parse_duration)
-}
-
-fn max_deliveries<'de, D: Deserializer<'de>>(from: D) -> Result<Option<MaxDeliveries>, D::Error> {
-    typed(from, parse_max_deliveries)
-}
-
-fn duration_or_none<'de, D: Deserializer<'de>>(
-    from: D,
-) -> Result<Option<OrNone<Duration>>, D::Error> {
-    typed(from, parse_duration_or_none)
-}
-
-fn max_messages<'de, D: Deserializer<'de>>(from: D) -> Result<Option<OrNone<u64>>, D::Error> {
-    typed(from, parse_max_messages)
-}
-
-fn max_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<Option<OrNone<u64>>, D::Error> {
-    typed(from, parse_max_bytes)
-}
-
-fn messages_per_second<'de, D: Deserializer<'de>>(
-    from: D,
-) -> Result<Option<OrNone<f64>>, D::Error> {
-    typed(from, parse_rate)
-}
-
-fn wait<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Wait>, D::Error> {
-    typed(from, parse_wait)
-}
-
-/// A value as it is typed on the command line, where a number needs no quotes.
-fn typed<'de, D: Deserializer<'de>, T>(
-    from: D,
-    parse: fn(&str) -> Result<T, String>,
-) -> Result<Option<T>, D::Error> {
-    let text = match Value::deserialize(from)? {
-        Value::String(text) => text,
-        Value::Integer(number) => number.to_string(),
-        Value::Float(number) => number.to_string(),
-        _ => return Err(D::Error::custom("this must be text in quotes, or a number")),
-    };
-    parse(&text).map(Some).map_err(D::Error::custom)
 }

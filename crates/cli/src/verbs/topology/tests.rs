@@ -244,10 +244,16 @@ fn a_queue_has_the_settings_of_the_command_line() {
     let options = options.filter_map(|arg| match arg.get_long()? {
         // A file has them below `dead_letter`.
         "dead-letter-exchange" | "dead-letter-key" => None,
+        // The limits of a stream have the names of the API.
+        "keep-bytes" | "keep-messages" => None,
+        "keep-age" => Some("max_age".to_owned()),
+        "keep" => Some("keep_forever".to_owned()),
         "rate" => Some("messages_per_second".to_owned()),
         same => Some(same.replace('-', "_")),
     });
-    let mut options: Vec<String> = options.chain(["labels".to_owned()]).collect();
+    let mut options: Vec<String> = options
+        .chain(["groups", "labels"].map(str::to_owned))
+        .collect();
     options.sort_unstable();
     assert_eq!(known, options);
 }

@@ -1,8 +1,12 @@
 //! From what a namespace has to a file that declares it: always the same one, so that it can be kept in git.
 
+use std::collections::BTreeMap;
+
 use ticketrail_client::proto::binding::Destination;
-use ticketrail_client::proto::{Binding, ExchangeSettings, HeadersMatch, Topology};
-use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RejectPolicy};
+use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Topology};
+use ticketrail_client::{
+    DeadLetterTarget, DeduplicationMode, Labels, QueueKind, QueueSettings, RejectPolicy,
+};
 use toml::{Table, Value};
 
 use super::header;
@@ -20,6 +24,8 @@ type Settings = Vec<(&'static str, Value)>;
 #[derive(Debug)]
 pub(super) struct Document {
     queues: Vec<(String, Settings)>,
+    /// By the name of their stream.
+    groups: BTreeMap<String, BTreeMap<String, Settings>>,
     exchanges: Vec<(String, Settings)>,
     bindings: Vec<Settings>,
     /// The labels of the namespace, if it has any.
@@ -28,6 +34,17 @@ pub(super) struct Document {
 
 impl Document {
     pub(super) fn new(topology: Topology) -> Self {
+        let streams = topology
+            .queues
+            .iter()
+            .filter(|queue| !queue.groups.is_empty());
+        let groups = streams.map(|stream| {
+            (
+                stream.name.clone(),
+                stream.groups.iter().map(group).collect(),
+            )
+        });
+        let groups = groups.collect();
         let queues = topology.queues.into_iter();
         let queues = queues.map(|queue| {
             let settings = queue.settings.unwrap_or_default();
@@ -48,6 +65,7 @@ impl Document {
         let bindings = bindings.map(|binding| labelled(binding_settings(&binding), binding.labels));
         let mut document = Self {
             queues: queues.collect(),
+            groups,
             exchanges: exchanges.collect(),
             bindings: bindings.collect(),
             own: labelled(Settings::new(), topology.labels),
@@ -67,14 +85,18 @@ impl Document {
 
     /// The file.
     pub(super) fn text(&self) -> String {
-        let named = |group: &'static str, all: &[(String, Settings)]| -> Vec<String> {
-            let all = all.iter();
-            all.map(|(name, settings)| format!("[{group}.{}]\n{}", key(name), lines(settings)))
-                .collect()
+        let table = |parent: &str, name: &str, settings: &Settings| {
+            format!("[{parent}.{}]\n{}", key(name), lines(settings))
         };
         let mut parts = Vec::from_iter((!self.own.is_empty()).then(|| lines(&self.own)));
-        parts.extend(named("queues", &self.queues));
-        parts.extend(named("exchanges", &self.exchanges));
+        for (name, settings) in &self.queues {
+            parts.push(table("queues", name, settings));
+            let parent = format!("queues.{}.groups", key(name));
+            let groups = self.groups.get(name).into_iter().flatten();
+            parts.extend(groups.map(|(name, settings)| table(&parent, name, settings)));
+        }
+        let exchanges = self.exchanges.iter();
+        parts.extend(exchanges.map(|(name, settings)| table("exchanges", name, settings)));
         let bindings = self.bindings.iter();
         parts.extend(bindings.map(|binding| format!("[[bindings]]\n{}", lines(binding))));
         parts.join("\n")
@@ -89,10 +111,22 @@ impl Document {
         };
         let mut all = object(&self.own);
         all["queues"] = named(&self.queues).into();
+        for (stream, groups) in &self.groups {
+            for (name, settings) in groups {
+                all["queues"][stream]["groups"][name] = object(settings);
+            }
+        }
         all["exchanges"] = named(&self.exchanges).into();
         all["bindings"] = self.bindings.iter().map(object).collect();
         all
     }
+}
+
+/// A group that is created from an export gets all that its stream keeps.
+fn group(group: &DeclaredGroup) -> (String, Settings) {
+    let mut settings = vec![("from", Value::String("earliest".to_owned()))];
+    settings.extend(group.settings.iter().flat_map(queue_settings));
+    (group.name.clone(), settings)
 }
 
 /// Labels come last, where there are any.
@@ -174,12 +208,32 @@ fn queue_settings(queue: &QueueSettings) -> Settings {
         Wait::Default => text("default"),
         Wait::For(base) => duration(base),
     });
+    let is_until_done = queue.deduplication() == DeduplicationMode::UntilDone;
+    let window = show::duration(queue.deduplication_window.as_ref());
     let first_at_once = retry.retry_backoff_first_at_once;
     let settings = [
+        (
+            "kind",
+            (queue.kind() == QueueKind::Stream).then(|| text("stream")),
+        ),
+        (
+            "max_age",
+            show::duration(queue.max_age.as_ref()).map(duration),
+        ),
+        (
+            "keep_forever",
+            queue.keep_forever.then_some(Value::Boolean(true)),
+        ),
         ("lease", lease.map(duration)),
         ("max_deliveries", max_deliveries),
         ("dead_letter", queue.dead_letter.as_ref().and_then(target)),
         ("on_reject", on_reject.map(text)),
+        (
+            "on_key_failure",
+            show::key::holds(queue).then(|| text("hold")),
+        ),
+        ("deduplication", is_until_done.then(|| text("until_done"))),
+        ("deduplication_window", window.map(duration)),
         ("message_ttl", ttl.map(duration)),
         ("max_messages", queue.max_messages.map(number)),
         (

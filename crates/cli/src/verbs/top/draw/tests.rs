@@ -1,11 +1,13 @@
 //! What is drawn, as text.
 
+use std::time::Duration;
+
 use super::*;
 use crate::verbs::top::text;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use ticketrail_client::overview::NodeState;
+use ticketrail_client::overview::{NodeState, QueueRow};
 use ticketrail_client::proto::Refusal;
 use ticketrail_client::{Bytes, Error};
 

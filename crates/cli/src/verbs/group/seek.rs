@@ -1,0 +1,119 @@
+//! `ticketrail group seek`: says what comes again and what is skipped, before and afterwards.
+
+use ticketrail_client::proto::SeekGroupResponse;
+
+use super::{before_anything, remark};
+use crate::args::{Position, Seek};
+use crate::failure::{Failure, Result};
+use crate::units::{plural, show_count};
+use crate::verbs::source::Source;
+use crate::verbs::{Context, consent, position};
+use crate::{show, times};
+
+pub(super) async fn run(context: &Context, args: &Seek) -> Result {
+    let source = Source::from(&args.group);
+    let calls = source.calls(&context.client);
+    let to = position::meant(context, args.to).await?;
+    // A time that was typed may have no zone or no day.
+    if let (Position::Time(_), Some(time)) = (args.to, position::time_shown(to)) {
+        remark(context, &format!("--to means {time}"));
+    }
+    // A script is not asked: a seek can be taken back.
+    if args.dry_run || (!args.yes && consent::can_ask()) {
+        let planned = calls.preview_seek(to).await.map_err(before_anything)?;
+        let sentence = in_words(&source.group, &planned, time(&planned), false);
+        if args.dry_run {
+            return Ok(context
+                .show
+                .done(&sentence, &show::group::seek_json(&planned))?);
+        }
+        if !consent::ask(format!("{sentence}\nmove it?")).await? {
+            return Err(Failure::Refused("the group was not moved".to_owned()));
+        }
+    }
+    let moved = calls
+        .seek(to)
+        .await
+        .map_err(|error| match error.is_outcome_unknown() {
+            true => {
+                Failure::from(error).hint(format!("see where it is: {}", source.command("show")))
+            }
+            false => error.into(),
+        })?;
+    let sentence = in_words(&source.group, &moved, time(&moved), true);
+    context
+        .show
+        .done(&sentence, &show::group::seek_json(&moved))?;
+    if moved.previous_offset != moved.offset {
+        let (seek, before) = (source.command("seek"), moved.previous_offset);
+        remark(context, &format!("to undo it: {seek} --to {before}"));
+    }
+    Ok(())
+}
+
+/// The time of the message at which the group goes on; none at the end of the stream.
+fn time(seek: &SeekGroupResponse) -> Option<String> {
+    times::show_with_zone(seek.time.as_ref()?)
+}
+
+fn in_words(group: &str, seek: &SeekGroupResponse, time: Option<String>, is_done: bool) -> String {
+    let counted = |count: u64, [one, many, would]: [&str; 3]| {
+        let verb = match (is_done, count) {
+            (false, _) => would,
+            (true, 1) => one,
+            (true, _) => many,
+        };
+        (count > 0).then(|| format!("{} message{} {verb}", show_count(count), plural(count)))
+    };
+    let effects = [
+        counted(
+            seek.replayed,
+            ["comes again", "come again", "would come again"],
+        ),
+        counted(
+            seek.skipped,
+            ["is skipped", "are skipped", "would be skipped"],
+        ),
+    ];
+    let effects = effects
+        .into_iter()
+        .flatten()
+        .reduce(|one, other| format!("{one}, and {other}"));
+    format!(
+        "group `{group}` {} on at offset {}{}: {}",
+        if is_done { "goes" } else { "would go" },
+        show_count(seek.offset),
+        time.map_or_else(String::new, |time| format!(" of {time}")),
+        effects
+            .as_deref()
+            .unwrap_or("nothing is repeated or skipped"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seek_says_what_comes_again_and_what_is_skipped() {
+        let told = |replayed, skipped, time: Option<&str>, is_done| {
+            let seek = SeekGroupResponse {
+                offset: 18_220,
+                replayed,
+                skipped,
+                ..Default::default()
+            };
+            in_words("billing", &seek, time.map(str::to_owned), is_done)
+        };
+        assert_eq!(
+            told(41_007, 0, Some("2026-12-01 00:00:00 CET"), true),
+            "group `billing` goes on at offset 18,220 of 2026-12-01 00:00:00 CET: 41,007 messages come again"
+        );
+        assert_eq!(
+            told(1, 2, None, false),
+            "group `billing` would go on at offset 18,220: 1 message would come again, and 2 messages would be skipped"
+        );
+        assert!(told(0, 1, None, true).ends_with(": 1 message is skipped"));
+        assert!(told(0, 0, None, true).ends_with(": nothing is repeated or skipped"));
+    }
+}

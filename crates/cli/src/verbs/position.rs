@@ -1,0 +1,35 @@
+//! From a place in a stream as it was typed to the one that the cluster is asked for.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use prost_types::Timestamp;
+use ticketrail_client::StreamPosition;
+
+use super::Context;
+use crate::args::Position;
+use crate::failure::Result;
+use crate::times;
+
+/// What time it is now, only the cluster says.
+pub(super) async fn meant(context: &Context, position: Position) -> Result<StreamPosition> {
+    Ok(match position {
+        Position::Earliest => StreamPosition::Earliest,
+        Position::Latest => StreamPosition::Latest,
+        Position::Offset(offset) => StreamPosition::Offset(offset),
+        Position::Time(written) => at(written.meant_before(context.clock().await?.now())),
+        Position::Ago(age) => at(context.clock().await?.ago(age)),
+    })
+}
+
+pub(super) fn at(time: Timestamp) -> StreamPosition {
+    let time = SystemTime::try_from(time).unwrap_or(UNIX_EPOCH);
+    StreamPosition::Time(time.max(UNIX_EPOCH))
+}
+
+/// The time of a position that is one, with the zone of this machine.
+pub(super) fn time_shown(position: StreamPosition) -> Option<String> {
+    match position {
+        StreamPosition::Time(time) => times::show_with_zone(&time.into()),
+        _ => None,
+    }
+}

@@ -1,0 +1,75 @@
+//! What `ticketrail queue ...` does differently for a stream.
+
+use ticketrail_client::proto::Queue;
+use ticketrail_client::{QueueSettings, QueueStats};
+
+use super::workers::Workers;
+use crate::args::QueueOptions;
+use crate::failure::{Failure, Result};
+use crate::show;
+use crate::units::{plural, show_count};
+use crate::verbs::suggest::{in_same_place, quoted};
+use crate::verbs::{Context, group};
+
+/// `queue show` lists at most this many groups.
+const GROUPS_SHOWN_MAX: usize = 20;
+
+/// Refuses the limits of the other kind. The API has one name for both, so the cluster cannot tell a capacity from a retention.
+pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) -> Result {
+    let limits = &options.limits;
+    let text = match (is_stream, options.retention.first_given()) {
+        (false, Some(option)) => format!(
+            "{option} is for a stream, and `{name}` is a work queue: a new stream needs --kind stream"
+        ),
+        (true, _) if limits.max_bytes.is_some() || limits.max_messages.is_some() => {
+            "a stream is never full, it cuts its oldest messages: say --keep-bytes or --keep-messages".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Usage(text))
+}
+
+/// Refuses a new stream that does not say what it keeps.
+pub(super) fn check_retention(settings: &QueueSettings) -> Result {
+    let has_limit =
+        settings.max_age.is_some() || settings.max_bytes.or(settings.max_messages).is_some();
+    if has_limit || settings.keep_forever {
+        return Ok(());
+    }
+    let text = "say what is kept (--keep-age, --keep-bytes, --keep-messages), or `--keep forever`";
+    Err(Failure::Usage(text.to_owned()))
+}
+
+/// Shows a stream with its first groups.
+pub(super) async fn show(context: &Context, queue: &Queue, stats: &QueueStats) -> Result {
+    let pairs = show::queue::pairs(queue, stats, 0, None);
+    context.show.line(&show::pairs(&pairs))?;
+    let page = context.client.list_groups_page(&queue.name, "");
+    let (page, workers) = tokio::join!(page, Workers::ask(context, None));
+    let mut groups = page?.groups;
+    let remark = |text: &str| show::remark(&in_same_place(text, &context.global));
+    if groups.is_empty() {
+        remark(&group::none_yet(Some(&queue.name)));
+        return Ok(());
+    }
+    let has_more = groups.len() > GROUPS_SHOWN_MAX;
+    groups.truncate(GROUPS_SHOWN_MAX);
+    let table = show::group::table(&groups, false, |group| workers.receivers(group.incarnation));
+    context.show.line(&format!("\n{table}"))?;
+    group::tell_cut(&groups);
+    if has_more {
+        remark(&format!(
+            "there are more groups: ticketrail group list {}",
+            quoted(&queue.name)
+        ));
+    }
+    Ok(())
+}
+
+/// The end of the sentence about a purge.
+pub(super) fn for_groups(groups: u32) -> String {
+    match u64::from(groups) {
+        0 => String::new(),
+        count => format!(", for its {} group{}", show_count(count), plural(count)),
+    }
+}

@@ -1,0 +1,85 @@
+//! `ticketrail stream read`: a look at a stream that leaves no trace.
+
+use ticketrail_client::proto::PeekedMessage;
+
+use super::{Context, position};
+use crate::args::{Read, Stream};
+use crate::failure::{Effect, Failure, Result};
+use crate::show::{self, message};
+
+/// How many messages a page asks for.
+const PAGE: u32 = 1_000;
+
+pub(super) async fn run(context: &Context, verb: Stream) -> Result {
+    match verb {
+        Stream::Read(args) => read(context, &args).await,
+    }
+}
+
+async fn read(context: &Context, args: &Read) -> Result {
+    let start = position::meant(context, args.from).await?;
+    let mut left = args.count.unwrap_or(u64::MAX);
+    let page_size = u32::try_from(left).map_or(PAGE, |left| left.min(PAGE));
+    let mut reader = context
+        .client
+        .read_stream(&args.stream, start)
+        .page_size(page_size);
+    if args.no_bodies {
+        reader = reader.without_bodies();
+    }
+    if args.follow {
+        // A follower waits for a cluster that is away. A person who gave the wrong endpoints should hear of it.
+        context.clock().await?;
+        reader = reader.follow();
+    }
+    if let Some(time) = position::time_shown(start).filter(|_| !context.show.is_json()) {
+        show::remark(&format!("messages since {time}"));
+    }
+    let mut next_offset = None;
+    while left > 0 {
+        let page = reader.next_page().await.map_err(|error| {
+            let go_on = next_offset.filter(|_| error.is_retryable() || error.is_outcome_unknown());
+            let failure = Failure::from(error).with_effect(Effect::Incomplete);
+            match go_on {
+                Some(offset) => {
+                    failure.hint(format!("--from {offset} continues after what was printed"))
+                }
+                None => failure,
+            }
+        })?;
+        let Some(page) = page else {
+            break;
+        };
+        for kept in page
+            .iter()
+            .take(usize::try_from(left).unwrap_or(usize::MAX))
+        {
+            print(context, args, kept)?;
+            next_offset = Some(kept.offset + 1);
+            left -= 1;
+        }
+    }
+    if next_offset.is_none() && !context.show.is_json() {
+        let stream = &args.stream;
+        show::remark(&format!(
+            "nothing to read in `{stream}` from there; --follow waits for new messages"
+        ));
+    }
+    Ok(())
+}
+
+fn print(context: &Context, args: &Read, kept: &PeekedMessage) -> std::io::Result<()> {
+    if args.raw {
+        let body = kept
+            .message
+            .as_ref()
+            .map_or(&[][..], |message| &message.body);
+        context.show.body(body, args.count == Some(1))
+    } else if context.show.is_json() {
+        context
+            .show
+            .json(&message::peeked_json(kept, !args.no_bodies))
+    } else {
+        context.show.line(&message::kept_line(kept))
+    }
+}

@@ -1,0 +1,179 @@
+//! Keys, deduplication ids and transactions on the command line, on the cluster that `queues.rs` starts.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::dev::Dev;
+
+pub(crate) fn all(dev: &Dev, folder: &Path) {
+    a_held_key_is_shown_with_the_commands_that_free_it(dev);
+    lines_have_their_keys_and_ids_in_fields(dev, folder);
+    commands_of_one_key_run_in_order(dev, folder);
+    a_transaction_is_done_once_or_names_what_is_wrong(dev);
+    a_file_has_the_settings(dev, folder);
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// The remarks of a verb that must succeed.
+fn remarks(dev: &Dev, line: &str) -> String {
+    let (code, text) = dev.refused(&words(line));
+    assert_eq!(code, 0, "{line}: {text}");
+    text
+}
+
+fn receive(dev: &Dev, queue: &str) -> Value {
+    dev.json(&["receive", queue, "--wait", "20s"]).remove(0)
+}
+
+fn receipt(delivery: &Value) -> &str {
+    delivery["receipt"].as_str().unwrap()
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no `{part}` in:\n{text}");
+}
+
+fn a_held_key_is_shown_with_the_commands_that_free_it(dev: &Dev) {
+    let for_ever = remarks(dev, "queue create retried --on-key-failure hold");
+    assert_has(&for_ever, "is retried for ever, and its key waits");
+    dev.ok(&words("queue delete retried"));
+    dev.ok(&words("queue create held.dead"));
+    let create = "queue create held --on-key-failure hold --dead-letter held.dead";
+    let told = "only messages without a key go to `held.dead`";
+    assert_has(&remarks(dev, create), told);
+    for body in ["a", "b", "c", "d"] {
+        dev.ok(&["publish", "held", body, "--group-key", "ada"]);
+    }
+    assert_has(&dev.ok(&words("queue peek held")), "key ada");
+    let mut head = receive(dev, "held");
+    let told = "3 messages of `held` wait for earlier ones of their keys";
+    assert_has(&remarks(dev, "receive held"), told);
+
+    let ways = [
+        ("redrive", "", "a"),
+        ("edit", "--body A", "A"),
+        ("delete", "--yes", "b"),
+    ];
+    for (verb, more, next) in ways {
+        let reject = format!("settle held {} --reject", receipt(&head));
+        assert_has(&remarks(dev, &reject), "holds its key");
+        let key = &dev.json(&words("queue keys held --held"))[0];
+        let found = json!([key["key"], key["waiting"], key["head"]["message_id"]]);
+        assert_eq!(found, json!(["ada", 3, head["message_id"]]));
+        assert_has(&remarks(dev, "queue show held"), "1 key is held");
+        let advice = remarks(dev, "queue keys held");
+        let commands = advice
+            .lines()
+            .filter_map(|line| line.split_once("ticketrail "));
+        let mut commands = commands.map(|(_, command)| command);
+        let command = commands.find(|command| command.contains(verb));
+        dev.ok(&words(&format!("{} {more}", command.expect(&advice))));
+        head = receive(dev, "held");
+        assert_eq!(head["body"], next, "after {verb}");
+    }
+    assert_has(&remarks(dev, "queue keys held --held"), "no key is held");
+}
+
+fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {
+    dev.ok(&words("queue create once --deduplication-window 1h"));
+    let publish = words("publish once tea --deduplication-id 1");
+    let id = &dev.json(&publish)[0]["message_id"];
+    let told = format!("message {id} had been stored before\n");
+    assert_eq!(dev.ok(&publish), told);
+
+    let file = folder.join("orders.jsonl");
+    let lines = (1..=3).map(|order| format!("{}\n", json!({ "order": order, "by": "bob" })));
+    std::fs::write(&file, lines.collect::<String>() + "{}\n").unwrap();
+    let mut publish = words("publish once -l --group-key-field by --deduplication-id-field order");
+    publish.extend(["--file", file.to_str().unwrap()]);
+    let output = dev.run(&publish);
+    let (out, error) = (output.stdout, output.stderr);
+    let (out, error) = (
+        String::from_utf8_lossy(&out),
+        String::from_utf8_lossy(&error),
+    );
+    assert!(out.starts_with("2 messages stored"), "{out}");
+    assert_has(&out, "1 had been stored before");
+    assert_has(&error, "line 4 of");
+    assert_has(&error, "has no field `by`");
+    let received = dev.json(&words("receive once -n 10 --key-prefetch 2"));
+    let keys = Vec::from_iter(received.iter().map(|one| one["group_key"].as_str()));
+    assert_eq!(keys[1..], [Some("bob"); 2]);
+
+    let long = "k".repeat(129);
+    for (line, option) in [
+        (format!("publish once x --group-key {long}"), "--group-key"),
+        (
+            "queue update once --deduplication-window 19s".to_owned(),
+            "--deduplication-window",
+        ),
+    ] {
+        let (code, text) = dev.refused(&words(&line));
+        assert!(code == 1 && text.contains(option), "{text}");
+    }
+    dev.ok(&words("queue update once --deduplication until-done"));
+    assert_has(&dev.ok(&words("queue show once")), "until done");
+}
+
+fn commands_of_one_key_run_in_order(dev: &Dev, folder: &Path) {
+    dev.ok(&words("queue create ordered --retry-backoff none"));
+    let file = folder.join("ordered");
+    std::fs::write(&file, "1\n2\n3\n4\n5\n").unwrap();
+    let publish = words("publish ordered --lines --group-key ada --file");
+    dev.ok(&[&publish[..], &[file.to_str().unwrap()]].concat());
+    // The second message fails once.
+    let command =
+        r#"n=$(cat); echo $TICKETRAIL_GROUP_KEY$n; [ $n.$TICKETRAIL_DELIVERY_COUNT != 2.1 ]"#;
+    let consume = words("consume ordered --jobs 4 --key-prefetch 5 -n 6 --exec");
+    let output = dev.ok(&[&consume[..], &[command]].concat());
+    assert_eq!(words(&output).join(" "), "ada1 ada2 ada2 ada3 ada4 ada5");
+}
+
+fn a_transaction_is_done_once_or_names_what_is_wrong(dev: &Dev) {
+    for line in ["queue create in", "queue create out", "publish in order"] {
+        dev.ok(&words(line));
+    }
+    let input = receive(dev, "in");
+    let ack = format!("transact --ack {}", receipt(&input));
+    let transact = format!("{ack} --publish out invoice --request-id 7");
+    let done = &dev.json(&words(&transact))[0];
+    let id = &done["published"][0]["message_id"];
+    let again = dev.ok(&words(&transact));
+    assert_has(&again, "had been done before");
+    assert_has(&again, &format!("message {id} stored in `out`"));
+
+    let wrong = format!("{ack} --publish out invoice --publish nowhere x");
+    let (code, text) = dev.refused(&words(&wrong));
+    assert_eq!(code, 1, "{text}");
+    for part in ["--ack ", "(ALREADY_SETTLED)", "--publish nowhere: "] {
+        assert_has(&text, part);
+    }
+    assert_eq!(dev.json(&words("queue show out"))[0]["stats"]["ready"], 1);
+}
+
+fn a_file_has_the_settings(dev: &Dev, folder: &Path) {
+    let text = r#"[queues.events]
+kind = "stream"
+keep_forever = true
+deduplication_window = "10m"
+
+[queues.events.groups.billing]
+from = "earliest"
+on_key_failure = "hold"
+
+[queues.jobs]
+deduplication = "until_done"
+"#;
+    let file = folder.join("keys.toml");
+    std::fs::write(&file, text).unwrap();
+    dev.ok(&words("namespace create keys"));
+    let ok = |args: &[&str]| dev.ok(&[&["--namespace", "keys"], args].concat());
+    ok(&["topology", "apply", file.to_str().unwrap()]);
+    assert_eq!(ok(&words("topology export")), text);
+    assert_has(&ok(&words("group show events billing")), "on key failure");
+}
