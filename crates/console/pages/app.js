@@ -6,13 +6,15 @@ import { isolated } from "./direction.js";
 import { fill, go, h, refill } from "./dom.js";
 import { exchangePage } from "./exchange.js";
 import { clock } from "./format.js";
-import { connect, live, outage, watch } from "./live.js";
+import { groupPage } from "./group.js";
+import { connect, live, outage, queueOf, watch } from "./live.js";
 import { messagePage, pastMessagePage } from "./message.js";
 import { overviewPage, queuesPage } from "./overview.js";
 import { playgroundPage } from "./playground.js";
 import { queuePage } from "./queue.js";
 import { searchPage } from "./search.js";
 import { endReading } from "./server.js";
+import { streamPage } from "./stream-page.js";
 import { topologyPage } from "./topology.js";
 
 /** @typedef {{title: string, element: Element, close: () => void}} Page */
@@ -30,11 +32,13 @@ function pageOf(address) {
   } catch {
     return null;
   }
-  const [[area, namespace, name, messages, id], params] = [parts, address.searchParams];
+  const [[area, namespace, name, part, id], params] = [parts, address.searchParams];
   if (parts.length === 0) return overviewPage(params);
   if (area === "queues" && parts.length === 1) return queuesPage(params);
-  if (area === "queues" && parts.length === 3) return queuePage(namespace, name, params);
-  if (area === "queues" && parts.length === 5 && messages === "messages") return messagePage(namespace, name, id, params);
+  if (area === "queues" && parts.length === 3) return queueOf(namespace, name)?.stream ? streamPage(namespace, name) : queuePage(namespace, name, params);
+  if (area === "streams" && parts.length === 3) return streamPage(namespace, name);
+  if (area === "streams" && parts.length === 5 && part === "groups") return groupPage(namespace, name, id, params);
+  if (area === "queues" && parts.length === 5 && part === "messages") return messagePage(namespace, name, id, params);
   if (area === "messages" && parts.length === 3) return pastMessagePage(namespace, name, params);
   if (area === "search" && parts.length === 1) return searchPage(params);
   if (area === "topology" && parts.length === 1) return topologyPage(params);
@@ -64,7 +68,7 @@ function open(byClick) {
   document.title = `${isolated(page.title)} · Ticketrail`;
   // Nothing that the reader did to the old page is carried over.
   main.replaceChildren(page.element);
-  const here = address.pathname.replace(/^\/exchanges\//, "/topology/");
+  const here = address.pathname.replace(/^\/exchanges\//, "/topology/").replace(/^\/streams\//, "/queues/");
   for (const link of document.querySelectorAll("header nav a")) {
     const at = /** @type {HTMLAnchorElement} */ (link).pathname;
     if (at === "/" ? here === "/" : here.startsWith(at)) link.setAttribute("aria-current", "page");

@@ -57,7 +57,7 @@ export function putAside(need, sentence) {
   const until = h("input", { type: "time", "aria-label": "Every day until", value: known?.daily?.until ?? "06:00" });
   const zone = known?.daily?.zone ?? ZONE;
   const ends = [
-    need.kind === "unroutable" && end("Until it loses another message", [], () => ({ lost: need.messages })),
+    (need.kind === "unroutable" || need.kind === "cut") && end("Until it loses another message", [], () => ({ lost: need.messages })),
     end("Until", [once], () => ({ until: moment(once.value) })),
     end("Every day from", [from, " to ", until, h("small", {}, zone)], () => ({ daily: { from: from.value, until: until.value, zone } })),
     end("Until somebody takes it back", [], () => ({})),
@@ -73,7 +73,7 @@ export function putAside(need, sentence) {
     h("p", {}, sentence),
     field("Why it may wait", note),
     h("fieldset", {}, h("legend", {}, "For how long"), ends.map((one) => one.element)),
-    h("p", { class: "note" }, "The line turns quiet for everybody who looks. Other troubles of ", named(need.queue ?? need.exchange ?? ""), " still show."),
+    h("p", { class: "note" }, "The line turns quiet for everybody who looks. Other troubles of ", named(need.group ?? need.queue ?? need.exchange ?? ""), " still show."),
     h("p", { class: "buttons" },
       h("button", { type: "submit", class: "primary" }, "Put it aside"),
       h("button", { type: "button", onclick: () => dialog.close() }, "Cancel"))));
@@ -91,8 +91,8 @@ function end(words, controls, read) {
 }
 
 /** @param {Need} need */
-function lineOf({ namespace, queue, exchange, kind }) {
-  return { namespace, queue, exchange, kind };
+function lineOf({ namespace, queue, group, exchange, kind }) {
+  return { namespace, queue, group, exchange, kind };
 }
 
 /** The next 6:00 that is a minute away by the cluster's clock, in this browser's zone, as a control has it. */

@@ -113,13 +113,14 @@ export function charts(kinds = Object.keys(KINDS), onevents = undefined) {
 
 /** A queue, or all of them together, at the last look. @param {number | null} id @returns {Sample | null} */
 function sampleOf(id) {
-  const one = id === null ? null : live.queues.get(id);
+  const one = id === null ? null : live.queues.get(id) ?? live.groups.get(id);
   if (one === undefined) return null;
   const sum = { at: live.at, ready: 0, in_flight: 0, came: 0, done: 0, oldest: 0 };
-  for (const queue of one ? [one] : live.queues.values()) {
+  for (const queue of one ? [one] : [...live.queues.values(), ...live.groups.values()]) {
     sum.ready += queue.ready;
     sum.in_flight += queue.in_flight;
-    sum.came += queue.came;
+    // What comes to a group has come to its stream.
+    sum.came += one || !("group" in queue) ? queue.came : 0;
     sum.done += queue.done;
     sum.oldest = Math.max(sum.oldest, queue.oldest_at ? (live.at - queue.oldest_at) / 1000 : 0);
   }

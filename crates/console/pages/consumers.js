@@ -22,7 +22,7 @@ import { get, poll, post } from "./server.js";
  * @property {"consumer" | "receive"} who @property {string | null} client @property {number} messages
  * @property {number | null} held_for_seconds @property {number | null} lease_remaining_seconds
  */
-/** @typedef {{namespace: string, queue: string}} Of */
+/** @typedef {{namespace: string, queue: string, group?: string}} Of */
 
 const LOOK_EVERY_MS = 2_000;
 /** Shorter leases are gone before anybody could end them, and would only make the page jump. */
@@ -41,6 +41,14 @@ export function workerNames({ workers, consumers, done, in_flight }) {
   const times = (/** @type {string} */ name) => workers.filter((one) => one === name).length;
   const names = [...new Set(workers)].map((name) => (times(name) > 1 && others <= 0 ? `${name} ×${times(name)}` : name));
   return others > 0 ? `${many(consumers, "worker")}: ${names.join(", ")}, …` : names.join(", ");
+}
+
+/** The same for a table, or else the last worker. @param {import("./live.js").Queue} queue */
+export function workersCell(queue) {
+  const [names, last] = [workerNames(queue), queue.last_worker];
+  if (names) return h("span", { class: "names", title: names }, names);
+  const before = last && `${last.name} until ${clock(last.until)}`;
+  return before ? h("small", { class: "names", title: before }, `none; ${before}`) : "–";
 }
 
 /** @param {Of} of @returns {{element: HTMLElement, close: () => void}} */

@@ -1,7 +1,8 @@
 // Dead letters: why they failed, what they have in common, and how they get back to work.
 
-import { action, confirmed, field, fill, form, h, named, path, refill, remember } from "./dom.js";
+import { action, confirmed, field, fill, form, h, named, refill, remember } from "./dom.js";
 import { count, many } from "./format.js";
+import { readerLink, readerName } from "./forms.js";
 import { jobList } from "./jobs.js";
 import { filterChips, groupList, lettersLink, whichOf, why } from "./letter-groups.js";
 import { deadLetterQueues, isPlayed, letters, live, queueOf, watch } from "./live.js";
@@ -31,14 +32,14 @@ export function deadLettersPage() {
 
   function queues() {
     const targets = deadLetterQueues();
-    const all = [...live.queues.values()].filter((queue) => !isPlayed(queue)).map((queue) => ({ queue, dead: letters(queue, targets) }));
+    const all = [...live.queues.values(), ...live.groups.values()].filter((queue) => !isPlayed(queue)).map((queue) => ({ queue, dead: letters(queue, targets) }));
     return all.filter((one) => one.dead > 0).sort((one, other) => other.dead - one.dead);
   }
 
   function show() {
     const items = queues().map(({ queue, dead }) => {
       const { main, count: all } = reasons.get(queue.id) ?? {};
-      return h("li", { class: "grave" }, h("a", { href: path("dead-letters", queue.namespace, queue.name) }, named(queue.name)), ` has ${many(dead, "dead letter")}`,
+      return h("li", { class: "grave" }, h("a", { href: lettersLink(nameOf(queue), {}) }, readerName(queue.name, queue.group?.name)), ` has ${many(dead, "dead letter")}`,
         queue.namespace !== "default" && h("small", {}, " ", named(queue.namespace)),
         main && h("div", {}, main.count === all ? (all === 1 ? "" : "All of them: ") : `${count(main.count)} of them: `, why(main)));
     });
@@ -50,7 +51,7 @@ export function deadLettersPage() {
       const known = reasons.get(queue.id);
       if (closed || (known && (known.dead === dead || performance.now() - known.at < REASON_AGE_MS))) continue;
       // Without an answer the line has no reason, and it is asked for again later.
-      const brief = await get("letters/brief", { namespace: queue.namespace, queue: queue.name }).catch(() => ({ dead: 0 }));
+      const brief = await get("letters/brief", nameOf(queue)).catch(() => ({ dead: 0 }));
       reasons.set(queue.id, { dead, at: performance.now(), ...brief });
       show();
     }
@@ -65,9 +66,14 @@ export function deadLettersPage() {
   } };
 }
 
-/** Those of one queue. @param {string} namespace @param {string} name @param {URLSearchParams} params which of them */
+/** @param {import("./live.js").Queue & Partial<import("./live.js").Group>} queue @returns {QueueName} */
+function nameOf({ namespace, name, group }) {
+  return { namespace, queue: name, group: group?.name };
+}
+
+/** Those of one queue, or those that are parked in the `group` of a stream. @param {string} namespace @param {string} name @param {URLSearchParams} params which of them */
 export function lettersPage(namespace, name, params) {
-  const of = { namespace, queue: name };
+  const of = { namespace, queue: name, group: params.get("group") ?? undefined };
   let which = whichOf(params);
   let [running, countedAt] = [false, 0];
   /** The letters that are ticked, by their offsets: the copies of one message have one id. @type {Map<number | string, any>} */
@@ -162,7 +168,7 @@ export function lettersPage(namespace, name, params) {
 
   look();
   const unwatch = watch(showEffect);
-  const element = h("section", {}, h("h1", {}, "Dead letters in ", queueLink(namespace, name)), total, filter, groups, work, jobs.element, common,
+  const element = h("section", {}, h("h1", {}, "Dead letters in ", readerLink(namespace, name, of.group)), total, filter, groups, work, jobs.element, common,
     h("h2", {}, "The letters"), form(null, h("div", { class: "bar" }, field("With", text), action("Filter", searchText))), list, more);
   return { title: `Dead letters in ${name}`, element, close: () => {
     jobs.close();
@@ -172,8 +178,10 @@ export function lettersPage(namespace, name, params) {
 
 /** @param {string} namespace @param {string[]} sources the queues that gave the letters up */
 function whatSendingDoes(namespace, sources) {
-  const alone = sources.filter((source) => queueOf(namespace, source)?.consumers === 0);
+  const streams = sources.filter((source) => queueOf(namespace, source)?.stream);
+  const alone = sources.filter((source) => queueOf(namespace, source)?.consumers === 0 && !streams.includes(source));
   return ["Letters are sent back to ", sources.length === 1 ? queueLink(namespace, sources[0]) : "the queues that gave them up", ". ",
+    streams.length > 0 && "In a stream, only the group that gave a letter up gets it again, and only while the stream still keeps it. ",
     alone.length > 0 && ["Nobody works on ", named(alone.join(", ")), " now: there they will wait. "],
     "A letter that failed because of its content fails again: open it to correct it first."];
 }

@@ -153,6 +153,12 @@ export function go(href) {
   dispatchEvent(new PopStateEvent("popstate"));
 }
 
+/** Opens another page in the place of this one, which Back then leaves out. @param {string} href */
+export function redirect(href) {
+  history.replaceState(null, "", href);
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
 /**
  * Writes the state of a view into its address, so that Back and links keep it. Empty values are removed, and other names stay.
  * @param {Record<string, string | number | boolean | null | undefined>} values

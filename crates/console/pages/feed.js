@@ -9,12 +9,13 @@ const EVENTS_MAX = 500;
 
 /** @typedef {{message: string, reason: string}} Loss */
 /** @typedef {{look?: any, lost?: Loss}} News a look, whole or as changes; or why there is none */
-/** @typedef {{queues: Map<number, any>, events: any[]} & Record<string, any>} Known */
+/** @typedef {{queues: Map<number, any>, groups: Map<number, any>, events: any[]} & Record<string, any>} Known */
 
 /** Adds a look to what is known. Fields that it does not have keep their values. @param {Known} known @param {any} look */
-export function merge(known, { whole, gone = [], queues = [], events = [], ...rest }) {
-  if (whole) known.queues = new Map();
-  for (const id of gone) known.queues.delete(id);
+export function merge(known, { whole, gone = [], queues = [], groups = [], events = [], ...rest }) {
+  if (whole) [known.queues, known.groups] = [new Map(), new Map()];
+  for (const id of gone) if (!known.queues.delete(id)) known.groups.delete(id);
+  for (const group of groups) known.groups.set(group.id, group);
   for (const queue of queues) known.queues.set(queue.id, queue);
   if (events.length > 0) {
     const all = new Map([...known.events, ...events].map((event) => [`${event.at} ${event.text}`, event]));
@@ -27,7 +28,7 @@ export class Feed {
   /** @type {Set<(news: News) => void>} */
   #listeners = new Set();
   /** @type {Known} */
-  #known = { queues: new Map(), events: [] };
+  #known = { queues: new Map(), groups: new Map(), events: [] };
   /** What was told last; null while nothing was heard. @type {News | null} */
   #last = null;
   /** Ends the stream, or the wait for the next try; null while there is neither. @type {(() => void) | null} */
@@ -41,7 +42,7 @@ export class Feed {
     clearTimeout(this.#linger);
     if (!this.#end) this.#open();
     else if (this.#last?.lost) listener(this.#last);
-    else if (this.#last) listener({ look: { ...this.#known, whole: true, queues: [...this.#known.queues.values()] } });
+    else if (this.#last) listener({ look: { ...this.#known, whole: true, queues: [...this.#known.queues.values()], groups: [...this.#known.groups.values()] } });
   }
 
   /** @param {(news: News) => void} listener */

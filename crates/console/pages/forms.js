@@ -31,6 +31,21 @@ export function queueLink(namespace, name) {
   return h("a", { href: path("queues", namespace, name) }, named(name));
 }
 
+/** @param {string} namespace @param {string} stream @param {string} group */
+export function groupPath(namespace, stream, group) {
+  return path("streams", namespace, stream, "groups", group);
+}
+
+/** A queue, or a group of a stream. @param {string} namespace @param {string} queue @param {string | null} [group] */
+export function readerLink(namespace, queue, group) {
+  return group ? ["group ", h("a", { href: groupPath(namespace, queue, group) }, named(group)), " of ", queueLink(namespace, queue)] : queueLink(namespace, queue);
+}
+
+/** The same without links. @param {string} queue @param {string | null} [group] */
+export function readerName(queue, group) {
+  return group ? ["group ", named(group), " of ", named(queue)] : named(queue);
+}
+
 /** @param {string} namespace @param {string} name */
 export function exchangeLink(namespace, name) {
   return h("a", { href: path("exchanges", namespace, name) }, named(name));

@@ -14,7 +14,7 @@ const JOBS_SHOWN = 8;
  * @param {(isRunning: boolean, hasEnded: boolean) => unknown} onlook `hasEnded`: a job has ended or paused since the last look
  * @returns {{element: HTMLElement, look: () => Promise<void>, close: () => void}}
  */
-export function jobList({ namespace, queue }, onlook) {
+export function jobList({ namespace, queue, group }, onlook) {
   const element = h("div");
   let [isRunning, asked] = [false, 0];
   /** The jobs that do not run; null before the first look. @type {string | null} */
@@ -25,7 +25,7 @@ export function jobList({ namespace, queue }, onlook) {
     /** @type {any[]} */
     const all = (await get("jobs", { namespace })).jobs;
     if (mine !== asked) return;
-    const [jobs, before] = [all.filter((job) => job.queue === queue).slice(0, JOBS_SHOWN), resting];
+    const [jobs, before] = [all.filter((job) => job.queue === queue && job.group === (group ?? null)).slice(0, JOBS_SHOWN), resting];
     const undone = new Set(jobs.map((job) => job.undone_job));
     isRunning = jobs.some((job) => job.state === "running");
     resting = jobs.filter((job) => job.state !== "running").map((job) => job.job).join();

@@ -4,12 +4,13 @@ import { field, fill, h, remember } from "./dom.js";
 import { about, rate } from "./format.js";
 
 const WORKERS_MAX = 12;
+const READERS_WITH_STREAM = 3;
 const RATES = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000];
 const TIMES = [0, 10, 50, 100, 200, 500, 1000, 2000, 5000];
 const FAILS = [0, 5, 10, 20, 40, 60, 80, 100];
 
 /** @typedef {{ms: number, fails: number}} Worker */
-/** @typedef {{exchange: string, rate: number, workers: Worker[], ttl_ms: number | null, limit: number | null, overflow: string, prefetch: number}} Settings */
+/** @typedef {{exchange: string, stream: boolean, rate: number, workers: Worker[], ttl_ms: number | null, limit: number | null, overflow: string, prefetch: number}} Settings */
 
 /** @param {URLSearchParams} query @returns {Settings} */
 export function readSettings(query) {
@@ -19,8 +20,8 @@ export function readSettings(query) {
     return { ms: ms || 0, fails: fails || 0 };
   });
   return {
-    exchange: query.get("exchange") ?? "default", rate: number("rate", 5), workers: workers.slice(0, WORKERS_MAX), ttl_ms: number("ttl", null),
-    limit: number("limit", null), overflow: query.get("overflow") ?? "reject", prefetch: number("prefetch", 1),
+    exchange: query.get("exchange") ?? "default", stream: query.has("stream"), rate: number("rate", 5), workers: workers.slice(0, WORKERS_MAX),
+    ttl_ms: number("ttl", null), limit: number("limit", null), overflow: query.get("overflow") ?? "reject", prefetch: number("prefetch", 1),
   };
 }
 
@@ -69,8 +70,16 @@ export function knobs(settings, exchanges, turned) {
       h("button", { type: "button", "aria-label": `remove worker ${place + 1}`, title: "Remove", onclick: change(() => settings.workers.splice(place, 1)) }, "×"))),
     h("button", { type: "button", disabled: settings.workers.length >= WORKERS_MAX, onclick: change(() => settings.workers.push({ ms: 200, fails: 0 })) }, "Add a worker"));
   draw();
+  const exchange = choice("Exchange", "exchange", exchanges);
+  const stream = h("input", { type: "checkbox", checked: settings.stream, onchange: change(() => {
+    settings.stream = stream.checked;
+    exchange.hidden = stream.checked;
+    // A worker for the queue, and one for each group.
+    while (stream.checked && settings.workers.length < READERS_WITH_STREAM) settings.workers.push({ ms: 200, fails: 0 });
+  }) });
+  exchange.hidden = settings.stream;
   return h("div", { class: "controls" },
-    choice("Exchange", "exchange", exchanges),
+    h("label", { class: "check" }, stream, h("span", {}, "A stream beside a queue")), exchange,
     slider("Messages", RATES, settings, "rate", rate),
     workers,
     choice("Messages expire", "ttl_ms", [[null, "never"], [1000, "after 1 s"], [2000, "after 2 s"], [5000, "after 5 s"], [30000, "after 30 s"]]),

@@ -3,24 +3,24 @@
 import { h, named, path } from "./dom.js";
 import { couldSayWhy, howItFailed, howToSayWhy, quoted } from "./failures.js";
 import { clock, count, death, many } from "./format.js";
-import { queueLink } from "./message-list.js";
+import { readerLink } from "./forms.js";
 
 /** @typedef {import("./message-list.js").QueueName} QueueName */
 /**
  * Which letters are meant. An empty `pattern` is a choice, too: those without a reason.
  * @typedef {object} Which
- * @property {string} [source] @property {string} [reason] @property {string} [kind] @property {string} [pattern] @property {string} [failure]
+ * @property {string} [source] @property {string} [source_group] @property {string} [reason] @property {string} [kind] @property {string} [pattern] @property {string} [failure]
  * @property {string} [text] @property {Record<string, string>} [headers]
  * @property {(number | string)[]} [ids] @property {(number | string)[]} [offsets] @property {string} [before]
  */
 /**
  * @typedef {object} Group
- * @property {string} source @property {string} reason @property {string} kind @property {string} pattern @property {number} count
+ * @property {string} source @property {string | null} source_group @property {string} reason @property {string} kind @property {string} pattern @property {number} count
  * @property {{reason: string, count: number}[]} failures @property {string} first_time @property {string} last_time @property {Which} which
  */
 
 /** The parts of a choice that have their own name in the address. */
-const NAMES = /** @type {const} */ (["source", "reason", "kind", "pattern", "failure", "text"]);
+const NAMES = /** @type {const} */ (["source", "source_group", "reason", "kind", "pattern", "failure", "text"]);
 /** A header is `header.KEY=VALUE` there. */
 const HEADER = "header.";
 /** So many reasons of a group are shown, the most frequent ones. */
@@ -33,8 +33,8 @@ export function whichOf(params) {
 }
 
 /** The address of these letters. @param {QueueName} of @param {Which} which */
-export function lettersLink({ namespace, queue }, which) {
-  const params = new URLSearchParams();
+export function lettersLink({ namespace, queue, group }, which) {
+  const params = new URLSearchParams(group ? { group } : {});
   for (const name of NAMES) if (which[name] !== undefined) params.set(name, which[name]);
   for (const [key, value] of Object.entries(which.headers ?? {})) params.set(HEADER + key, value);
   return [path("dead-letters", namespace, queue), String(params)].filter(Boolean).join("?");
@@ -42,7 +42,7 @@ export function lettersLink({ namespace, queue }, which) {
 
 /** The parts of a choice; each leads to the choice without it. @param {QueueName} of @param {Which} which */
 export function filterChips(of, which) {
-  const words = { source: `from ${which.source}`, reason: death(which.reason), kind: howItFailed(which.kind),
+  const words = { source: `from ${which.source}`, source_group: `from its group ${which.source_group}`, reason: death(which.reason), kind: howItFailed(which.kind),
     pattern: which.pattern ? `like “${which.pattern}”` : "without a reason", failure: `“${which.failure}”`, text: `with “${which.text}”` };
   const headers = Object.entries(which.headers ?? {});
   /** @type {[string, Which][]} */
@@ -73,7 +73,7 @@ export function groupList(of, which, { groups, group_count: groupCount, count: a
   const items = groups.map((group) => h("li", { style: { "--share": `${(100 * group.count) / all}%` } },
     h("b", { class: "number" }, count(group.count)),
     h("div", {}, h("p", { class: "why" }, why(group)),
-      h("p", { class: "note" }, "In ", queueLink(of.namespace, group.source), `: ${death(group.reason)}, ${during(group)}.`), reasons(of, which, group)),
+      h("p", { class: "note" }, "In ", readerLink(of.namespace, group.source, group.source_group), `: ${death(group.reason)}, ${during(group)}.`), reasons(of, which, group)),
     groups.length > 1 && h("p", { class: "bar" }, h("a", { href: lettersLink(of, { ...which, ...group.which }) }, `List ${count(group.count)}`), buttons(group))));
   return [
     h("ul", { class: "groups", "aria-label": "why they failed" }, items),

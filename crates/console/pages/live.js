@@ -14,7 +14,11 @@ import { Feed, merge } from "./feed.js";
  * @property {import("./needs.js").Need[]} needs
  * @property {string[] | null} workers the names of the first three; null if the cluster cannot tell
  * @property {{name: string, until: number | null} | null} last_worker
+ * @property {Kept} [stream] only of a stream
  */
+/** @typedef {{first_offset: number, end_offset: number, first_at: number | null, last_at: number | null}} Kept what a stream keeps */
+/** @typedef {{name: string, next_offset: number, oldest_pending_offset: number, lag: number, pending_at: number | null}} Place a group on its stream */
+/** @typedef {Queue & {group: Place}} Group its `name` is that of its stream */
 /**
  * @typedef {object} ClusterNode
  * @property {number} id @property {string | null} role @property {boolean} up @property {string} remark @property {string | null} why_not_well
@@ -25,7 +29,8 @@ import { Feed, merge } from "./feed.js";
 /**
  * @typedef {object} Live
  * @property {Map<number, Queue>} queues
- * @property {{id: string, leader: number | null, term: number, nodes: ClusterNode[], error: string | null, more_queues: boolean, publishes_refused: string | null}} cluster
+ * @property {Map<number, Group>} groups
+ * @property {{id: string, leader: number | null, term: number, nodes: ClusterNode[], error: string | null, more_queues: boolean, more_groups: boolean, publishes_refused: string | null}} cluster
  * @property {NodeEvent[]} events the newest that this browser heard of
  * @property {import("./needs.js").Needs} needs
  * @property {number} at when the last look was made, by the cluster's clock; the browser's own may be days off
@@ -41,7 +46,8 @@ const UNANSWERED_MAX = 3;
 /** Besides these it has every other field of the server's looks, as it was told last. @type {Live & Record<string, any>} */
 export const live = {
   queues: new Map(),
-  cluster: { id: "", leader: null, term: 0, nodes: [], error: null, more_queues: false, publishes_refused: null },
+  groups: new Map(),
+  cluster: { id: "", leader: null, term: 0, nodes: [], error: null, more_queues: false, more_groups: false, publishes_refused: null },
   events: [],
   needs: { lines: [], more: 0, more_aside: 0 },
   at: 0,
@@ -167,6 +173,11 @@ export function queueOf(namespace, name) {
   return undefined;
 }
 
+/** @param {string} namespace @param {string} stream */
+export function groupsOf(namespace, stream) {
+  return [...live.groups.values()].filter((group) => group.name === stream && group.namespace === namespace);
+}
+
 /** What a playground made is left out where all are shown. @param {Queue} queue */
 export function isPlayed(queue) {
   return queue.played;
@@ -175,7 +186,7 @@ export function isPlayed(queue) {
 /** The queues that other queues send their dead letters to: `namespace name`. */
 export function deadLetterQueues() {
   const all = new Set();
-  for (const queue of live.queues.values()) {
+  for (const queue of [...live.queues.values(), ...live.groups.values()]) {
     if (queue.dead_letter_queue) all.add(`${queue.namespace} ${queue.dead_letter_queue}`);
   }
   return all;
@@ -183,14 +194,16 @@ export function deadLetterQueues() {
 
 /** How many dead letters a queue has: those parked in it, and those that others sent. @param {Queue} queue @param {Set<string>} targets */
 export function letters(queue, targets) {
+  if (queue.stream || "group" in queue) return queue.parked;
   const collects = targets.has(`${queue.namespace} ${queue.name}`) || queue.dead_letters_in > 0;
   const there = queue.ready + queue.in_flight + queue.delayed;
   return queue.parked + (collects ? Math.min(there, queue.dead_letters_in) : 0);
 }
 
-/** The queues that send their dead letters to this one. @param {Queue} queue */
+/** The queues that send their dead letters to this one. A stream is named once for all of its groups. @param {Queue} queue */
 export function sourcesOf(queue) {
-  return [...live.queues.values()].filter((one) => one.dead_letter_queue === queue.name && one.namespace === queue.namespace);
+  const all = [...live.queues.values(), ...live.groups.values()].filter((one) => one.dead_letter_queue === queue.name && one.namespace === queue.namespace);
+  return [...new Map(all.map((one) => [one.name, one])).values()];
 }
 
 /** How many messages of a queue wait for a consumer: all that are ready but dead letters. @param {Queue} queue @param {Set<string>} targets */

@@ -3,23 +3,27 @@
 // Each exchange has a row of its own, so a way can run along that row past other columns without crossing a box.
 
 /** @typedef {import("./live.js").Queue} Queue */
+/** @typedef {import("./live.js").Group} Group */
 /** @typedef {{name: string, type: string, alternate_exchange: string | null, unroutable: number}} Exchange */
 /** @typedef {{exchange: string, queue: string | null, to_exchange: string | null, routing_key: string, headers: any[], match: string}} Binding */
 /** @typedef {{exchanges: Exchange[], bindings: Binding[], exchange_count: number, binding_count: number}} Topology */
 /** @typedef {{exchange: Exchange, row: number, column: number}} PlacedExchange */
-/** @typedef {{queue: Queue, row: number}} PlacedQueue */
+/** @typedef {{queue: Queue, row: number, groups: Group[], moreGroups: number}} PlacedQueue each of its groups has a row, from its own on */
 /** @typedef {{exchanges: Map<string, PlacedExchange>, queues: Map<string, PlacedQueue>, rows: number, columns: number, leftOut: number}} Layout */
 
 /** So many queues are drawn, and so many exchanges. */
 const DRAWN_MAX = 30;
+/** So many groups of a stream are drawn. */
+const GROUPS_MAX = 4;
 
 /**
  * @param {Queue[]} queues of one namespace, those that matter most first
+ * @param {Group[]} groups of the same namespace, in the same order
  * @param {Topology} topology
  * @param {string} filter in lower case: only names that contain it are drawn, and what they are connected to
  * @returns {Layout}
  */
-export function layout(queues, topology, filter) {
+export function layout(queues, groups, topology, filter) {
   const graph = graphOf(topology);
   const fitting = choose(queues, topology, graph, filter);
   const drawn = new Map(fitting.queues.slice(0, DRAWN_MAX).map((queue) => [queue.name, queue]));
@@ -34,7 +38,11 @@ export function layout(queues, topology, filter) {
   let [exchangeRow, queueRow] = [0, 0];
   const placeQueue = (/** @type {string} */ name) => {
     const queue = drawn.get(name);
-    if (queue && !placed.queues.has(name)) placed.queues.set(name, { queue, row: queueRow++ });
+    if (!queue || placed.queues.has(name)) return;
+    const all = queue.stream ? groups.filter((group) => group.name === name) : [];
+    const own = all.slice(0, GROUPS_MAX).sort((one, other) => (one.group.name < other.group.name ? -1 : 1));
+    placed.queues.set(name, { queue, row: queueRow, groups: own, moreGroups: all.length - own.length });
+    queueRow += Math.max(1, own.length);
   };
   const placeExchange = (/** @type {string} */ name) => {
     const exchange = exchanges.get(name);

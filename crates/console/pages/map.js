@@ -5,7 +5,8 @@ import { bindingWords } from "./bindings.js";
 import { workerNames } from "./consumers.js";
 import { fill, h, path, refill, remember, scroll, svg } from "./dom.js";
 import { clock, count, many, rate } from "./format.js";
-import { deadLetterQueues, letters, waiting } from "./live.js";
+import { groupPath } from "./forms.js";
+import { deadLetterQueues, letters, live, waiting } from "./live.js";
 import { layout } from "./map-layout.js";
 import { needsOfExchange, trouble } from "./needs.js";
 import { get, poll } from "./server.js";
@@ -84,7 +85,8 @@ export function mapSection(params) {
 
 /** @param {string} namespace @param {Queue[]} queues @param {Topology} topology @param {string} filter */
 function map(namespace, queues, topology, filter) {
-  const placed = layout(mostTellingFirst(queues), topology, filter);
+  const groups = [...live.groups.values()].filter((group) => group.namespace === namespace);
+  const placed = layout(mostTellingFirst(queues), mostTellingFirst(groups), topology, filter);
   if (placed.rows === 0) return h("p", {}, filter ? "No queue and no exchange has that in its name." : "This namespace has no queue and no exchange yet.");
   const at = places(placed);
   const [width, height] = [at.workers + WIDTH.workers + MARGIN, 2 * MARGIN + ROW * (placed.rows - 1) + BOX];
@@ -97,7 +99,8 @@ function map(namespace, queues, topology, filter) {
   svg("defs", {}, ["binding", "alternate", "death"].map(arrow)),
   ways.map((way) => way.line), ways.length <= LABELS_MAX && ways.map((way) => way.label),
   [...placed.exchanges.values()].map(({ exchange, row, column }) => exchangeBox(namespace, exchange, at.exchange(column), top(row))),
-  [...placed.queues.values()].map(({ queue, row }) => [queueBox(queue, targets, at.queue, top(row)), workersBox(queue, at, top(row))]));
+  [...placed.queues.values()].map((one) =>
+    (one.queue.stream ? streamBoxes(one, at) : [queueBox(one.queue, targets, at.queue, top(one.row)), workersBox(one.queue, at, top(one.row))])));
   const legend = Object.entries({ binding: "binding", alternate: "what no binding takes", death: "dead letters" })
     .filter(([kind]) => ways.some((way) => way.kind === kind)).map(([kind, words]) => h("li", { class: kind }, words));
   const isCut = topology.binding_count > topology.bindings.length || topology.exchange_count > topology.exchanges.length;
@@ -110,7 +113,7 @@ function map(namespace, queues, topology, filter) {
   ];
 }
 
-/** Those in trouble, then the busiest. @param {Queue[]} queues */
+/** Those in trouble, then the busiest. @template {Queue} T @param {T[]} queues */
 function mostTellingFirst(queues) {
   const ranked = queues.map((queue) => ({ queue, rank: trouble(queue)?.rank ?? Number.MAX_VALUE, busy: queue.came + queue.done + Math.log1p(queue.ready + queue.parked) }));
   return ranked.sort((one, other) => one.rank - other.rank || other.busy - one.busy).map(({ queue }) => queue);
@@ -167,10 +170,10 @@ function routes(placed, { bindings }, at) {
 
 /** The ways of dead letters: in a bow to another queue, or back to an exchange. @param {Layout} placed @param {Places} at */
 function deaths(placed, at) {
-  return [...placed.queues.values()].flatMap(({ queue, row }) => {
+  return [...placed.queues.values()].flatMap(({ queue, groups, row }) => [queue, ...groups].map((one) => ({ queue: one, row }))).flatMap(({ queue, row }) => {
     const [x, y] = [at.queue, middle(row) + OFFSET];
     const [toQueue, toExchange] = [placed.queues.get(queue.dead_letter_queue ?? ""), placed.exchanges.get(queue.dead_letter_exchange ?? "")];
-    const title = `${queue.name} sends its dead letters to ${queue.dead_letter_queue ?? queue.dead_letter_exchange}`;
+    const title = `${"group" in queue ? `group ${queue.group.name} of ` : ""}${queue.name} sends its dead letters to ${queue.dead_letter_queue ?? queue.dead_letter_exchange}`;
     if (toQueue) {
       const [bow, end] = [x - Math.min(GAP.queue / 2 + MARGIN, 30 + 8 * Math.abs(toQueue.row - row)), middle(toQueue.row) - OFFSET];
       return way("death", `M${x} ${y}C${bow} ${y} ${bow} ${end} ${x} ${end}`, title);
@@ -221,6 +224,31 @@ function queueBox(queue, targets, x, y) {
   const label = `queue ${queue.name}: ${state}`;
   return svg("a", { href: path("queues", queue.namespace, queue.name), class: `queue ${found?.tone ?? ""}`, "aria-label": label }, svg("title", {}, label),
     box(x, y, WIDTH.queue, 6, queue.name, state));
+}
+
+/** A stream, with its groups where a queue has its workers. @param {import("./map-layout.js").PlacedQueue} placed @param {Places} at */
+function streamBoxes({ queue, row, groups, moreGroups }, at) {
+  const kept = queue.stream ? queue.stream.end_offset - queue.stream.first_offset : 0;
+  const found = trouble(queue);
+  const state = [`${count(kept)} kept`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
+  /** @type {Point} */
+  const out = [at.queue + WIDTH.queue, middle(row)];
+  const link = (/** @type {string} */ href, /** @type {string} */ kind, /** @type {string} */ label, /** @type {any} */ content) =>
+    svg("a", { href, class: kind, "aria-label": label }, svg("title", {}, label), content);
+  const ofGroups = groups.map((group, place) => {
+    const its = trouble(group);
+    const words = `lag ${count(group.group.lag)} · ${its?.word ?? `${rate(group.done)} done`}`;
+    return [
+      svg("path", { d: `M${out.join(" ")}${curve(out, [at.workers, middle(row + place)])}`, class: `way ${speed(group.done)}` }),
+      link(groupPath(group.namespace, group.name, group.group.name), `group ${its?.tone ?? ""}`, `group ${group.group.name} of ${group.name}: ${words}`,
+        box(at.workers, top(row + place), WIDTH.workers, 6, group.group.name, words)),
+    ];
+  });
+  return [
+    link(path("streams", queue.namespace, queue.name), `stream ${found?.tone ?? ""}`, `stream ${queue.name}: ${state}`,
+      box(at.queue, top(row), WIDTH.queue, 0, queue.name, `stream · ${state}`)),
+    groups.length > 0 ? ofGroups : workersBox(queue, at, top(row)),
+  ];
 }
 
 /** @param {Queue} queue @param {Places} at @param {number} y */

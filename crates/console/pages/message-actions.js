@@ -21,6 +21,7 @@ const SUGGESTED_MAX = 200;
  */
 export function messageActions(of, { message, is_dead_letter: isLetter, holders }, done) {
   const placed = { ...of, id: message.message_id, offset: message.offset };
+  if (message.state === "kept") return h("p", { class: "note" }, "A stream's message cannot be changed or deleted by itself. To deliver it again, move a group to its offset.");
   if (holders) return [h("h2", { id: "change", tabindex: -1 }, "End its lease"), endLease(placed, holders, done)];
   return [
     h("h2", { id: "change", tabindex: -1 }, isLetter ? "Correct it and send it again" : "Correct it"), correct(placed, message, isLetter, done),
@@ -54,8 +55,10 @@ function correct(placed, message, isLetter, done) {
     removed: h("input", { type: "checkbox", "aria-label": `remove the header ${header.key}` }),
   }));
   const added = h("input", { placeholder: "customer=12, city=Bern" });
-  const to = isLetter ? queueChoice(placed.namespace, "send-to", { placeholder: message.source_queue }) : null;
+  const to = isLetter ? queueChoice(placed.namespace, "send-to", { placeholder: message.source_group ? "" : message.source_queue }) : null;
+  const hint = message.source_group ? "a group gave it up: in that stream, all groups would get the corrected message" : "empty: back to the one that gave it up";
   const send = async () => {
+    if (to && message.source_group && !to.input.value) throw new Error("name the queue that gets it");
     const changed = headers.filter((one) => one.isChanged() && !one.removed.checked).map((one) => [one.key, one.element.value]);
     const correction = {
       ...placed, body: body.isChanged() ? { text: body.element.value } : null, keep_line_ends: true,
@@ -70,8 +73,9 @@ function correct(placed, message, isLetter, done) {
     isText ? field("Body", body.element) : h("p", {}, "The body is no text, so it stays as it is.", isLetter && [" ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."]),
     headers.map((one) => h("div", { class: "header" }, field(one.key, one.element, one.type === "text" ? undefined : `${one.type}; anything else is sent as text`),
       h("label", { class: "tick" }, one.removed, "remove"))),
-    field("More headers", added), to && [field("To the queue", to.input, "empty: back to the one that gave it up"), to.list]),
-  h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), "."),
+    field("More headers", added), to && [field("To the queue", to.input, hint), to.list]),
+  h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
+    message.group_key && message.state === "parked" && " If this one holds its key and the queue stays the same, the corrected one is the next of that key."),
   action(isLetter ? "Send it again" : "Replace it", send, { class: "primary" }));
 }
 

@@ -3,10 +3,11 @@
 import { action, field, fill, form, h, named, path, remember, scroll } from "./dom.js";
 import { failureWords } from "./failures.js";
 import { bytes, clock, death, many } from "./format.js";
+import { readerName } from "./forms.js";
 import { get } from "./server.js";
 
 /** An id or an offset. It is text if a number would round it, so nothing is computed with it. @typedef {number | string} Exact */
-/** @typedef {{namespace: string, queue: string}} QueueName */
+/** @typedef {{namespace: string, queue: string, group?: string}} QueueName */
 /** @typedef {{key: string, text: string, type: string}} Header */
 
 const STATES = ["ready", "in flight", "delayed", "parked"];
@@ -90,7 +91,8 @@ export function messageItem(of, message, withQueue = false) {
   return h("li", {}, h("a", { href: messageLink(of.namespace, of.queue, message.message_id, message.offset) }, `message ${message.message_id}`),
     withQueue && [" in ", queueLink(of.namespace, of.queue)],
     h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}`,
-      message.reason && [`, ${death(message.reason)} in `, named(message.source_queue)], " ",
+      message.group_key && [", group key ", named(message.group_key)],
+      message.reason && [`, ${death(message.reason)} in `, readerName(message.source_queue, message.source_group)], " ",
       named(headers.length > HEADERS_CHARS_MAX ? `${headers.slice(0, HEADERS_CHARS_MAX)}…` : headers)),
     message.failures && h("div", { class: "failed" }, failureWords(message.failures)),
     h("code", {}, message.body_encoding === "utf8" ? named(message.body) : `${bytes(message.body_bytes)} that are no text`));

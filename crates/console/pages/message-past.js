@@ -4,11 +4,12 @@
 import { h, named } from "./dom.js";
 import { howItFailed, quoted } from "./failures.js";
 import { about, clock, count, death, many } from "./format.js";
+import { readerLink, readerName } from "./forms.js";
 import { queueLink } from "./message-list.js";
 
 /**
  * @typedef {object} MessageEvent
- * @property {string} time @property {string} kind @property {string} queue @property {number | string} offset
+ * @property {string} time @property {string} kind @property {string} queue @property {string | null} group @property {number | string} offset
  * @property {number | null} delivery_count @property {string | null} consumer_name @property {string | null} client
  * @property {string | null} failure_kind @property {string | null} failure_reason @property {string | null} reason
  * @property {string | null} to_queue
@@ -72,7 +73,7 @@ export function memory(past, unlisted = 0) {
 
 /** What an event says, other than who got a delivery. @param {string} namespace @param {MessageEvent} event */
 export function eventWords(namespace, event) {
-  const givenUp = ["given up by ", named(event.queue), `: ${death(event.reason)}; `];
+  const givenUp = ["given up by ", readerName(event.queue, event.group), `: ${death(event.reason)}; `];
   const target = event.to_queue ? queueLink(namespace, event.to_queue) : "another queue";
   switch (event.kind) {
     case "delivered": return ["delivered"];
@@ -90,13 +91,14 @@ export function eventWords(namespace, event) {
 
 /** A delivery and its end are one line. @param {string} namespace @param {MessageEvent[]} events @param {boolean} withQueues @returns {Line[]} */
 function remembered(namespace, events, withQueues) {
-  const inQueue = (/** @type {MessageEvent} */ event) => (withQueues && !DEATHS.has(event.kind) ? ["in ", queueLink(namespace, event.queue), ": "] : []);
+  const inQueue = (/** @type {MessageEvent} */ event) =>
+    ((withQueues || event.group) && !DEATHS.has(event.kind) ? ["in ", readerLink(namespace, event.queue, event.group), ": "] : []);
   /** The deliveries that have not ended, by their places. @type {Map<string, Line>} */
   const open = new Map();
   /** @type {Line[]} */
   const lines = [];
   for (const event of events) {
-    const place = `${event.offset} ${event.queue}`;
+    const place = JSON.stringify([event.offset, event.queue, event.group]);
     const delivery = open.get(place);
     open.delete(place);
     if (delivery && ENDINGS.has(event.kind)) {
@@ -123,8 +125,8 @@ function carried(message, events) {
   const from = message.corrected_from;
   const lines = [{ time: message.published_at, words: from ? [`corrected from message ${from.message_id}, at offset ${from.offset} of `, named(from.queue)] : ["published"] }];
   for (const one of message.deaths) {
-    const told = events.filter((event) => DEATHS.has(event.kind) && event.queue === one.queue && event.reason === one.reason).length;
-    const words = () => ["given up by ", named(one.queue), `: ${death(one.reason)}`];
+    const told = events.filter((event) => DEATHS.has(event.kind) && event.queue === one.queue && event.group === one.group && event.reason === one.reason).length;
+    const words = () => ["given up by ", readerName(one.queue, one.group), `: ${death(one.reason)}`];
     if (told < one.count) lines.push({ time: one.first_time, kind: "given-up", words: words() });
     if (told === 0 && one.count > 1) lines.push({ time: one.last_time, kind: "given-up", words: [...words(), `, ${count(one.count)} times in all`] });
   }

@@ -85,13 +85,15 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
   const { failures } = message;
   const events = eventsOfCopy(past.events, of.queue, message);
   const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
-  const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to]];
+  const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
+    ["group key", message.group_key], ["deduplication id", message.deduplication_id]];
   const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
   return [
     failures && h("p", { class: "verdict failed" }, "It ", failureWords(failures)),
     failures && !failures.reason && couldSayWhy(failures.kind) ? howToSayWhy() : null,
     h("h2", {}, "What happened to it"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
-    h("p", { class: "bar" }, action("Look again", again), h("a", { href: "#change" }, holders ? "End its lease" : "Correct, move or delete it"),
+    h("p", { class: "bar" }, action("Look again", again),
+      message.state !== "kept" && h("a", { href: "#change" }, holders ? "End its lease" : "Correct, move or delete it"),
       others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
     h("h2", {}, "Which way it went"), way(of.namespace, message, route),
     h("h2", {}, "Body"), bodyView(message),

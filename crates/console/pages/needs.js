@@ -3,15 +3,17 @@
 import { asideWords, isAside, putAside, takeBack } from "./aside.js";
 import { action, h, named, path, refill } from "./dom.js";
 import { about, clock, count } from "./format.js";
+import { groupPath } from "./forms.js";
+import { lettersLink } from "./letter-groups.js";
 import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
 
-/** @typedef {"cluster" | "full" | "no_worker" | "stuck" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
+/** @typedef {"cluster" | "full" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
 /** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
 /**
  * @typedef {object} Need
  * @property {Kind} kind @property {"grave" | "notable" | "minor"} weight
- * @property {string} [namespace] @property {string} [queue] @property {string} [exchange]
+ * @property {string} [namespace] @property {string} [queue] @property {string} [group] @property {string} [exchange]
  * @property {Part[]} sentence
  * @property {number} messages how many it concerns
  * @property {{id: number, offset: number} | null} message the one to look at
@@ -27,8 +29,12 @@ const WEIGHTS = ["grave", "notable", "minor"];
 const KINDS = {
   cluster: { word: "", link: "See the cluster" },
   full: { word: "full", link: "See who works on it" },
+  cut: { word: "lost messages", link: "See the group" },
+  near_cut: { word: "about to lose", link: "See where it stands" },
+  fills_disk: { word: "fills the disk", link: "See what it keeps" },
   no_worker: { word: "no worker", link: "See the queue" },
   stuck: { word: "stuck", link: "See who holds its messages" },
+  held_keys: { word: "holds keys", link: "See the keys, and free them" },
   grows: { word: "grows", link: "See who works on it" },
   unroutable: { word: "loses messages", link: "See its bindings" },
   failing: { word: "messages fail", link: "See the message" },
@@ -47,6 +53,12 @@ export function trouble(queue) {
   if (!need) return queue.needs.length > 0 ? { word: "put aside", tone: "aside", rank: WEIGHTS.length } : null;
   const word = need.kind === "no_worker" && need.weight === "grave" ? "lost its workers" : KINDS[need.kind].word;
   return { word, tone: need.weight, rank: WEIGHTS.indexOf(need.weight) };
+}
+
+/** @param {import("./live.js").Queue} queue */
+export function troubleCell(queue) {
+  const found = trouble(queue);
+  return found ? h("span", { class: `trouble ${found.tone}` }, found.word) : "–";
 }
 
 /** @param {string} namespace @param {string} name @returns {Need[]} */
@@ -105,9 +117,9 @@ export function needList() {
 /** A line whose link and button last while its figures change. @param {Need} need @returns {Line} */
 function line(need) {
   const [quiet, href, words] = [isAside(need), address(need), h("span", { class: "sentence" })];
-  const link = href !== location.pathname && h("a", { href }, KINDS[need.kind].link);
+  const link = href !== location.pathname && h("a", { href }, need.group === undefined ? KINDS[need.kind].link : KINDS[need.kind].link.replace("the queue", "the group"));
   const [verb, act] = quiet ? ["Take it back", () => takeBack(need)] : ["Put aside", () => putAside(need, sentence(need))];
-  const button = need.kind !== "cluster" && action(verb, act, { class: "link", "aria-label": `${verb}: ${need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
+  const button = need.kind !== "cluster" && action(verb, act, { class: "link", "aria-label": `${verb}: ${need.group ?? need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
   return {
     element: h("li", { class: quiet ? null : need.weight }, words, " ", h("span", { class: "ways" }, link, " ", button)),
     show(now) {
@@ -134,9 +146,11 @@ function sentence(need) {
 }
 
 /** Where one acts. @param {Need} need */
-function address({ kind, namespace = "", queue, exchange, message }) {
+function address({ kind, namespace = "", queue, group, exchange, message }) {
   if (exchange !== undefined) return path("exchanges", namespace, exchange);
   if (queue === undefined) return "/cluster";
   if (message) return messageLink(namespace, queue, message.id, message.offset);
-  return path(kind === "dead_letters" ? "dead-letters" : "queues", namespace, queue);
+  if (kind === "dead_letters") return lettersLink({ namespace, queue, group }, {});
+  const page = group === undefined ? path(kind === "fills_disk" ? "streams" : "queues", namespace, queue) : groupPath(namespace, queue, group);
+  return kind === "held_keys" ? `${page}#keys` : page;
 }

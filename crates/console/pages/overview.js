@@ -1,11 +1,12 @@
 // What one sees first: what needs somebody; then the figures, the queues, the way of the messages, and the nodes.
 
-import { workerNames } from "./consumers.js";
+import { workersCell } from "./consumers.js";
 import { fill, h, named, path, refill, remember } from "./dom.js";
-import { about, bytes, clock, count, many, rate } from "./format.js";
+import { about, bytes, count, many, rate } from "./format.js";
+import { groupTable } from "./group-table.js";
 import { deadLetterQueues, isPlayed, letters, live, outage, standing, waiting, watch } from "./live.js";
 import { mapSection } from "./map.js";
-import { needList, trouble } from "./needs.js";
+import { needList, trouble, troubleCell } from "./needs.js";
 import { table } from "./table.js";
 
 /** @typedef {import("./live.js").Queue} Queue */
@@ -19,22 +20,28 @@ export function realQueues() {
 export function overviewPage(params) {
   const [totals, nodes] = [h("dl", { class: "totals" }), h("ul", { class: "nodes" })];
   const [needs, rows, picture] = [needList(), queueTable("60vh"), mapSection(params)];
+  const groups = groupTable(false);
+  const moreGroups = h("p", { hidden: true }, "There are more groups, which are not looked at. The command line lists all: ", h("code", {}, "ticketrail group list"));
+  const ofStreams = h("div", { hidden: true }, h("h2", {}, "Consumer groups of streams"), moreGroups, groups.element);
 
   function show() {
-    const queues = realQueues();
+    const [queues, readers] = [realQueues(), [...live.groups.values()].filter((group) => !isPlayed(group))];
     const { lines, more, more_aside } = live.needs;
     const isKnown = live.connected && live.cluster.nodes.length > 0 && !outage();
     const well = lines.length > 0 ? "Nothing needs you now." : "All is well: nothing grows, is stuck, fails or gets lost.";
     needs.show(lines, { more: more + more_aside, well: isKnown ? well : undefined });
-    refill(totals, totalsOf(queues));
+    refill(totals, totalsOf([...queues, ...readers]));
     refill(nodes, live.cluster.nodes.map(nodeItem));
     rows.show(queues);
+    ofStreams.hidden = readers.length === 0;
+    moreGroups.hidden = !live.cluster.more_groups;
+    groups.show(readers);
     picture.show(queues);
   }
 
   const element = h("section", {}, h("h1", {}, "Overview"),
     h("h2", { class: "first" }, "What needs you"), needs.element, totals,
-    h("h2", {}, "Queues"), rows.element,
+    h("h2", {}, "Queues"), rows.element, ofStreams,
     h("h2", {}, "The way of the messages"), picture.element,
     h("h2", {}, "Nodes"), nodes);
   const closes = [watch(show), picture.close];
@@ -70,20 +77,25 @@ function queueTable(height) {
   let several = false;
   let targets = new Set();
   const name = (/** @type {Queue} */ queue) =>
-    [h("a", { href: path("queues", queue.namespace, queue.name), title: queue.name }, named(queue.name)), several && h("small", {}, " ", named(queue.namespace))];
+    [h("a", { href: path("queues", queue.namespace, queue.name), title: queue.name }, named(queue.name)), queue.stream && h("small", {}, " stream"),
+      several && h("small", {}, " ", named(queue.namespace))];
   const dead = (/** @type {Queue} */ queue) => {
     const number = letters(queue, targets);
     return number > 0 ? h("a", { class: "bad", href: path("dead-letters", queue.namespace, queue.name) }, count(number)) : "–";
   };
+  const waits = (/** @type {Queue} */ queue) =>
+    (queue.stream ? h("small", {}, `${count(queue.stream.end_offset - queue.stream.first_offset)} kept`) : count(waiting(queue, targets)));
+  /** A stream delivers nothing itself. */
+  const ofWork = (/** @type {(queue: Queue) => string} */ cell) => (/** @type {Queue} */ queue) => (queue.stream ? "–" : cell(queue));
   const age = (/** @type {Queue} */ queue) => (queue.oldest_at ? live.at - queue.oldest_at : 0);
   const held = table("Queues", [
     { title: "Queue", cell: name, key: (queue) => queue.name },
     { title: "Trouble", cell: troubleCell, key: (queue) => `${trouble(queue)?.rank ?? "none"} ${queue.name}` },
-    { title: "Waiting", number: true, cell: (queue) => count(waiting(queue, targets)), key: (queue) => waiting(queue, targets) },
-    { title: "Worked on", number: true, wide: true, cell: (queue) => count(queue.in_flight), key: (queue) => queue.in_flight },
+    { title: "Waiting", number: true, cell: waits, key: (queue) => waiting(queue, targets) },
+    { title: "Worked on", number: true, wide: true, cell: ofWork((queue) => count(queue.in_flight)), key: (queue) => queue.in_flight },
     { title: "Dead letters", number: true, wide: true, cell: dead, key: (queue) => letters(queue, targets) },
     { title: "In", number: true, wide: true, cell: (queue) => rate(queue.came), key: (queue) => queue.came },
-    { title: "Done", number: true, wide: true, cell: (queue) => rate(queue.done), key: (queue) => queue.done },
+    { title: "Done", number: true, wide: true, cell: ofWork((queue) => rate(queue.done)), key: (queue) => queue.done },
     { title: "Workers", wide: true, cell: workersCell, key: (queue) => -queue.consumers },
     { title: "Oldest", number: true, wide: true, cell: (queue) => (queue.oldest_at ? about(age(queue) / 1000) : "–"), key: age },
     { title: "Size", number: true, wide: true, cell: (queue) => bytes(queue.bytes), key: (queue) => queue.bytes },
@@ -100,21 +112,7 @@ function queueTable(height) {
   };
 }
 
-/** @param {Queue} queue */
-function troubleCell(queue) {
-  const found = trouble(queue);
-  return found ? h("span", { class: `trouble ${found.tone}` }, found.word) : "–";
-}
-
-/** @param {Queue} queue */
-function workersCell(queue) {
-  const [names, last] = [workerNames(queue), queue.last_worker];
-  if (names) return h("span", { class: "names", title: names }, names);
-  const before = last && `${last.name} until ${clock(last.until)}`;
-  return before ? h("small", { class: "names", title: before }, `none; ${before}`) : "–";
-}
-
-/** @param {Queue[]} queues */
+/** @param {Queue[]} queues and groups */
 function totalsOf(queues) {
   const targets = deadLetterQueues();
   const sum = (/** @type {(queue: Queue) => number} */ of) => queues.reduce((all, queue) => all + of(queue), 0);
@@ -123,7 +121,7 @@ function totalsOf(queues) {
   return [
     ["waiting", count(sum((queue) => waiting(queue, targets)))],
     ["being worked on", count(sum((queue) => queue.in_flight))],
-    ["coming", rate(sum((queue) => queue.came))],
+    ["coming", rate(sum((queue) => ("group" in queue ? 0 : queue.came)))],
     ["done", rate(sum((queue) => queue.done))],
     ["oldest waiting", Number.isFinite(oldest) ? about((live.at - oldest) / 1000) : "–"],
     ["dead letters", dead > 0 ? h("a", { class: "bad", href: "/dead-letters" }, count(dead)) : "0"],

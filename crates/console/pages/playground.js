@@ -1,7 +1,7 @@
 // The playground: turn something, and see within seconds what it does to real messages in real queues.
 
 import { action, copy, field, fill, form, h, refill } from "./dom.js";
-import { about, count, pairs, rate } from "./format.js";
+import { about, count, many, pairs, rate } from "./format.js";
 import { knobs, readSettings, rememberSettings } from "./knobs.js";
 import { play } from "./play.js";
 import { chart } from "./plot.js";
@@ -29,6 +29,8 @@ const EXCHANGES = {
   headers: { label: "by headers", rule: "A headers exchange follows each binding whose headers the message has. The key does not count.", example: "format=gif, size=large" },
 };
 
+const STREAM_RULE = "The queue forgets a message once it is done. The stream keeps it for a minute, and each of its groups gets it, at its own pace.";
+
 /** Worth a try: each shows one thing. */
 const TRIES = [
   ["Too few workers", "rate=20&workers=100:0"],
@@ -38,6 +40,8 @@ const TRIES = [
   ["A full queue refuses", "rate=20&workers=100:0&limit=20"],
   ["A full queue drops the oldest", "rate=20&workers=100:0&limit=20&overflow=drop"],
   ["One message for many queues", "exchange=fanout&rate=10&workers=50:0,50:0"],
+  ["A stream beside a queue", "stream=true&rate=4&workers=100:0,50:0,400:0"],
+  ["A group that loses messages", "stream=true&rate=10&workers=50:0,50:0,1000:0&limit=20"],
   ["A key that no binding takes", "exchange=direct&rate=1"],
   ["Patterns choose the queues", "exchange=topic&rate=1"],
   ["Headers choose the queues", "exchange=headers&rate=1"],
@@ -95,10 +99,19 @@ export function playgroundPage(begins, query) {
     stage.begin(plan, settings.workers);
     figures.clear();
     fill(paused);
-    fill(rule, EXCHANGES[plan.type].rule);
-    fill(own, plan.exchange !== null && ownMessage(plan));
+    fill(rule, plan.stream ? STREAM_RULE : EXCHANGES[plan.type].rule);
+    fill(own, plan.stream ? replayButton(plan.stream.groups[0]) : plan.exchange !== null && ownMessage(plan));
     // What was turned while it began has not reached it.
     if (isFirst) tell();
+  }
+
+  /** @param {string} group */
+  function replayButton(group) {
+    return action(`Replay ${group} from the start`, async () => {
+      stage.replay();
+      const { replayed } = await post("playground/replay", { id });
+      return `${many(replayed, "message")} ${replayed === 1 ? "comes" : "come"} again, for this group alone.`;
+    }, { class: "primary" });
   }
 
   function tell() {
@@ -240,7 +253,7 @@ function codeOf(settings) {
     element,
     async show() {
       const told = await get("playground/code", { settings: JSON.stringify(settings) }).catch(() => null);
-      if (told) fill(element, one("In Python, for the folder examples/python", told.python), one("On the command line", told.shell));
+      if (told) fill(element, one("In Python, with the package ticketrail", told.python), one("On the command line", told.shell));
     },
   };
 }

@@ -65,6 +65,7 @@ function contentFields() {
   const body = h("textarea", { rows: 3, placeholder: '{"order": 17}', spellcheck: "false" });
   const encoding = h("select", {}, h("option", { value: "text" }, "text"), h("option", { value: "base64" }, "bytes, written in base64"));
   const type = h("input", { placeholder: "application/json", spellcheck: "false" });
+  const [groupKey, id] = [h("input", { placeholder: "customer-12", spellcheck: "false" }), h("input", { placeholder: "invoice-7", spellcheck: "false" })];
   const priority = h("input", { type: "number", min: 0, max: 31, placeholder: "4" });
   const [delay, ttl] = [h("input", { type: "number", min: 0, step: "any" }), h("input", { type: "number", min: 0, step: "any", placeholder: "for ever" })];
   const at = h("input", { type: "datetime-local", step: 1 });
@@ -82,6 +83,7 @@ function contentFields() {
     return {
       body: { [encoding.value]: encoding.value === "text" ? body.value : body.value.replace(/\s/g, "") },
       content_type: type.value, priority: numberIn(priority), ttl_seconds: numberIn(ttl),
+      group_key: groupKey.value, deduplication_id: id.value,
       delay_seconds: seconds, deliver_at: time && new Date(time).toISOString(),
     };
   }
@@ -89,7 +91,8 @@ function contentFields() {
   return {
     body: h("div", { class: "form" }, field("Body", body)),
     properties: h("div", { class: "form compact" }, field("The body is", encoding), field("Content type", type), field("Priority, 0 to 31", priority),
-      field("Time to live, in seconds", ttl), field("It is ready", when), delayField, atField),
+      field("Time to live, in seconds", ttl), field("It is ready", when), delayField, atField,
+      field("Group key", groupKey, "messages with the same one keep their order"), field("Deduplication id", id, "a second message with it is not stored")),
     read,
   };
 }
@@ -102,6 +105,9 @@ function requestId() {
 /** @param {string} namespace @param {any} stored @param {boolean} isRepeated */
 function whereItWent(namespace, stored, isRepeated) {
   const id = stored.message_id;
+  if (stored.duplicate && stored.queues === 0) {
+    return h("p", {}, h("a", { href: path("messages", namespace, id) }, `Message ${id}`), " has the same deduplication id. ", h("b", {}, "This one was not stored."));
+  }
   const copy = (/** @type {string} */ queue) => h("a", { href: path("queues", namespace, queue, "messages", id) }, named(queue));
   const queues = stored.route ? [stored.queues > 1 && `${many(stored.queues, "queue")}: `, listed(stored.route.queues, copy, stored.queues, COPIES_MAX)]
     : many(stored.queues, "queue");

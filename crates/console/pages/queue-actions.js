@@ -13,6 +13,15 @@ import { get, post } from "./server.js";
  * @returns {{element: HTMLElement, show: (queue: {paused: boolean}) => void}}
  */
 export function queueActions(of) {
+  const { element, show } = pauseButton(of);
+  return { element: h("p", { class: "bar" }, element, action("Purge…", () => purge(of)), action("Delete the queue…", () => remove(of))), show };
+}
+
+/**
+ * @param {QueueName & {group?: string}} of
+ * @returns {{element: HTMLElement, show: (queue: {paused: boolean}) => void}}
+ */
+export function pauseButton(of) {
   const pause = h("span");
   /** @type {boolean | null} */
   let isPaused = null;
@@ -27,7 +36,7 @@ export function queueActions(of) {
     }));
   }
 
-  return { element: h("p", { class: "bar" }, pause, action("Purge…", () => purge(of)), action("Delete the queue…", () => remove(of))), show };
+  return { element: pause, show };
 }
 
 /** @param {QueueName} of */

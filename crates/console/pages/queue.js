@@ -2,9 +2,10 @@
 
 import { charts } from "./chart.js";
 import { workersSection } from "./consumers.js";
-import { h, named, path, refill } from "./dom.js";
+import { h, named, path, redirect, refill } from "./dom.js";
 import { failureWords } from "./failures.js";
 import { about, bytes, count, many, rate, waits } from "./format.js";
+import { keysSection } from "./keys.js";
 import { labelSection, labelsEditor } from "./labels.js";
 import { deadLetterQueues, letters, live, queueOf, waiting, watch } from "./live.js";
 import { messageLink, messageList } from "./message-list.js";
@@ -21,6 +22,7 @@ const COUNTS = {
   ready: "waiting", in_flight: "worked on", delayed: "delayed", parked: "parked",
   published: "published", acknowledged: "acknowledged", redelivered: "delivered again",
   dead_lettered_in: "dead letters in", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped", purged: "purged", moved: "moved or deleted",
+  deduplicated: "duplicates not stored",
 };
 
 /** @param {string} namespace @param {string} name @param {URLSearchParams} params @returns {import("./app.js").Page} */
@@ -29,14 +31,18 @@ export function queuePage(namespace, name, params) {
   const [state, refusal, failing, counts, inherited] = [h("p", { class: "state" }), h("div"), h("div"), h("dl", { class: "counts" }), h("div")];
   const [needs, workers, lines, ways] = [needList(), workersSection(of), charts(), queueWays(of)];
   const [actions, settings, labels] = [queueActions(of), settingsForm(of), labelsEditor(of)];
+  const keys = keysSection(of);
   let anchor = location.hash.slice(1);
 
   async function look() {
     try {
-      show(await get("queue", of));
-      arrive();
+      const found = await get("queue", of);
+      if (found.queue.stream) return redirect(path("streams", namespace, name));
+      show(found);
       refill(refusal);
       whole.hidden = false;
+      await keys.show(found.queue.stats);
+      arrive();
     } catch (error) {
       const isGone = ["QUEUE_NOT_FOUND", "NAMESPACE_NOT_FOUND"].includes(error.reason);
       refill(refusal, isGone ? h("p", {}, "There is no such queue now. ", h("a", { href: "/queues" }, "See all queues")) : h("p", { class: "bad" }, error.message));
@@ -69,7 +75,7 @@ export function queuePage(namespace, name, params) {
 
   const whole = h("div", {},
     h("div", { class: "queue-head" }, state, actions.element), needs.element,
-    h("h2", { id: "workers", tabindex: -1 }, "Who works on it"), workers.element, failing,
+    h("h2", { id: "workers", tabindex: -1 }, "Who works on it"), workers.element, failing, keys.element,
     h("h2", {}, "How it goes"), lines.element, counts,
     h("h2", {}, "Where messages come from and go"), ways.element,
     h("h2", { id: "messages", tabindex: -1 }, "Messages"), publishForm(of), messageList(of, params),

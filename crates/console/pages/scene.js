@@ -55,6 +55,9 @@ export class Scene {
     this.colors = {};
     this.last = 0;
     this.stray = 0;
+    /** The newest message, and the group that gets all up to a message again. */
+    this.newest = 0;
+    this.replayed = { queue: -1, id: 0 };
     this.still = false;
     /** Whether the next frame differs from the last one. A picture at rest is not drawn again. */
     this.changes = false;
@@ -128,7 +131,10 @@ export class Scene {
     } else if (what === "received") {
       const [queue, worker, attempt] = rest;
       const key = `${id} ${queue}`;
-      const isEarly = attempt === 1 && !this.dots.has(key);
+      const isUnseen = attempt === 1 && !this.dots.has(key);
+      const isReplayed = isUnseen && queue === this.replayed.queue && id <= this.replayed.id;
+      const isEarly = isUnseen && !isReplayed;
+      if (isReplayed) this.go(key, ...wayTo(queue).slice(1));
       if (isEarly) this.early.add(key);
       if (this.early.size > DOTS_MAX) this.early.delete(this.early.values().next().value ?? key);
       this.go(key, ...(isEarly ? wayTo(queue) : []), { to: `worker ${worker}`, color: "working", then: "wait" });
@@ -148,6 +154,7 @@ export class Scene {
 
   /** @param {number} id @param {number[]} queues @param {Marks} marks */
   publish(id, queues, marks) {
+    this.newest = Math.max(this.newest, id);
     const label = marks.is_own || this.isDue(marks.label) ? marks.label : "";
     const keys = queues.length > 0 ? queues.map((queue) => `${id} ${queue}`) : [`stray ${this.stray++}`];
     keys.forEach((key, place) => {
@@ -156,6 +163,11 @@ export class Scene {
       else if (!this.early.delete(key)) this.go(key, ...wayTo(queues[place]));
       Object.assign(this.dots.get(key) ?? {}, { urgent: marks.is_urgent, own: marks.is_own, label });
     });
+  }
+
+  /** A group gets all messages so far again. @param {number} queue */
+  replay(queue) {
+    this.replayed = { queue, id: this.newest };
   }
 
   /** Whether a message gets its label. The kinds take turns, and one that does not come is not waited for. @param {string} label */

@@ -1,7 +1,7 @@
 // The settings of a queue: the forms that create a queue and change one, and what the settings mean for messages that fail.
 
 import { action, field, fill, form, h, named } from "./dom.js";
-import { count } from "./format.js";
+import { about, bytes, count, many } from "./format.js";
 import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
 import { live, queueOf } from "./live.js";
 import { post } from "./server.js";
@@ -9,6 +9,7 @@ import { post } from "./server.js";
 export { queueActions } from "./queue-actions.js";
 
 /** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], empty?: string, hint?: string}} Setting */
+/** @typedef {"queue" | "stream" | "group"} Owner what has settings */
 /** @typedef {{fields: Element[], read: () => any, write: (value: any) => void}} Control */
 /** @typedef {Record<string, any>} Settings as the console's server names them; null is the default */
 
@@ -19,6 +20,8 @@ const DELIVERIES_WITH_TARGET = 10;
 const WORDS = {
   drop: "is dropped", park: "stays here, parked",
   reject_publish: "it refuses new messages", drop_head: "it drops the oldest", dead_letter_head: "the oldest are dead letters",
+  go_on: "goes on with its next message", hold: "is held until somebody acts",
+  window: "for the window", until_done: "until its message is done",
 };
 
 /** @type {Setting[]} */
@@ -28,14 +31,26 @@ const SETTINGS = [
   { name: "on_reject", label: "A rejected message", kind: ["drop", "park"] },
   { name: "lease_seconds", label: "Lease", kind: "seconds", empty: "30", hint: "how long a consumer may stay silent about a message" },
   { name: "message_ttl_seconds", label: "Messages expire after", kind: "seconds", empty: "never" },
+  { name: "max_age_seconds", label: "Keeps messages for", kind: "seconds", empty: "any time", hint: "a day has 86,400, a week 604,800" },
   { name: "max_messages", label: "Most messages", kind: "whole", empty: "any number" },
   { name: "max_bytes", label: "Most bytes", kind: "whole", empty: "any number" },
+  { name: "keep_forever", label: "Keeps all messages for ever", kind: "flag" },
   { name: "overflow", label: "When it is full", kind: ["reject_publish", "drop_head", "dead_letter_head"] },
   { name: "messages_per_second", label: "Deliveries a second", kind: "real", empty: "any number" },
   { name: "idle_expiry_seconds", label: "Deleted when unused for", kind: "seconds", empty: "never", hint: "with all its messages" },
   { name: "single_active_consumer", label: "One consumer at a time", kind: "flag" },
+  { name: "on_key_failure", label: "The key of a message that is given up", kind: ["go_on", "hold"] },
+  { name: "deduplication", label: "A deduplication id is remembered", kind: ["window", "until_done"] },
+  { name: "deduplication_window_seconds", label: "Deduplication window", kind: "seconds", empty: "300", hint: "from 20 seconds to a week" },
   { name: "retry_backoff", label: "Wait before a retry", kind: "backoff" },
 ];
+
+/** Which settings each owner has. @type {Record<Owner, (name: string) => boolean>} */
+const HAS = {
+  queue: (name) => !["max_age_seconds", "keep_forever"].includes(name),
+  stream: (name) => ["max_age_seconds", "max_messages", "max_bytes", "keep_forever", "deduplication_window_seconds"].includes(name),
+  group: (name) => !HAS.stream(name) && !["message_ttl_seconds", "overflow", "deduplication"].includes(name),
+};
 
 /** The default waits before retries. */
 const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 25, first_at_once: true };
@@ -44,19 +59,32 @@ const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 2
  * What becomes of a message that fails, is rejected or expires, with the defaults as they take effect.
  * @param {string} namespace
  * @param {Settings} settings
+ * @param {Owner} [owner]
  */
-export function givenUp(namespace, settings) {
+export function givenUp(namespace, settings, owner = "queue") {
   const target = settings.dead_letter;
   const deliveries = settings.max_deliveries ?? defaultDeliveries(settings);
   const moves = () => ["moves to ", target.exchange ? ["the exchange ", exchangeLink(namespace, target.exchange)] : queueLink(namespace, target.routing_key)];
   const times = deliveries === 1 ? "once" : `${count(deliveries)} times`;
   const isLimited = (settings.max_messages ?? settings.max_bytes ?? null) !== null;
+  const fails = deliveries === 0 ? "A message that fails is tried again for ever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "];
+  const held = settings.on_key_failure === "hold" && ` But a message with a key that is given up or rejected ${WORDS.park}, and holds its key.`;
+  if (owner === "group") return [fails, "One that is rejected ", target ? moves() : WORDS[settings.on_reject], ". One that has expired is passed over.", held];
   return [
-    deliveries === 0 ? "A message that fails is tried again for ever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "],
+    fails,
     target ? ["One that is rejected or expires ", deliveries === 0 ? moves() : "goes there, too", "."]
       : settings.on_reject === "park" ? `One that is rejected ${WORDS.park}. One that expires is dropped.` : "One that is rejected or expires is dropped.",
+    held,
     isLimited && ` When the queue is full, ${WORDS[settings.overflow]}.`,
   ];
+}
+
+/** What a stream keeps. @param {Settings} settings */
+export function retention({ max_age_seconds: age, max_messages: messages, max_bytes: size, keep_forever: forever }) {
+  const limits = [age && `a message is ${about(age)} old`, messages && `it has more than ${many(messages, "message")}`, size && `it has more than ${bytes(size)}`].filter(Boolean);
+  if (limits.length === 0) return forever ? "It keeps every message, and grows until the disk is full." : "Give it a limit, or let it keep all messages for ever.";
+  if (forever) return "A stream cannot have a limit and keep all messages: choose one.";
+  return `It cuts its oldest messages when ${limits.join(", or ")}, whether its groups have read them or not.`;
 }
 
 /** @param {Settings} settings */
@@ -74,12 +102,13 @@ export function settingChange({ name, before, after }) {
 }
 
 /**
- * The form that changes a queue. It says what would change before it does.
- * @param {{namespace: string, queue: string}} of
+ * The form that changes a queue, a stream or a group. It says what would change before it does.
+ * @param {{namespace: string, queue: string, group?: string}} of
+ * @param {Owner} [owner]
  * @returns {{element: HTMLElement, show: (settings: Settings) => void}}
  */
-export function settingsForm(of) {
-  const fields = settingsFields(of.namespace);
+export function settingsForm(of, owner = "queue") {
+  const fields = settingsFields(of.namespace, owner);
   const plan = h("div", { class: "plan", role: "status" });
   /** The settings that the cluster told last, and what the form had before somebody edited it. */
   let [told, before, untouched] = ["", fields.read(), fields.typed()];
@@ -99,13 +128,14 @@ export function settingsForm(of) {
       [before, untouched] = [all, typed];
       fill(plan, h("p", {}, "Changed."));
     };
-    fill(plan, lines.length > 0 ? [h("ul", {}, lines), action("Change it", apply, { class: "danger" })] : h("p", {}, "Nothing would change."));
+    const warning = owner === "stream" && h("p", {}, "A lower limit cuts at once, for all groups and for good.");
+    fill(plan, lines.length > 0 ? [h("ul", {}, lines), warning, action("Change it", apply, { class: "danger" })] : h("p", {}, "Nothing would change."));
   }
 
   // A plan is for the values that it was made of.
   fields.element.addEventListener("input", () => fill(plan));
   return {
-    element: h("details", { class: "folded" }, h("summary", {}, "See and change them"),
+    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change what it keeps" : "See and change them"),
       form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary" }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {
@@ -117,37 +147,52 @@ export function settingsForm(of) {
   };
 }
 
-/** The form that creates a queue. @param {string} namespace */
-export function newQueueForm(namespace) {
-  const name = h("input", { placeholder: "orders", spellcheck: "false" });
-  const fields = settingsFields(namespace);
-  const defaults = fields.read();
+/** The form that creates a work queue or a stream. @param {string} namespace @param {"queue" | "stream"} [owner] */
+export function newQueueForm(namespace, owner = "queue") {
+  const name = h("input", { placeholder: owner === "stream" ? "events" : "orders", spellcheck: "false" });
+  const settings = newSettings(namespace, owner);
   const made = h("p", { role: "status" });
   const create = async () => {
     fill(made);
     const queue = name.value;
-    const chosen = Object.entries(fields.read()).filter(([setting, value]) => JSON.stringify(value) !== JSON.stringify(defaults[setting]));
-    const created = await post("queue/create", { namespace, queue, settings: Object.fromEntries(chosen) });
-    fill(made, "The queue ", queueLink(namespace, queue), created.already_existed ? " was there already, with these settings." : " is created.");
+    const created = await post("queue/create", { namespace, queue, stream: owner === "stream", settings: settings.read() });
+    fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? " was there already, with these settings." : " is created.");
   };
-  fields.effect.again();
-  return form(null, h("div", { class: "form" }, field("Name of the queue", name)), h("details", {}, h("summary", {}, "Its settings"), fields.element),
-    fields.effect.element, action("Create the queue", create, { class: "primary" }), made);
+  return form(null, h("div", { class: "form" }, field(`Name of the ${owner}`, name)), settings.element, action(`Create the ${owner}`, create, { class: "primary" }), made);
 }
 
-/** The controls of all settings, and the sentence on their effect. @param {string} namespace */
-function settingsFields(namespace) {
-  const controls = new Map(SETTINGS.map((setting) => [setting.name, control(namespace, setting)]));
+/** The settings of something new. `read` gives those that somebody chose. @param {string} namespace @param {Owner} owner */
+export function newSettings(namespace, owner) {
+  const fields = settingsFields(namespace, owner);
+  const defaults = fields.read();
+  fields.effect.again();
+  return {
+    // A stream has no defaults.
+    element: h("div", {}, owner === "stream" ? fields.element : h("details", {}, h("summary", {}, "Its settings"), fields.element), fields.effect.element),
+    read: () => Object.fromEntries(Object.entries(fields.read()).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(defaults[name]))),
+  };
+}
+
+/** The controls of all settings, and the sentence on their effect. @param {string} namespace @param {Owner} owner */
+function settingsFields(namespace, owner) {
+  const own = SETTINGS.filter((setting) => HAS[owner](setting.name));
+  const controls = new Map(own.map((setting) => [setting.name, control(namespace, setting)]));
   const element = h("div", { class: "form" }, Array.from(controls.values(), (one) => one.fields));
   /** @returns {Settings} */
-  const read = () => Object.fromEntries(Array.from(controls, ([name, one]) => [name, one.read()]));
+  const read = () => {
+    const all = Object.fromEntries(Array.from(controls, ([name, one]) => [name, one.read()]));
+    // The two cannot be combined.
+    return all.deduplication === "until_done" ? { ...all, deduplication_window_seconds: null } : all;
+  };
   const deliveries = controls.get("max_deliveries")?.fields[0].querySelector("input");
   const effect = foreseen(element, () => {
     const settings = read();
+    if (owner === "stream") return h("p", {}, retention(settings));
     deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
     // With a target, rejected messages go there whatever this says.
     controls.get("on_reject")?.fields[0].toggleAttribute("hidden", settings.dead_letter !== null);
-    return [h("p", {}, givenUp(namespace, settings)), missingTarget(namespace, settings.dead_letter)];
+    controls.get("deduplication_window_seconds")?.fields[0].toggleAttribute("hidden", settings.deduplication === "until_done");
+    return [h("p", {}, givenUp(namespace, settings, owner)), missingTarget(namespace, settings.dead_letter)];
   });
   return {
     element, effect, read,

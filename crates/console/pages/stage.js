@@ -4,7 +4,7 @@ import { fill, h, svg } from "./dom.js";
 import { count, death, rate } from "./format.js";
 import { Scene } from "./scene.js";
 
-/** @typedef {{id: number, exchange: string | null, type: string, queues: string[], rules: string[], labels: string[]}} Plan */
+/** @typedef {{id: number, exchange: string | null, type: string, queues: string[], rules: string[], stream: {name: string, groups: string[]} | null, labels: string[]}} Plan */
 
 export class Stage {
   /** @type {Map<string, HTMLElement>} */
@@ -35,6 +35,7 @@ export class Stage {
       this.#boxes.set(`rule ${place}`, rule);
       return h("div", { class: "bound" }, rule, this.#box(`queue ${place}`, queue, "queue"));
     });
+    if (plan.stream) bound.push(this.#streamBoxes(plan.stream, plan.queues.length));
     fill(this.element, this.#wires,
       h("div", { class: "producers" }, this.#box("producer", "Producer", "producer", labels.length > 0 && h("ul", {}, labels))),
       h("div", { class: "exchanges" }, this.#box("exchange", plan.exchange ?? "default", "exchange"),
@@ -48,10 +49,27 @@ export class Stage {
     this.scene.clear();
   }
 
+  /**
+   * The stream stands where a queue has its rule, so a message passes it on the way to each group.
+   * @param {{name: string, groups: string[]}} stream
+   * @param {number} first the place of its first group, after the queues
+   */
+  #streamBoxes({ name, groups }, first) {
+    const box = this.#box("stream", name, "stream");
+    groups.forEach((_, place) => this.#boxes.set(`rule ${first + place}`, box));
+    return h("div", { class: "bound" }, box, h("div", { class: "readers" }, groups.map((group, place) => this.#box(`queue ${first + place}`, `group ${group}`, "queue"))));
+  }
+
+  /** The first group is moved back: what it gets again comes from the stream, and not from the producer. */
+  replay() {
+    this.scene.replay(this.#plan?.queues.length ?? 0);
+  }
+
   /** Draws other workers. They take the queues by turns, and stand beside theirs. @param {import("./knobs.js").Worker[]} workers */
   employ(workers) {
     if (!this.#plan) return;
-    const { queues, exchange } = this.#plan;
+    const { exchange, stream } = this.#plan;
+    const queues = [...this.#plan.queues, ...(stream?.groups ?? [])];
     const places = workers.map((_, place) => place).sort((one, other) => (one % queues.length) - (other % queues.length));
     fill(this.#workers, places.map((place) => this.#box(`worker ${place}`, `worker ${place + 1}`, "worker")), workers.length === 0 && h("p", {}, "nobody works"));
     for (const place of places) this.#say(`worker ${place}`, ".held", `${workers[place].ms} ms`);
@@ -77,6 +95,7 @@ export class Stage {
   show(told, perSecond) {
     told.queues.forEach((/** @type {any} */ queue, /** @type {number} */ place) =>
       this.#say(`queue ${place}`, ".held", `${count(queue.ready)} waiting${queue.delayed > 0 ? `, ${count(queue.delayed)} come again` : ""}`));
+    this.#say("stream", ".held", `stream, keeps ${count(told.kept)}`);
     this.#say("producer", ".held", rate(perSecond));
     this.#say("lost", ".held", `${count(told.counts.unroutable)} dropped`);
     this.#say("dead", ".held", count(told.dead));

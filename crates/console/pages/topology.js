@@ -54,7 +54,7 @@ function namespacePart({ namespace, namespaces, labels }) {
   const chosen = h("select", { onchange: () => go(`/topology?${new URLSearchParams({ namespace: chosen.value })}`) },
     namespaces.map((name) => h("option", { value: name, selected: name === namespace }, name)));
   const element = h("div", {}, namespaces.length > 1 && h("p", { class: "bar" }, field("Namespace", chosen)),
-    h("h2", {}, "Queues"), queues, folded("Create a queue", () => newQueueForm(namespace)),
+    h("h2", {}, "Queues"), queues, folded("Create a queue", () => newQueueForm(namespace)), folded("Create a stream", () => newQueueForm(namespace, "stream")),
     h("h2", {}, "Exchanges"), exchanges, folded("Create an exchange", () => newExchangeForm(namespace, look)),
     h("h2", {}, "Bindings"), bindings.element,
     h("h2", {}, "Export and import"), exporting(namespace), folded("Import a file", () => importForm(namespace, imported)),

@@ -26,9 +26,8 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 
 async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let fetch = async {
-        let client = shared.of(&of.namespace);
-        let (workers, mut leases) =
-            try_join!(workers(&client, &of.queue), client.lease_holders(&of.queue))?;
+        let (client, group) = (shared.of(&of.namespace), shared.group(&of));
+        let (workers, mut leases) = try_join!(workers(&client, &of), group.lease_holders())?;
         // Whoever has held messages the longest is the most likely to hang.
         let held_for = |holder: &LeaseHolder| holder.held_for.map(|time| time.seconds);
         (leases.holders).sort_by_key(|holder| std::cmp::Reverse(held_for(holder)));
@@ -43,9 +42,10 @@ async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) ->
 }
 
 /// Null if the node is of a release that cannot tell.
-async fn workers(client: &Client, queue: &str) -> Result<Value> {
+async fn workers(client: &Client, of: &QueueName) -> Result<Value> {
     let request = ListConsumersRequest {
-        queue: queue.to_owned(),
+        queue: of.queue.clone(),
+        group: of.group.clone(),
         consumers_per_queue: Some(SHOWN_MAX),
         ..ListConsumersRequest::default()
     };
@@ -70,11 +70,11 @@ struct End {
 }
 
 async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
-    let (client, queue) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
+    let group = shared.group(&wanted.of);
     let whose = match (&wanted.holder, wanted.everybody) {
         (None, true) => Some(LeasesOf::Everybody(true)),
         (Some(id), false) => {
-            let holders = client.lease_holders(queue).await?.holders;
+            let holders = group.lease_holders().await?.holders;
             let is_meant = |holder: &LeaseHolder| lease::id(holder).as_ref() == Some(id);
             holders.into_iter().find(is_meant).map(leases_of)
         }
@@ -84,7 +84,7 @@ async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answ
         }
     };
     let ended = match whose {
-        Some(whose) => client.end_leases(queue, whose).await?,
+        Some(whose) => group.end_leases(whose).await?,
         // It has settled its messages meanwhile.
         None => 0,
     };

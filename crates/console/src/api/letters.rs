@@ -67,6 +67,7 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
     let request = PeekRequest {
         filter: look.filter()?,
         queue: look.of.queue,
+        group: look.of.group,
         page_size: Some(PAGE_SIZE),
         page_token: look.page_token.unwrap_or_default(),
         dead_letters_only: true,
@@ -88,6 +89,7 @@ async fn headers(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) ->
     let is_all = loop {
         let request = PeekRequest {
             queue: look.of.queue.clone(),
+            group: look.of.group.clone(),
             page_size: Some(LOOK_PAGE),
             page_token,
             without_bodies: true,
@@ -138,6 +140,7 @@ struct Work {
 async fn redrive(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
     let request = RedriveDeadLettersRequest {
         queue: work.of.queue,
+        group: work.of.group,
         filter: work.which.filter()?,
         to: work.to.map(|to| Target::queue(to).into()),
         messages_per_second: work.messages_per_second,
@@ -148,9 +151,8 @@ async fn redrive(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> A
 }
 
 async fn delete(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
-    let client = shared.of(&work.of.namespace);
     let filter = work.which.filter()?;
-    let begun = client.delete_dead_letters(&work.of.queue, filter).await?;
+    let begun = shared.group(&work.of).delete_dead_letters(filter).await?;
     Ok(Json(job::json(&begun)))
 }
 

@@ -83,6 +83,7 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
     };
     let request = PeekRequest {
         queue: look.of.queue,
+        group: look.of.group,
         states: state.map(i32::from).into_iter().collect(),
         page_size: Some(PAGE_SIZE),
         page_token: look.page_token.unwrap_or_default(),
@@ -220,6 +221,7 @@ async fn copies(
 fn by_id(queue: &str, id: u64, offset: Option<u64>) -> PeekRequest {
     PeekRequest {
         queue: queue.to_owned(),
+        from_offset: offset.unwrap_or_default(),
         filter: Some(MessageFilter {
             message_ids: vec![id],
             offsets: Vec::from_iter(offset),

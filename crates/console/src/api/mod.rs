@@ -5,6 +5,7 @@ mod cluster;
 mod consumers;
 mod exchanges;
 mod headers;
+mod keys;
 mod labels;
 mod letters;
 mod messages;
@@ -14,6 +15,7 @@ mod queues;
 mod route;
 mod search;
 mod settings;
+mod streams;
 mod topology;
 
 use std::sync::Arc;
@@ -26,7 +28,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use ticketrail_client::{Client, Code, Error};
+use ticketrail_client::{Client, Code, ConsumerGroup, Error};
 
 use crate::{Shared, playground};
 
@@ -51,9 +53,11 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/live", get(live))
         .route("/api/history", get(history))
         .merge(queues::routes())
+        .merge(streams::routes())
         .merge(exchanges::routes())
         .merge(messages::routes())
         .merge(letters::routes())
+        .merge(keys::routes())
         .merge(bindings::routes())
         .merge(labels::routes())
         .merge(route::routes())
@@ -73,6 +77,9 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
 pub(crate) struct QueueName {
     pub(crate) namespace: String,
     pub(crate) queue: String,
+    /// A consumer group of that stream, in calls that take one. Empty means the queue itself.
+    #[serde(default)]
+    pub(crate) group: String,
 }
 
 /// Names a namespace.
@@ -85,6 +92,11 @@ impl Shared {
     /// The client, in a namespace.
     pub(crate) fn of(&self, namespace: &str) -> Client {
         self.client.with_namespace(namespace)
+    }
+
+    /// The group that a page names, or else its work queue.
+    pub(crate) fn group(&self, of: &QueueName) -> ConsumerGroup {
+        self.of(&of.namespace).group(&of.queue, &of.group)
     }
 
     /// The answer of `fetch`, or the one that another page just got for the same key. The key names the path and all of its parameters.

@@ -23,6 +23,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 struct Line {
     namespace: String,
     queue: Option<String>,
+    group: Option<String>,
     exchange: Option<String>,
     kind: Kind,
 }
@@ -66,7 +67,11 @@ async fn relabel(
 impl Line {
     /// Whose label it is, and its key.
     fn label(&self) -> Result<(Labelled, String), Refused> {
-        let Some(key) = Aside::key(self.kind) else {
+        let key = match &self.group {
+            Some(group) => Aside::key_of_group(self.kind, group),
+            None => Aside::key(self.kind),
+        };
+        let Some(key) = key else {
             let message = "`kind` must be a trouble of a queue or of an exchange";
             return Err(Refused::field("kind", message));
         };

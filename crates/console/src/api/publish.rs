@@ -40,6 +40,10 @@ struct Content {
     headers: Headers,
     #[serde(default)]
     content_type: String,
+    #[serde(default)]
+    group_key: String,
+    #[serde(default)]
+    deduplication_id: String,
     priority: Option<u32>,
     delay_seconds: Option<f64>,
     /// As RFC 3339 has it.
@@ -75,6 +79,12 @@ impl Content {
         let mut message = self.headers.on(Message::new(self.body.bytes()?))?;
         if !self.content_type.is_empty() {
             message = message.content_type(self.content_type);
+        }
+        if !self.group_key.is_empty() {
+            message = message.group_key(self.group_key);
+        }
+        if !self.deduplication_id.is_empty() {
+            message = message.deduplication_id(self.deduplication_id);
         }
         if let Some(priority) = self.priority {
             message = message.priority(priority);

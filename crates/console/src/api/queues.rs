@@ -10,9 +10,10 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{
-    ApplyTopologyRequest, ChangeKind, DeclaredQueue, Topology, TopologyChange,
+    ApplyTopologyRequest, ChangeKind, DeclaredGroup, DeclaredQueue, SettingChange, Topology,
+    TopologyChange,
 };
-use ticketrail_client::{BindingFilter, Client, QueueSettings};
+use ticketrail_client::{BindingFilter, Client, QueueKind, QueueSettings, StreamPosition};
 
 use super::{Answer, DRAWN_MAX, QueueName, Refused, done, settings};
 use crate::json::{binding, change, lease, queue};
@@ -37,14 +38,18 @@ async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) ->
 
 async fn look(client: &Client, of: &QueueName) -> Answer {
     let to_it = BindingFilter::Queue(of.queue.clone());
-    let (namespace, found, stats, holders, bindings) = try_join!(
+    let (namespace, found, stats, bindings) = try_join!(
         client.get_namespace(&of.namespace),
         client.get_queue(&of.queue),
         client.queue_stats(&of.queue),
-        client.lease_holders(&of.queue),
         client.list_bindings(Some(to_it)),
     )?;
-    let holders = holders.holders.iter();
+    // Only the groups of a stream have leases.
+    let holders = match found.stream {
+        Some(_) => Vec::new(),
+        None => client.lease_holders(&of.queue).await?.holders,
+    };
+    let holders = holders.iter();
     Ok(Json(json!({
         "queue": queue::json(&found, Some(&stats)),
         "namespace_labels": namespace.labels,
@@ -54,7 +59,7 @@ async fn look(client: &Client, of: &QueueName) -> Answer {
     })))
 }
 
-/// Settings for a queue.
+/// Settings for a queue, or for a group of a stream.
 #[derive(Deserialize)]
 struct Change {
     #[serde(flatten)]
@@ -70,6 +75,9 @@ struct Change {
 struct New {
     #[serde(flatten)]
     of: QueueName,
+    /// It is a stream, and no work queue.
+    #[serde(default)]
+    stream: bool,
     /// As in a [`Change`].
     #[serde(default)]
     settings: Map<String, Value>,
@@ -77,6 +85,9 @@ struct New {
 
 async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
+    if new.stream {
+        wanted.set_kind(QueueKind::Stream);
+    }
     settings::change(&mut wanted, &new.settings)?;
     let client = shared.of(&new.of.namespace);
     let created = client.create_queue(&new.of.queue, wanted).await?;
@@ -88,34 +99,56 @@ async fn change_settings(
     Json(mut wanted): Json<Change>,
 ) -> Answer {
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
-    let now = client.get_queue(name).await?.settings.unwrap_or_default();
+    let group = (!wanted.of.group.is_empty()).then(|| shared.group(&wanted.of));
+    let of_queue = client.get_queue(name).await?.settings.unwrap_or_default();
+    let now = match &group {
+        Some(group) => group.get().await?.settings.unwrap_or_default(),
+        None => of_queue.clone(),
+    };
     settings::let_default_follow(&now, &mut wanted.settings);
     let mut changed = now.clone();
     let fields = settings::change(&mut changed, &wanted.settings)?;
-    let told = difference(&client, name, &now, changed).await?;
+    let deliveries = settings::deliveries_change(&now, &changed);
+    let declared = declared(&wanted.of, of_queue, changed);
+    let told = difference(&client, declared, deliveries).await?;
     if !wanted.preview && !fields.is_empty() {
         // An update refuses settings that its mask does not name.
         let mut named = QueueSettings::default();
         settings::change(&mut named, &wanted.settings)?;
-        client.update_queue(name, named, fields).await?;
+        match group {
+            Some(group) => drop(group.update(named, fields).await?),
+            None => drop(client.update_queue(name, named, fields).await?),
+        }
     }
     let changes = told.iter().map(change::json);
     Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
 }
 
-/// Lets the cluster check the new settings, and tells what differs in effect.
-async fn difference(
-    client: &Client,
-    name: &str,
-    now: &QueueSettings,
-    changed: QueueSettings,
-) -> Result<Option<TopologyChange>, Refused> {
-    let deliveries = settings::deliveries_change(now, &changed);
-    let declared = DeclaredQueue {
-        name: name.to_owned(),
+/// The queue with new settings, or the stream as it is with a group that has them.
+fn declared(of: &QueueName, of_queue: QueueSettings, changed: QueueSettings) -> DeclaredQueue {
+    let mut queue = DeclaredQueue {
+        name: of.queue.clone(),
         settings: Some(changed),
         ..DeclaredQueue::default()
     };
+    if !of.group.is_empty() {
+        let group = DeclaredGroup {
+            name: of.group.clone(),
+            start: Some(StreamPosition::Earliest.into()),
+            settings: queue.settings.replace(of_queue),
+        };
+        queue.groups.push(group);
+    }
+    queue
+}
+
+/// Lets the cluster check the new settings, and tells what differs in effect.
+async fn difference(
+    client: &Client,
+    declared: DeclaredQueue,
+    deliveries: Option<SettingChange>,
+) -> Result<Option<TopologyChange>, Refused> {
+    let name = declared.name.clone();
     let request = ApplyTopologyRequest {
         topology: Some(Topology {
             queues: vec![declared],
@@ -130,19 +163,19 @@ async fn difference(
     let all: Vec<_> = others.chain(deliveries).collect();
     Ok((!all.is_empty()).then(|| TopologyChange {
         kind: ChangeKind::Update.into(),
-        subject: Some(Subject::Queue(name.to_owned())),
+        subject: Some(Subject::Queue(name)),
         settings: all,
         ..TopologyChange::default()
     }))
 }
 
 async fn pause(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
-    shared.of(&of.namespace).pause_queue(&of.queue).await?;
+    shared.group(&of).pause().await?;
     done()
 }
 
 async fn resume(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
-    shared.of(&of.namespace).resume_queue(&of.queue).await?;
+    shared.group(&of).resume().await?;
     done()
 }
 

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
-use ticketrail_client::proto::SettingChange;
+use ticketrail_client::proto::{DeduplicationMode, KeyFailurePolicy, SettingChange};
 use ticketrail_client::{
     DeadLetterTarget, OverflowPolicy, QueueSettings, RejectPolicy, RetryBackoff,
 };
@@ -102,6 +102,14 @@ fn set(settings: &mut QueueSettings, name: &str, value: Value) -> Result<&'stati
             settings.max_bytes = read(value)?;
             "max_bytes"
         }
+        "max_age_seconds" => {
+            settings.max_age = duration(value)?;
+            "max_age"
+        }
+        "keep_forever" => {
+            settings.keep_forever = read(value)?.unwrap_or_default();
+            "keep_forever"
+        }
         "overflow" => {
             let policies = [
                 ("reject_publish", OverflowPolicy::RejectPublish),
@@ -128,6 +136,37 @@ fn set(settings: &mut QueueSettings, name: &str, value: Value) -> Result<&'stati
         "single_active_consumer" => {
             settings.single_active_consumer = read(value)?.unwrap_or_default();
             "single_active_consumer"
+        }
+        _ => return set_for_keys_and_ids(settings, name, value),
+    };
+    Ok(field)
+}
+
+fn set_for_keys_and_ids(
+    settings: &mut QueueSettings,
+    name: &str,
+    value: Value,
+) -> Result<&'static str, String> {
+    let field = match name {
+        "on_key_failure" => {
+            let policies = [
+                ("go_on", KeyFailurePolicy::GoOn),
+                ("hold", KeyFailurePolicy::Hold),
+            ];
+            settings.on_key_failure = word(value, &policies)?.unwrap_or_default().into();
+            "on_key_failure"
+        }
+        "deduplication" => {
+            let modes = [
+                ("window", DeduplicationMode::Window),
+                ("until_done", DeduplicationMode::UntilDone),
+            ];
+            settings.deduplication = word(value, &modes)?.unwrap_or_default().into();
+            "deduplication"
+        }
+        "deduplication_window_seconds" => {
+            settings.deduplication_window = duration(value)?;
+            "deduplication_window"
         }
         _ => return Err("a queue has no such setting that can be changed".to_owned()),
     };
@@ -218,7 +257,8 @@ mod forgotten {
     fn written(setting: &Setting) -> Map<String, Value> {
         let default = settings_json(&QueueSettings::default());
         let mut all = settings_json(&setting.alone).as_object().unwrap().clone();
-        all.retain(|key, value| default[key] != *value);
+        // A page chooses the kind by the form that it uses.
+        all.retain(|key, value| key != "kind" && default[key] != *value);
         all
     }
 
@@ -232,7 +272,10 @@ mod forgotten {
     fn a_page_can_change_each_setting() {
         let advice = "Give its JSON key an arm in `set` in crates/console/src/api/settings.rs.";
         each_setting(advice, |setting| {
-            let mut read = QueueSettings::default();
+            let mut read = QueueSettings {
+                kind: setting.alone.kind,
+                ..QueueSettings::default()
+            };
             let fields = change(&mut read, &written(setting));
             fields.is_ok_and(|fields| fields == [&setting.name]) && read == setting.alone
         });
@@ -274,6 +317,9 @@ mod tests {
                 "first_at_once": true,
             },
             "single_active_consumer": true,
+            "on_key_failure": "hold",
+            "deduplication": "until_done",
+            "deduplication_window_seconds": 20.0,
         });
         let Value::Object(wanted) = &written else {
             panic!("it is one");

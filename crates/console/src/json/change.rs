@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ChangeKind, TopologyChange};
 
-use super::binding;
+use super::{binding, text};
 
 /// A change: of what, and what differs.
 pub fn json(change: &TopologyChange) -> Value {
@@ -27,6 +27,7 @@ pub fn json(change: &TopologyChange) -> Value {
     json!({
         "change": kind,
         subject: value,
+        "group": text(&change.group),
         "settings": settings.collect::<Vec<_>>(),
         "messages": change.messages,
     })

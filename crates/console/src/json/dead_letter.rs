@@ -4,13 +4,14 @@ use serde_json::{Value, json};
 use ticketrail_client::last_death;
 use ticketrail_client::proto::{DeadLetterGroup, PeekedMessage};
 
-use super::{message, time};
+use super::{message, text, time};
 
 /// A dead letter: the message, and who gave it up last, when and why.
 pub fn json(letter: &PeekedMessage) -> Value {
     let mut object = message::peeked_json(letter, true);
     let death = last_death(&letter.deaths);
     object["source_queue"] = death.map(|death| death.queue.as_str()).into();
+    object["source_group"] = death.and_then(|death| text(&death.group)).into();
     object["reason"] = death.map(|death| message::reason(death.reason())).into();
     object["given_up_at"] = death
         .and_then(|death| time(death.last_time.as_ref()))
@@ -24,6 +25,7 @@ pub fn group_json(group: &DeadLetterGroup) -> Value {
     let reasons = reasons.map(|one| json!({ "reason": one.reason, "count": one.count }));
     json!({
         "source_queue": group.source_queue,
+        "source_group": text(&group.source_group),
         "reason": message::reason(group.reason()),
         "count": group.count,
         "first_time": time(group.first_time.as_ref()),

@@ -18,6 +18,7 @@ pub fn json(filter: &MessageFilter) -> Value {
         "offsets": filter.offsets,
         "reasons": reasons(filter),
         "source_queue": text(&filter.source_queue),
+        "source_group": text(&filter.source_group),
         "given_up_after": time(filter.died_after.as_ref()),
         "given_up_before": time(filter.died_before.as_ref()),
         "headers": headers.collect::<serde_json::Map<_, _>>(),

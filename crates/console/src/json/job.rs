@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use ticketrail_client::JobState;
 use ticketrail_client::proto::{Job, JobKind};
 
-use super::{filter, time};
+use super::{filter, text, time};
 
 /// A job: what it does, and how far it is.
 pub fn json(job: &Job) -> Value {
@@ -19,6 +19,7 @@ pub fn json(job: &Job) -> Value {
         "job": job.id,
         "kind": kind,
         "queue": job.queue,
+        "group": text(&job.group),
         "state": state_word(job),
         "filter": job.filter.as_ref().map(filter::json),
         "to": to.map(|to| json!({ "exchange": to.exchange, "routing_key": to.routing_key })),

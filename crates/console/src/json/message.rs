@@ -64,6 +64,7 @@ pub fn event_json(event: &MessageEvent) -> Value {
         "time": time(event.time.as_ref()),
         "kind": event_kind(event.kind()),
         "queue": event.queue,
+        "group": text(&event.group),
         "offset": event.offset,
         "delivery_count": (event.delivery_count != 0).then_some(event.delivery_count),
         "consumer_name": text(&event.consumer_name),
@@ -117,6 +118,8 @@ pub fn properties_json(properties: &Properties) -> Map<String, Value> {
         ("content_type", &properties.content_type),
         ("correlation_id", &properties.correlation_id),
         ("reply_to", &properties.reply_to),
+        ("group_key", &properties.group_key),
+        ("deduplication_id", &properties.deduplication_id),
     ];
     let set = texts.into_iter().filter(|(_, text)| !text.is_empty());
     let texts = set.map(|(name, text)| (name.to_owned(), Value::from(text.as_str())));
@@ -157,6 +160,7 @@ pub fn deaths_json(deaths: &[DeathRecord]) -> Vec<Value> {
     let object = |death: &DeathRecord| {
         json!({
             "queue": death.queue,
+            "group": text(&death.group),
             "reason": reason(death.reason()),
             "count": death.count,
             "first_time": time(death.first_time.as_ref()),
@@ -255,6 +259,7 @@ pub fn state(peeked: &PeekedMessage) -> &'static str {
         MessageState::InFlight => "in flight",
         MessageState::Delayed => "delayed",
         MessageState::Parked => "parked",
+        MessageState::Kept => "kept",
     }
 }
 

@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 use ticketrail_client::overview::is_full;
-use ticketrail_client::proto::Queue;
+use ticketrail_client::proto::{
+    ActiveConsumer, DeduplicationMode, FailingMessage, KeyFailurePolicy, Queue, StreamState,
+};
 use ticketrail_client::{OverflowPolicy, QueueKind, QueueSettings, QueueStats, RejectPolicy};
 
 use super::message::failures_json;
@@ -20,17 +22,36 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "full": stats.map(|stats| refuses_messages(queue, stats)),
         "dead_letter_blocked": queue.dead_letter_blocked,
         "exclusive": queue.exclusive,
-        "active_consumer": queue.active_consumer.as_ref().map(|active| json!({
-            "session_id": hex(&active.session_id), "client": active.client, "node_id": active.node_id,
-        })),
-        "first_failing": queue.first_failing.as_ref().map(|first| json!({
-            "message_id": first.message_id,
-            "offset": first.offset,
-            "failures": first.failures.as_ref().map(failures_json),
-        })),
+        "active_consumer": queue.active_consumer.as_ref().map(active_consumer_json),
+        "first_failing": queue.first_failing.as_ref().map(failing_json),
         "labels": queue.labels,
         "settings": queue.settings.as_ref().map(settings_json),
         "stats": stats.map(stats_json),
+        "stream": queue.stream.as_ref().map(stream_json),
+    })
+}
+
+/// What a stream keeps.
+pub fn stream_json(stream: &StreamState) -> Value {
+    json!({
+        "first_offset": stream.first_offset,
+        "end_offset": stream.end_offset,
+        "first_time": time(stream.first_time.as_ref()),
+        "last_time": time(stream.last_time.as_ref()),
+        "bytes": stream.bytes,
+        "groups": stream.groups,
+    })
+}
+
+pub(super) fn active_consumer_json(active: &ActiveConsumer) -> Value {
+    json!({ "session_id": hex(&active.session_id), "client": active.client, "node_id": active.node_id })
+}
+
+pub(super) fn failing_json(first: &FailingMessage) -> Value {
+    json!({
+        "message_id": first.message_id,
+        "offset": first.offset,
+        "failures": first.failures.as_ref().map(failures_json),
     })
 }
 
@@ -72,11 +93,16 @@ pub fn settings_json(settings: &QueueSettings) -> Value {
         "message_ttl_seconds": seconds(settings.message_ttl.as_ref()),
         "max_messages": settings.max_messages,
         "max_bytes": settings.max_bytes,
+        "max_age_seconds": seconds(settings.max_age.as_ref()),
+        "keep_forever": settings.keep_forever,
         "overflow": overflow_word(settings),
         "messages_per_second": settings.messages_per_second,
         "idle_expiry_seconds": seconds(settings.idle_expiry.as_ref()),
         "retry_backoff": backoff,
         "single_active_consumer": settings.single_active_consumer,
+        "on_key_failure": key_failure_word(settings),
+        "deduplication": deduplication_word(settings),
+        "deduplication_window_seconds": seconds(settings.deduplication_window.as_ref()),
     })
 }
 
@@ -105,7 +131,32 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "consumers": stats.consumers,
         "oldest_ready_age_seconds": seconds(stats.oldest_ready_age.as_ref()),
         "failing": stats.failing,
+        "kept": stats.kept,
+        "cut": stats.cut,
+        "replayed": stats.replayed,
+        "skipped": stats.skipped,
+        "waiting_for_key": stats.waiting_for_key,
+        "keys": stats.keys,
+        "held_keys": stats.held_keys,
+        "deduplication_ids": stats.deduplication_ids,
+        "deduplicated": stats.deduplicated,
     })
+}
+
+/// What happens to a key whose message is given up, in a word.
+pub fn key_failure_word(settings: &QueueSettings) -> &'static str {
+    match settings.on_key_failure() {
+        KeyFailurePolicy::Unspecified | KeyFailurePolicy::GoOn => "go_on",
+        KeyFailurePolicy::Hold => "hold",
+    }
+}
+
+/// For how long a queue remembers a deduplication id, in a word.
+pub fn deduplication_word(settings: &QueueSettings) -> &'static str {
+    match settings.deduplication() {
+        DeduplicationMode::Unspecified | DeduplicationMode::Window => "window",
+        DeduplicationMode::UntilDone => "until_done",
+    }
 }
 
 /// What happens when a queue is full, in a word.

@@ -5,7 +5,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::look::{Look, NodeEvent, Queue};
+use super::look::{Look, NodeEvent};
+use super::row::Queue;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -50,14 +51,14 @@ impl History {
         if look.at < self.next_at || look.cluster.nodes.is_empty() {
             return;
         }
-        let intervals = 1 + look.queues.len() as u64 / QUEUES_PER_INTERVAL;
+        let intervals = 1 + look.queues() as u64 / QUEUES_PER_INTERVAL;
         self.next_at = look.at + INTERVAL_MS * intervals;
         let mut before = std::mem::take(&mut self.samples);
         let counted = std::mem::take(&mut self.counted);
         let seconds = look.at.saturating_sub(self.counted_at) as f32 / 1_000.0;
         self.counted_at = look.at;
         let mut all = Sample::default();
-        for queue in &look.queues {
+        for queue in look.queues.iter().chain(&look.groups) {
             let mut sample = sample(look.at, queue);
             let counts = (queue.published, queue.acknowledged);
             if let Some((published, acknowledged)) = counted.get(&queue.id) {
@@ -67,7 +68,9 @@ impl History {
             self.counted.insert(queue.id, counts);
             all.1 = all.1.saturating_add(sample.1);
             all.2 = all.2.saturating_add(sample.2);
-            (all.3, all.4) = (all.3 + sample.3, all.4 + sample.4);
+            // What comes to a group has come to its stream.
+            let came = if queue.group.is_some() { 0.0 } else { sample.3 };
+            (all.3, all.4) = (all.3 + came, all.4 + sample.4);
             all.5 = all.5.max(sample.5);
             let samples = before.remove(&queue.id).unwrap_or_default();
             self.samples.insert(queue.id, samples.with(sample));

@@ -1,23 +1,17 @@
 //! One look at the cluster, as the pages get it: whole at first, then only what differs from the look before.
 
-use std::collections::HashMap;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 use serde_json::json;
-use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
+use ticketrail_client::overview::{NodeRow, NodeState, Overview};
 use ticketrail_client::proto::Exchange;
 
-use super::needs::{Losses, Need, Needs, QueueMemory, of_nodes};
-use super::workers::{self, Worker};
+use super::needs::{Losses, Need, Needs, of_nodes};
+use super::row::{Queue, millis};
+use super::rows::Rows;
 use crate::json::hex;
 use crate::json::node::role;
-use crate::playground::is_played;
-
-/// Ages that differ by less are those of the same message: they come from two clocks.
-const SAME_AGE_MS: u64 = 1_500;
-/// More time between two looks means that the cluster's clock has jumped, or that this machine has slept.
-const PASSED_MS_MAX: u64 = 15_000;
 
 /// See the top of the file.
 #[derive(Debug, Default)]
@@ -28,6 +22,7 @@ pub(crate) struct Look {
     pub(super) at: u64,
     pub(super) cluster: Cluster,
     pub(super) queues: Vec<Queue>,
+    pub(super) groups: Vec<Queue>,
     /// What happened to the nodes since the look before.
     pub(super) events: Vec<NodeEvent>,
     needs: Needs,
@@ -46,6 +41,8 @@ pub(super) struct Cluster {
     error: Option<String>,
     /// There are more queues than are looked at.
     more_queues: bool,
+    /// The same for consumer groups.
+    more_groups: bool,
     /// Why nobody can publish now, and from where on it goes on.
     publishes_refused: Option<String>,
 }
@@ -67,47 +64,6 @@ pub(super) struct Node {
     disk_free_bytes: Option<u64>,
 }
 
-/// A queue, as the pages know it.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-pub(super) struct Queue {
-    pub(super) id: u64,
-    namespace: String,
-    name: String,
-    pub(super) ready: u64,
-    pub(super) in_flight: u64,
-    delayed: u64,
-    parked: u64,
-    /// Those with a stream, and the programs that call `Receive`.
-    consumers: u32,
-    /// The names of the first of them. None if the cluster cannot tell.
-    workers: Option<Vec<String>>,
-    last_worker: Option<Worker>,
-    /// Its troubles, the worst first.
-    needs: Vec<Need>,
-    bytes: u64,
-    paused: bool,
-    full: bool,
-    /// A playground made it.
-    played: bool,
-    /// Messages a second: come, acknowledged, and delivered again since they had failed.
-    pub(super) came: f64,
-    pub(super) done: f64,
-    failed: f64,
-    /// When the oldest ready message was published, in milliseconds since 1970.
-    pub(super) oldest_at: Option<u64>,
-    /// The queue or exchange that gets its dead letters.
-    dead_letter_queue: Option<String>,
-    dead_letter_exchange: Option<String>,
-    /// Ever since it was created: what is no reason to worry, and what is.
-    #[serde(skip)]
-    pub(super) published: u64,
-    pub(super) acknowledged: u64,
-    dead_letters_in: u64,
-    dead_letters_out: u64,
-    expired: u64,
-    dropped: u64,
-}
-
 /// Something that happened to the nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct NodeEvent {
@@ -117,8 +73,9 @@ pub(crate) struct NodeEvent {
 }
 
 impl Look {
+    /// How many queues and groups it saw.
     pub(crate) fn queues(&self) -> usize {
-        self.queues.len()
+        self.queues.len() + self.groups.len()
     }
 
     /// What is new for a page that was told the look `told` last.
@@ -132,6 +89,7 @@ impl Look {
             "whole": true,
             "cluster": self.cluster,
             "queues": self.queues,
+            "groups": self.groups,
             "needs": self.needs,
         });
         whole.to_string()
@@ -145,19 +103,10 @@ pub(super) struct Table {
     cluster: Cluster,
     /// When it was made.
     at: u64,
-    /// By incarnation.
-    queues: HashMap<u64, Known>,
+    rows: Rows,
     /// The exchanges with losses, if they were listed since the last look.
     listed: Option<Vec<Exchange>>,
     losses: Losses,
-}
-
-/// A queue at the last look.
-#[derive(Debug)]
-struct Known {
-    queue: Queue,
-    redelivered: u64,
-    memory: QueueMemory,
 }
 
 impl Table {
@@ -173,45 +122,16 @@ impl Table {
         let events = self.cluster.differences(&cluster, at);
         let passed_ms = at.saturating_sub(std::mem::replace(&mut self.at, at));
         let of_others = [of_nodes(&seen), self.of_exchanges(&seen, at)];
-        let is_fresh = seen.queues_error.is_none();
-        let mut queues = Vec::with_capacity(seen.queues.len());
-        let mut changed = Vec::new();
-        let mut before = std::mem::take(&mut self.queues);
-        for row in seen.queues {
-            let (id, redelivered) = (row.incarnation, row.stats.redelivered);
-            let mut known = before.remove(&id);
-            let memory = known
-                .as_mut()
-                .map(|known| std::mem::take(&mut known.memory));
-            let mut memory = memory.unwrap_or_default();
-            let needs = match &known {
-                _ if is_played(&row.namespace, &row.labels) => Vec::new(),
-                // The row is that of an earlier look: it would seem that nothing gets done.
-                Some(known) if !is_fresh => known.queue.needs.clone(),
-                Some(_) => memory.note(&row, at, passed_ms.min(PASSED_MS_MAX)),
-                None => memory.note(&row, at, 0),
-            };
-            let queue = queue(row, needs, at, passed_ms, known.as_ref());
-            if known.is_none_or(|known| known.queue != queue) {
-                changed.push(queue.clone());
-            }
-            queues.push(queue.clone());
-            let known = Known {
-                queue,
-                redelivered,
-                memory,
-            };
-            self.queues.insert(id, known);
-        }
-        let of_queues = queues.iter().flat_map(|queue| &queue.needs);
-        let needs = Needs::of(of_others.iter().flatten().chain(of_queues));
-        let gone: Vec<u64> = before.into_keys().collect();
+        let (queues, groups, changed) = self.rows.note(seen, at, passed_ms);
+        let of_rows = queues.iter().chain(&groups).flat_map(|row| &row.needs);
+        let needs = Needs::of(of_others.iter().flatten().chain(of_rows));
         let changes = json!({
             "version": self.version,
             "at": at,
             "cluster": cluster,
-            "queues": changed,
-            "gone": gone,
+            "queues": changed.queues,
+            "groups": changed.groups,
+            "gone": changed.gone,
             "events": events,
             "needs": needs,
         });
@@ -221,6 +141,7 @@ impl Table {
             at,
             cluster,
             queues,
+            groups,
             events,
             needs,
             changes: changes.to_string(),
@@ -276,6 +197,7 @@ fn cluster(seen: &Overview) -> Cluster {
         nodes: seen.nodes.iter().map(node).collect(),
         error: seen.error().map(|error| error.message().to_owned()),
         more_queues: seen.more_queues,
+        more_groups: seen.more_groups,
         publishes_refused: (seen.publishes_refused.as_ref()).map(|refused| refused.message.clone()),
     }
 }
@@ -306,66 +228,6 @@ fn node(row: &NodeRow) -> Node {
     }
 }
 
-fn queue(row: QueueRow, needs: Vec<Need>, at: u64, passed_ms: u64, known: Option<&Known>) -> Queue {
-    let stats = &row.stats;
-    let oldest_at = row.oldest_ready_age.map(|age| {
-        let oldest_at = at.saturating_sub(millis(age));
-        let known = known.and_then(|known| known.queue.oldest_at);
-        // The same message, by clocks that differ a little.
-        known
-            .filter(|known| known.abs_diff(oldest_at) < SAME_AGE_MS)
-            .unwrap_or(oldest_at)
-    });
-    let failed = known.map_or(0.0, |known| {
-        let seconds = passed_ms.max(1) as f64 / 1_000.0;
-        stats.redelivered.saturating_sub(known.redelivered) as f64 / seconds
-    });
-    let target = row.settings.dead_letter.as_ref();
-    let (to_queue, to_exchange) = match target {
-        Some(target) if target.exchange.is_empty() => (target.routing_key.clone(), None),
-        Some(target) => (None, Some(target.exchange.clone())),
-        None => (None, None),
-    };
-    Queue {
-        id: row.incarnation,
-        ready: row.ready,
-        in_flight: row.in_flight,
-        delayed: row.delayed,
-        parked: row.parked,
-        consumers: row.consumers,
-        workers: workers::names(&row),
-        last_worker: Worker::last_of(&row),
-        needs,
-        bytes: stats.bytes,
-        paused: row.paused,
-        full: row.full,
-        played: is_played(&row.namespace, &row.labels),
-        came: rounded(row.published_per_second.unwrap_or_default()),
-        done: rounded(row.acknowledged_per_second.unwrap_or_default()),
-        failed: rounded(failed),
-        oldest_at,
-        dead_letter_queue: to_queue,
-        dead_letter_exchange: to_exchange,
-        published: stats.published + stats.dead_lettered_in,
-        acknowledged: stats.acknowledged,
-        dead_letters_in: stats.dead_lettered_in,
-        dead_letters_out: stats.dead_lettered_out,
-        expired: stats.expired,
-        dropped: stats.dropped,
-        namespace: row.namespace,
-        name: row.name,
-    }
-}
-
-/// One digit behind the point.
-fn rounded(rate: f64) -> f64 {
-    (rate * 10.0).round() / 10.0
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
 /// The cluster's time. This machine's counts only until a node has answered, while there is nothing to show.
 fn now_ms(seen: &Overview) -> u64 {
     let now = seen.clock.map_or_else(SystemTime::now, |clock| clock.now());
@@ -375,7 +237,10 @@ fn now_ms(seen: &Overview) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use serde_json::Value;
+    use ticketrail_client::overview::QueueRow;
 
     use super::*;
 

@@ -4,6 +4,8 @@ mod exchanges;
 mod history;
 mod look;
 mod needs;
+mod row;
+mod rows;
 #[cfg(test)]
 mod tests;
 mod workers;

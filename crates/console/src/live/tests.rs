@@ -1,7 +1,8 @@
 //! What shows only after many looks: rates between samples, the end of the hour, more events than are kept.
 
 use serde_json::{Value, json};
-use ticketrail_client::overview::{NodeRow, NodeState, Overview, QueueRow};
+use ticketrail_client::overview::{GroupRow, NodeRow, NodeState, Overview, QueueRow};
+use ticketrail_client::proto::StreamState;
 
 use super::history::History;
 use super::look::Table;
@@ -83,6 +84,35 @@ fn thousands_of_queues_have_fewer_samples() {
         console.look(second, seen(queues.collect()));
     }
     assert_eq!(console.seconds(Some(2_000)), [10, 30]);
+}
+
+#[test]
+fn of_ten_thousand_groups_a_page_gets_only_changes_and_the_worst_troubles() {
+    // Each group has lost a message. The first one is `lag` behind.
+    let with_groups = |lag| {
+        let mut stream = queue(1, 1, 0);
+        stream.stream = Some(StreamState::default());
+        let group = |id: u64| {
+            let mut group = GroupRow::default();
+            (group.name, group.row.name) = (id.to_string(), stream.name.clone());
+            (group.row.incarnation, group.row.stats.cut) = (id, 1);
+            group
+        };
+        let groups = (2..10_002).map(group).collect();
+        let mut all = seen(vec![stream]);
+        (all.groups, all.more_groups) = (groups, true);
+        all.groups[0].lag = lag;
+        all
+    };
+    let mut table = Table::default();
+    let (first, second) = (table.note(with_groups(0)), table.note(with_groups(5)));
+    assert_eq!(second.queues(), 10_001);
+    let told: Value = serde_json::from_str(&second.since(Some(first.version))).unwrap();
+    let count = |list: &Value| list.as_array().unwrap().len();
+    assert_eq!(count(&told["groups"]), 1);
+    assert_eq!(count(&told["needs"]["lines"]), 100);
+    assert_eq!(told["needs"]["more"], 9_900);
+    assert_eq!(told["cluster"]["more_groups"], true);
 }
 
 #[test]

@@ -77,11 +77,11 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
     }
 }
 
-/// The places of the queues that the cluster would put a message into.
+/// The places of the queues and groups that would get a message.
 async fn reached(play: &Play, publication: &Publication) -> Result<Vec<usize>> {
     let way = play.client.explain_route(publication).await?;
-    let queues = play.plan.queues.iter().enumerate();
-    let reached = queues.filter(|(_, queue)| way.queues.iter().any(|name| name == *queue));
+    let readers = play.plan.readers().into_iter().enumerate();
+    let reached = readers.filter(|(_, one)| way.queues.iter().any(|name| name == one.queue));
     Ok(reached.map(|(place, _)| place).collect())
 }
 
@@ -168,13 +168,20 @@ async fn publish(play: Play, client: Client, ways: Arc<Vec<Vec<usize>>>, one: On
     }
 }
 
-/// One worker, on the queue whose turn it is.
+/// How long a worker waits for a cluster that is away. Then the session ends, and the page says why.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
+
+/// One worker, on the queue or group whose turn it is.
 pub(super) async fn work(play: Play, worker: usize, prefetch: u32) -> Result<()> {
-    let queue = worker % play.plan.queues.len();
-    let consumer = play.client.consumer(play.plan.queues[queue]);
+    let readers = play.plan.readers();
+    let queue = worker % readers.len();
+    let consumer = play.client.consumer(readers[queue].queue);
     let consumer = consumer
+        .group(readers[queue].group)
         .prefetch(prefetch)
         .name(worker_name(worker))
+        .wait_for_ready(false)
+        .give_up_after(GIVE_UP_AFTER)
         .start();
     let mut consumer = consumer.await?;
     // A worker goes on with the next message while it is stored that he is done with the last one.
@@ -237,13 +244,19 @@ pub(super) async fn look(play: Play) -> Result<()> {
             queue.and_then(|queue| queue.stats).unwrap_or_default()
         };
         let all = play.plan.queues.iter().map(|name| stats(name));
-        let all: Vec<_> = all.collect();
+        let mut all: Vec<_> = all.collect();
+        if let Some(stream) = &play.plan.stream {
+            for group in stream.groups {
+                all.push(play.client.group(stream.name, *group).stats().await?);
+            }
+            play.tally.keeps(stats(stream.name).kept);
+        }
         let held = all.iter().map(|stats| Held {
             ready: stats.ready,
             in_flight: stats.in_flight,
             delayed: stats.delayed,
         });
-        let dropped = all.iter().map(|stats| stats.dropped).sum();
+        let dropped = all.iter().map(|stats| stats.dropped + stats.cut).sum();
         play.tally.holds(held.collect(), stats(DEAD).ready, dropped);
         let request = PeekRequest {
             queue: DEAD.to_owned(),
@@ -267,8 +280,8 @@ fn note_death(play: &Play, letter: PeekedMessage) {
     let Some(death) = last_death(&letter.deaths) else {
         return;
     };
-    let mut queues = play.plan.queues.iter();
-    let queue = queues.position(|name| *name == death.queue);
+    let mut readers = play.plan.readers().into_iter();
+    let queue = readers.position(|one| one.queue == death.queue && one.group == death.group);
     let why = reason(death.reason());
     let message = Message::from(letter.message.unwrap_or_default());
     let message = drawn(letter.message_id, &message);

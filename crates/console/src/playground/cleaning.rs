@@ -80,11 +80,11 @@ async fn clean_once(client: &Client) -> Result<()> {
     }
 }
 
+/// Streams do not count, since they never end by themselves.
 async fn has_played_queues(client: &Client) -> Result<bool> {
     let queues = client.list_queues().await?;
-    Ok(queues
-        .iter()
-        .any(|queue| is_played(client.namespace(), &queue.labels)))
+    let mut work = queues.iter().filter(|queue| queue.stream.is_none());
+    Ok(work.any(|queue| is_played(client.namespace(), &queue.labels)))
 }
 
 /// Removes what killed consoles left: their queues have ended by themselves. `own` is the namespace of the session that begins.

@@ -1,154 +1,166 @@
-//! The playground's settings as a program: Python with the stubs of the protos, and the command line.
+//! The playground's settings as a program: Python with the package `ticketrail`, and the command line.
 
 use std::fmt::Write;
 
 use super::names::{DEAD, REASONS};
-use super::plan::{BACKOFF_MS, MAX_DELIVERIES, Plan, Rule, Sent};
+use super::plan::{BACKOFF_MS, KEPT_S, MAX_DELIVERIES, Plan, Rule, Sent, Stream};
 use super::settings::{Overflow, Settings};
 
-/// A program that declares all of it, sends and works; for the folder `examples/python`.
+/// A program that declares all of it, sends and works.
 pub(super) fn python(settings: &Settings) -> String {
-    let plan = Plan::of(settings.exchange);
-    let queues = plan.queues.iter();
-    let queues = queues.map(|name| format!("tr.DeclaredQueue(name=\"{name}\", settings=settings)"));
-    let mut declared = vec![format!("tr.DeclaredQueue(name=\"{DEAD}\")")];
-    declared.extend(queues);
-    let mut topology = format!(
-        "    queues=[\n        {},\n    ],\n",
-        declared.join(",\n        ")
-    );
+    let plan = Plan::of(settings);
+    let stream = plan.stream.as_ref();
+    let mut topology = stream.map_or_else(String::new, |stream| python_stream(stream, settings));
+    let (or_group, group) = match stream {
+        Some(_) => (" [GROUP]", " group=(sys.argv[3:] or [None])[0],"),
+        None => ("", ""),
+    };
     if let Some(exchange) = plan.exchange {
-        let kind = plan.kind.word().to_uppercase();
-        let _ = write!(
+        let kind = plan.kind.word();
+        let _ = writeln!(
             topology,
-            "    exchanges=[\n        tr.DeclaredExchange(\n            name=\"{exchange}\",\n            settings=tr.ExchangeSettings(type=tr.EXCHANGE_TYPE_{kind}),\n        )\n    ],\n",
+            "cluster.create_exchange(\"{exchange}\", \"{kind}\")"
         );
-        let bindings = plan
-            .bindings
-            .iter()
-            .map(|rule| python_binding(exchange, rule));
-        let bindings: Vec<_> = bindings.collect();
+        for rule in plan.bindings {
+            let _ = writeln!(topology, "{}", python_binding(exchange, rule));
+        }
+    }
+    let pause = 1.0 / settings.rate.max(0.001);
+    let mut publishes = String::new();
+    for sent in plan.messages {
+        let publish = python_publish(plan, sent);
         let _ = write!(
-            topology,
-            "    bindings=[\n        {},\n    ],\n",
-            bindings.join(",\n        ")
+            publishes,
+            "        {publish}\n        time.sleep({pause:.3})\n"
         );
     }
-    let items = plan.messages.iter().map(|sent| python_item(plan, sent));
-    let items: Vec<_> = items.collect();
     let worker = settings.workers.first();
     let (seconds, fails) = worker.map_or((0.0, 0), |worker| {
         (worker.ms as f64 / 1_000.0, worker.fails)
     });
-    let pause = 1.0 / settings.rate.max(0.001);
     format!(
-        r#""""What the playground shows: python play.py send, and in other terminals python play.py work QUEUE"""
+        r#""""What the playground shows: python play.py send, and in other terminals python play.py work QUEUE{or_group}"""
 
-import itertools
+import contextlib
 import random
 import sys
 import time
-from datetime import timedelta
 
-import ticketrail as tr
+import ticketrail
 
-cluster = tr.Cluster()
-settings = tr.QueueSettings(
+cluster = ticketrail.Cluster()
+with contextlib.suppress(ticketrail.AlreadyExists):
+    cluster.create_queue("{DEAD}")
+settings = dict(
 {settings}
 )
-topology = tr.Topology(
-{topology})
-# Queues of these names that exist already get these settings.
-cluster.topology.ApplyTopology(tr.ApplyTopologyRequest(topology=topology))
+for queue in {queues:?}:
+    try:
+        cluster.create_queue(queue, **settings)
+    except ticketrail.AlreadyExists:  # with other settings
+        cluster.update_queue(queue, **settings)
+{topology}
 
-
-def work(delivery):
-    """Takes its time, and fails now and then: then the message comes again."""
+def work(message):
+    """Takes its time, and fails now and then: then the message is delivered again."""
     time.sleep({seconds})
     if random.randrange(100) < {fails}:
         raise RuntimeError("{reason}")
 
 
 if sys.argv[1:2] == ["work"]:
-    tr.work(sys.argv[2], work, threads={prefetch})  # Ctrl-C ends it
+    cluster.work(sys.argv[2], work,{group} threads={prefetch}, prefetch={prefetch}).run()  # Ctrl-C ends it
 else:
-    items = [
-        {items},
-    ]
-    for item in itertools.cycle(items):
-        cluster.publisher.Publish(tr.PublishRequest(items=[item]))
-        time.sleep({pause:.3})
-"#,
+    while True:
+{publishes}"#,
         settings = python_settings(settings),
-        items = items.join(",\n        "),
+        queues = plan.queues,
         prefetch = settings.prefetch,
         reason = REASONS[0],
     )
 }
 
+/// A setting that is off is named, too, so that a queue of an earlier run loses it.
 fn python_settings(settings: &Settings) -> String {
-    let mut lines = vec![
-        format!("max_deliveries={MAX_DELIVERIES}"),
-        format!("dead_letter=tr.DeadLetterTarget(routing_key=\"{DEAD}\")"),
-        format!("retry_backoff=tr.RetryBackoff(base=timedelta(milliseconds={BACKOFF_MS}))"),
+    let or_none = |value: Option<String>| value.unwrap_or_else(|| "None".to_owned());
+    let seconds = |ms: u64| (ms as f64 / 1_000.0).to_string();
+    let policy = overflow_word(settings.overflow).replace('-', "_");
+    let limit = settings.limit;
+    let lines = [
+        ("max_deliveries", Some(MAX_DELIVERIES.to_string())),
+        ("dead_letter", Some(format!("\"{DEAD}\""))),
+        ("retry_backoff", Some(seconds(BACKOFF_MS))),
+        ("message_ttl", settings.ttl_ms.map(seconds)),
+        ("max_messages", limit.map(|limit| limit.to_string())),
+        ("overflow", limit.map(|_| format!("\"{policy}\""))),
     ];
-    if let Some(ttl) = settings.ttl_ms {
-        lines.push(format!("message_ttl=timedelta(milliseconds={ttl})"));
-    }
-    if let Some(limit) = settings.limit {
-        lines.push(format!("max_messages={limit}"));
-        let policy = overflow_word(settings.overflow)
-            .replace('-', "_")
-            .to_uppercase();
-        lines.push(format!("overflow=tr.OVERFLOW_POLICY_{policy}"));
-    }
-    let lines = lines.iter().map(|line| format!("    {line},"));
-    lines.collect::<Vec<_>>().join("\n")
+    let lines = lines.map(|(name, value)| format!("    {name}={},", or_none(value)));
+    lines.join("\n")
+}
+
+fn python_stream(stream: &Stream, settings: &Settings) -> String {
+    let Stream { name, groups } = stream;
+    let limit = (settings.limit).map_or_else(|| "None".to_owned(), |limit| limit.to_string());
+    let backoff = BACKOFF_MS as f64 / 1_000.0;
+    format!(
+        r#"try:
+    cluster.create_stream("{name}", max_age={KEPT_S}, max_messages={limit})
+except ticketrail.AlreadyExists:
+    cluster.update_stream("{name}", max_age={KEPT_S}, max_messages={limit})
+for group in {groups:?}:
+    cluster.create_group("{name}", group, start="earliest", max_deliveries={MAX_DELIVERIES}, dead_letter="{DEAD}", retry_backoff={backoff})
+"#
+    )
 }
 
 fn python_binding(exchange: &str, rule: &Rule) -> String {
-    let mut parts = vec![
-        format!("exchange=\"{exchange}\""),
-        format!("queue=\"{}\"", rule.queue),
-    ];
-    match rule.header {
-        Some((key, value)) => parts.push(format!(
-            "headers=[tr.HeaderMatch(key=\"{key}\", value=tr.HeaderValue(text=\"{value}\"))]"
-        )),
-        None if rule.key.is_empty() => {}
-        None => parts.push(format!("routing_key=\"{}\"", rule.key)),
-    }
-    format!("tr.Binding({})", parts.join(", "))
+    let taken = match rule.header {
+        Some(header) => python_headers(&[header]),
+        None => python_key(rule.key),
+    };
+    format!("cluster.bind(\"{exchange}\", \"{}\"{taken})", rule.queue)
 }
 
-fn python_item(plan: &Plan, sent: &Sent) -> String {
-    let headers = sent.headers.iter().map(|(key, value)| {
-        format!("tr.Header(key=\"{key}\", value=tr.HeaderValue(text=\"{value}\"))")
-    });
-    let headers = headers.collect::<Vec<_>>().join(", ");
-    let mut message = "body=b\"hello\"".to_owned();
-    if !headers.is_empty() {
-        let _ = write!(message, ", headers=[{headers}]");
+fn python_publish(plan: &Plan, sent: &Sent) -> String {
+    let headers = python_headers(sent.headers);
+    let Some(exchange) = plan.exchange else {
+        return format!("cluster.publish(\"{}\", \"hello\"{headers})", sent.key);
+    };
+    let key = python_key(sent.key);
+    let end = match sent.is_lost {
+        true => ", mandatory=False)  # it reaches no queue",
+        false => ")",
+    };
+    format!("cluster.publish_to_exchange(\"{exchange}\", \"hello\"{key}{headers}{end}")
+}
+
+/// A further argument of a call, or nothing.
+fn python_key(key: &str) -> String {
+    match key {
+        "" => String::new(),
+        key => format!(", key=\"{key}\""),
     }
-    let mut parts = Vec::new();
-    parts.extend(
-        plan.exchange
-            .map(|exchange| format!("exchange=\"{exchange}\"")),
-    );
-    if !sent.key.is_empty() {
-        parts.push(format!("routing_key=\"{}\"", sent.key));
+}
+
+/// A further argument of a call, or nothing.
+fn python_headers(headers: &[(&str, &str)]) -> String {
+    if headers.is_empty() {
+        return String::new();
     }
-    parts.push(format!("message=tr.Message({message})"));
-    format!("tr.PublishItem({})", parts.join(", "))
+    let pairs = headers
+        .iter()
+        .map(|(key, value)| format!("\"{key}\": \"{value}\""));
+    format!(", headers={{{}}}", pairs.collect::<Vec<_>>().join(", "))
 }
 
 /// The same by hand.
 pub(super) fn shell(settings: &Settings) -> String {
-    let plan = Plan::of(settings.exchange);
+    let plan = Plan::of(settings);
     let mut lines = vec![format!("ticketrail queue create {DEAD}")];
-    let mut options = format!(
+    let deliveries = format!(
         "--max-deliveries {MAX_DELIVERIES} --dead-letter {DEAD} --retry-backoff {BACKOFF_MS}ms"
     );
+    let mut options = deliveries.clone();
     if let Some(ttl) = settings.ttl_ms {
         let _ = write!(options, " --message-ttl {ttl}ms");
     }
@@ -158,6 +170,18 @@ pub(super) fn shell(settings: &Settings) -> String {
     }
     for queue in plan.queues {
         lines.push(format!("ticketrail queue create {queue} {options}"));
+    }
+    if let Some(Stream { name, groups }) = &plan.stream {
+        let limit = settings
+            .limit
+            .map(|limit| format!(" --keep-messages {limit}"));
+        let limit = limit.unwrap_or_default();
+        lines.push(format!(
+            "ticketrail queue create {name} --kind stream --keep-age {KEPT_S}s{limit}"
+        ));
+        lines.extend(groups.iter().map(|group| {
+            format!("ticketrail group create {name} {group} --from earliest {deliveries}")
+        }));
     }
     if let Some(exchange) = plan.exchange {
         let kind = plan.kind.word();
@@ -199,7 +223,11 @@ pub(super) fn shell(settings: &Settings) -> String {
         .workers
         .first()
         .map_or(0.0, |worker| worker.ms as f64 / 1_000.0);
-    for queue in plan.queues {
+    for reader in plan.readers() {
+        let queue = match reader.group {
+            "" => reader.queue.to_owned(),
+            group => format!("{} --group {group}", reader.queue),
+        };
         lines.push(format!(
             "ticketrail consume {queue} --prefetch {} --exec 'sleep {seconds}'    # Ctrl-C ends it",
             settings.prefetch

@@ -25,7 +25,7 @@ use axum::{Json, Router};
 use futures::stream;
 use serde::Deserialize;
 use serde_json::json;
-use ticketrail_client::Client;
+use ticketrail_client::{Client, StreamPosition};
 
 use crate::Shared;
 use crate::api::{Answer, Refused};
@@ -112,6 +112,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/playground/settings", post(turn))
         .route("/api/playground/priority", post(send_urgent))
         .route("/api/playground/send", post(send_own))
+        .route("/api/playground/replay", post(replay))
         .route("/api/playground/code", get(show_code))
 }
 
@@ -169,6 +170,21 @@ struct SessionId {
 async fn send_urgent(State(shared): State<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
     shared.playgrounds.of(of.id)?.send_urgent();
     Ok(Json(json!({})))
+}
+
+/// Moves the first group of the playground's stream back to the start.
+async fn replay(State(shared): State<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
+    let play = shared.playgrounds.of(of.id)?.play();
+    let group = play.and_then(|play| {
+        let stream = play.plan.stream.as_ref()?;
+        Some(play.client.group(stream.name, *stream.groups.first()?))
+    });
+    let Some(group) = group else {
+        let message = "this playground has no stream yet: choose one first";
+        return Err(Refused::new(StatusCode::CONFLICT, "NO_STREAM", message));
+    };
+    let moved = group.seek(StreamPosition::Earliest).await?;
+    Ok(Json(crate::json::group::seek_json(&moved)))
 }
 
 #[derive(Deserialize)]

@@ -1,14 +1,14 @@
-//! The ready-made topology for each type of exchange, and the messages that go through it.
+//! The ready-made topology for each type of exchange and for a stream, and the messages that go through it.
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::{DeclaredExchange, DeclaredQueue, Topology};
+use ticketrail_client::proto::{DeclaredExchange, DeclaredGroup, DeclaredQueue, Topology};
 use ticketrail_client::{
-    Binding, ExchangeSettings, ExchangeType, Message, OverflowPolicy, Publication, QueueSettings,
-    RetryBackoff, Target,
+    Binding, ExchangeSettings, ExchangeType, Message, OverflowPolicy, Publication, QueueKind,
+    QueueSettings, RetryBackoff, StreamPosition, Target,
 };
 
 use super::names::{DEAD, labels_of};
-use super::settings::{Exchange, Overflow, Settings};
+use super::settings::{Overflow, Settings};
 
 /// Failures until a message is given up.
 pub(super) const MAX_DELIVERIES: u32 = 3;
@@ -16,6 +16,8 @@ pub(super) const MAX_DELIVERIES: u32 = 3;
 pub(super) const BACKOFF_MS: u64 = 500;
 /// Queues that a killed console left end by themselves after so long.
 const IDLE_EXPIRY_S: i64 = 60;
+/// The stream keeps its messages for so long.
+pub(super) const KEPT_S: i64 = 60;
 /// So many dead letters are kept.
 const DEAD_MAX: u64 = 5_000;
 
@@ -25,9 +27,24 @@ pub(super) struct Plan {
     pub(super) exchange: Option<&'static str>,
     pub(super) kind: ExchangeType,
     pub(super) queues: &'static [&'static str],
+    pub(super) stream: Option<Stream>,
     pub(super) bindings: &'static [Rule],
     /// The kinds of messages, which come by turns. The first one reaches a queue.
     pub(super) messages: &'static [Sent],
+}
+
+/// A stream, and the groups that read it.
+pub(super) struct Stream {
+    pub(super) name: &'static str,
+    pub(super) groups: &'static [&'static str],
+}
+
+/// What has workers and waiting messages: a work queue, or a group of a stream.
+#[derive(Clone, Copy)]
+pub(super) struct Reader {
+    pub(super) queue: &'static str,
+    /// Empty for a work queue.
+    pub(super) group: &'static str,
 }
 
 /// A binding: to which queue, and by which key or header.
@@ -79,6 +96,7 @@ static DEFAULT: Plan = Plan {
     exchange: None,
     kind: ExchangeType::Direct,
     queues: &["orders"],
+    stream: None,
     bindings: &[],
     messages: &[sent("orders")],
 };
@@ -87,6 +105,7 @@ static DIRECT: Plan = Plan {
     exchange: Some("payments"),
     kind: ExchangeType::Direct,
     queues: &["cards", "invoices"],
+    stream: None,
     bindings: &[rule("cards", "card"), rule("invoices", "invoice")],
     messages: &[
         sent("card"),
@@ -100,6 +119,7 @@ static FANOUT: Plan = Plan {
     exchange: Some("news"),
     kind: ExchangeType::Fanout,
     queues: &["mail", "search"],
+    stream: None,
     bindings: &[rule("mail", ""), rule("search", "")],
     messages: &[sent("")],
 };
@@ -108,6 +128,7 @@ static TOPIC: Plan = Plan {
     exchange: Some("logs"),
     kind: ExchangeType::Topic,
     queues: &["kernel", "errors"],
+    stream: None,
     bindings: &[rule("kernel", "kern.#"), rule("errors", "*.error")],
     messages: &[
         sent("kern.info"),
@@ -121,6 +142,7 @@ static HEADERS: Plan = Plan {
     exchange: Some("pictures"),
     kind: ExchangeType::Headers,
     queues: &["png", "large"],
+    stream: None,
     bindings: &[
         Rule {
             queue: "png",
@@ -141,9 +163,22 @@ static HEADERS: Plan = Plan {
     ],
 };
 
+static STREAM: Plan = Plan {
+    exchange: Some("sales"),
+    kind: ExchangeType::Fanout,
+    queues: &["shipping"],
+    stream: Some(Stream {
+        name: "events",
+        groups: &["billing", "audit"],
+    }),
+    bindings: &[rule("shipping", ""), rule("events", "")],
+    messages: &[sent("")],
+};
+
 impl Plan {
-    pub(super) fn of(exchange: Exchange) -> &'static Self {
-        match exchange.0 {
+    pub(super) fn of(settings: &Settings) -> &'static Self {
+        match settings.exchange.0 {
+            _ if settings.stream => &STREAM,
             ExchangeType::Unspecified => &DEFAULT,
             ExchangeType::Direct => &DIRECT,
             ExchangeType::Fanout => &FANOUT,
@@ -152,15 +187,33 @@ impl Plan {
         }
     }
 
+    /// Its queues, and then its groups. The page and the tally name each by its place here.
+    pub(super) fn readers(&self) -> Vec<Reader> {
+        let queues = self.queues.iter().map(|queue| Reader { queue, group: "" });
+        let groups = self.stream.iter().flat_map(|stream| {
+            let queue = stream.name;
+            stream
+                .groups
+                .iter()
+                .map(move |group| Reader { queue, group })
+        });
+        queues.chain(groups).collect()
+    }
+
     /// All that must be there.
     pub(super) fn topology(&self, namespace: &str, settings: &Settings) -> Topology {
         let queue = |name: &str, settings| DeclaredQueue {
             name: name.to_owned(),
             settings: Some(settings),
             labels: labels_of(namespace),
+            groups: Vec::new(),
         };
         let mut queues = vec![queue(DEAD, dead())];
         queues.extend(self.queues.iter().map(|name| queue(name, work(settings))));
+        queues.extend(self.stream.as_ref().map(|stream| DeclaredQueue {
+            groups: Vec::from_iter(stream.groups.iter().map(|name| group(name))),
+            ..queue(stream.name, kept(settings))
+        }));
         let exchanges = self.exchange.map(|name| DeclaredExchange {
             name: name.to_owned(),
             settings: Some(ExchangeSettings {
@@ -217,6 +270,7 @@ impl Plan {
             "type": self.exchange.map_or("default", |_| self.kind.word()),
             "queues": self.queues,
             "rules": Vec::from_iter(self.queues.iter().map(rule)),
+            "stream": self.stream.as_ref().map(|stream| json!({ "name": stream.name, "groups": stream.groups })),
             "labels": labels,
         })
     }
@@ -251,17 +305,41 @@ fn work(settings: &Settings) -> QueueSettings {
         Overflow::DeadLetter => OverflowPolicy::DeadLetterHead,
     };
     QueueSettings {
+        message_ttl: settings.ttl_ms.and_then(millis),
+        max_messages: settings.limit,
+        overflow: settings.limit.map_or(0, |_| overflow.into()),
+        ..deliveries()
+    }
+}
+
+/// What a queue with workers has in common with a group.
+fn deliveries() -> QueueSettings {
+    QueueSettings {
         max_deliveries: Some(MAX_DELIVERIES),
         dead_letter: Some(Target::queue(DEAD).into()),
         retry_backoff: Some(RetryBackoff {
             base: millis(BACKOFF_MS),
             ..RetryBackoff::default()
         }),
-        message_ttl: settings.ttl_ms.and_then(millis),
-        max_messages: settings.limit,
-        overflow: settings.limit.map_or(0, |_| overflow.into()),
         idle_expiry: seconds(IDLE_EXPIRY_S),
         ..QueueSettings::default()
+    }
+}
+
+fn kept(settings: &Settings) -> QueueSettings {
+    QueueSettings {
+        kind: QueueKind::Stream.into(),
+        max_age: seconds(KEPT_S),
+        max_messages: settings.limit,
+        ..QueueSettings::default()
+    }
+}
+
+fn group(name: &str) -> DeclaredGroup {
+    DeclaredGroup {
+        name: name.to_owned(),
+        start: Some(StreamPosition::Earliest.into()),
+        settings: Some(deliveries()),
     }
 }
 

@@ -152,13 +152,14 @@ async fn play(
     let mut began = Instant::now();
     loop {
         let settings = turned.borrow_and_update().clone();
-        let plan = Plan::of(settings.exchange);
+        let plan = Plan::of(&settings);
         let is_new = |same: fn(&Settings, &Settings) -> bool| {
             !before
                 .as_ref()
                 .is_some_and(|before| same(before, &settings))
         };
-        let other_queues = is_new(|one, other| one.exchange == other.exchange);
+        let other_queues =
+            is_new(|one, other| (one.exchange, one.stream) == (other.exchange, other.stream));
         let emptied = if other_queues {
             senders.shutdown().await;
             workers.shutdown().await;

@@ -18,6 +18,9 @@ const PREFETCH_MAX: u32 = 1_000;
 pub(super) struct Settings {
     /// The type of the exchange, with a small topology for each.
     pub(super) exchange: Exchange,
+    /// In the place of that topology: a stream with two groups, beside a work queue.
+    #[serde(default)]
+    pub(super) stream: bool,
     /// Messages a second.
     pub(super) rate: f64,
     pub(super) workers: Vec<Worker>,

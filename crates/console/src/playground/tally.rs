@@ -28,6 +28,7 @@ struct Inner {
     counts: Counts,
     queues: Vec<Held>,
     dead: u64,
+    kept: u64,
     waits: VecDeque<(Instant, u64)>,
     /// Copies, by message and queue, that were confirmed and not delivered yet, or delivered before their confirm was heard of.
     followed: HashMap<(u64, usize), Followed>,
@@ -174,6 +175,11 @@ impl Tally {
         }
     }
 
+    /// How many messages the stream keeps.
+    pub(super) fn keeps(&self, kept: u64) {
+        self.lock().kept = kept;
+    }
+
     /// The queues are others, or were emptied: `told` says what the page has to know of them.
     pub(super) fn begin(&self, told: Value) {
         let mut inner = self.lock();
@@ -213,6 +219,7 @@ impl Tally {
             "counts": inner.counts,
             "queues": inner.queues,
             "dead": inner.dead,
+            "kept": inner.kept,
             "waited_ms": { "p50": quantile(0.5), "p95": quantile(0.95) },
             "not_received": open.saturating_sub(inner.counts.dropped),
             "trouble": inner.trouble,

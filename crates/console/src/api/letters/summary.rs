@@ -13,7 +13,7 @@ use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
 use super::Look;
 use crate::Shared;
 use crate::api::{Answer, Refused};
-use crate::json::{message, time};
+use crate::json::{message, text, time};
 
 /// So many groups are told, the largest ones.
 const GROUPS_MAX: usize = 50;
@@ -39,7 +39,7 @@ pub(super) async fn whole(State(shared): State<Arc<Shared>>, Query(look): Query<
 
 /// The number of letters and their largest group, for pages that ask again and again.
 pub(super) async fn brief(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
-    let asked = (&look.of.namespace, &look.of.queue, &look.which);
+    let asked = (&look.of, &look.which);
     let key = format!("letters/brief {asked:?}");
     let fetch = async {
         let summary = summarize(&shared, &look).await?;
@@ -51,8 +51,8 @@ pub(super) async fn brief(State(shared): State<Arc<Shared>>, Query(look): Query<
 }
 
 async fn summarize(shared: &Shared, look: &Look) -> Result<DeadLetterSummary, Refused> {
-    let (client, filter) = (shared.of(&look.of.namespace), look.filter()?);
-    Ok(client.summarize_failures(&look.of.queue, filter).await?)
+    let (group, filter) = (shared.group(&look.of), look.filter()?);
+    Ok(group.summarize_failures(filter).await?)
 }
 
 fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
@@ -63,6 +63,7 @@ fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     let failures = failures.map(|one| json!({ "reason": one.reason, "count": one.count }));
     json!({
         "source": group.source_queue,
+        "source_group": text(&group.source_group),
         "reason": message::reason(group.reason()),
         "kind": message::failure_kind(group.failure_kind()),
         "pattern": group.failure_pattern,
@@ -79,8 +80,12 @@ fn group_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
 fn which_json(group: &DeadLetterGroup, all: &[DeadLetterGroup]) -> Value {
     let reason = message::reason(group.reason());
     let mut which = json!({ "source": group.source_queue, "reason": reason });
+    if !group.source_group.is_empty() {
+        which["source_group"] = group.source_group.as_str().into();
+    }
     let has_failed = |other: &DeadLetterGroup| {
         (&other.source_queue, other.reason) == (&group.source_queue, group.reason)
+            && other.source_group == group.source_group
             && other.failure_kind() != FailureKind::Unspecified
     };
     if all.iter().any(has_failed) {

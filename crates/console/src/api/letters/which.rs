@@ -21,6 +21,7 @@ pub(super) struct Which {
     /// Why the queue gave them up.
     reason: Option<String>,
     source: Option<String>,
+    source_group: Option<String>,
     /// How their last delivery failed; `unknown` if no failure is recorded.
     kind: Option<String>,
     /// The pattern of their consumers' reason. An empty one means those without a reason.
@@ -45,6 +46,7 @@ impl Which {
             died_before: before,
             reasons: Vec::from_iter(reason.map(i32::from)),
             source_queue: self.source.unwrap_or_default(),
+            source_group: self.source_group.unwrap_or_default(),
             failure_kinds: Vec::from_iter(kind.map(i32::from)),
             failure_pattern: self.pattern,
             failure_reason: self.failure,

@@ -86,7 +86,7 @@ async fn queues_by_size(client: &Client) -> Result<Vec<(u64, String)>, Error> {
         let page = client.list_queues_page_with_stats(page_token).await?;
         queues.extend(page.queues.into_iter().filter_map(|queue| {
             let stats = queue.stats?;
-            let size = stats.ready + stats.in_flight + stats.delayed + stats.parked;
+            let size = stats.ready + stats.in_flight + stats.delayed + stats.parked + stats.kept;
             (size > 0).then_some((size, queue.name))
         }));
         page_token = page.next_page_token;

@@ -1,7 +1,8 @@
 //! Somebody's word that a trouble may wait.
 //!
 //! It is the label `tr.aside.KIND` of the queue or exchange, with JSON as its text. So all consoles know it, it is deleted with its
-//! owner, and a topology file may declare it. A label that cannot be read puts nothing aside.
+//! owner, and a topology file may declare it. A group has no labels: its stream has `tr.aside.KIND.GROUP`.
+//! A label that cannot be read puts nothing aside.
 
 use prost_types::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -26,7 +27,7 @@ pub(crate) struct Aside {
     /// It holds in these hours of each day. The pages judge them, because browsers have the rules of time zones and this program has not.
     #[serde(skip_serializing_if = "Option::is_none")]
     daily: Option<Hours>,
-    /// It holds while the exchange has lost exactly so many messages.
+    /// It holds while the exchange or the group has lost exactly so many messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     lost: Option<u64>,
 }
@@ -52,6 +53,11 @@ impl Aside {
         Some(format!("{KEY_PREFIX}{word}"))
     }
 
+    /// The same for a group, among the labels of its stream.
+    pub(crate) fn key_of_group(kind: Kind, group: &str) -> Option<String> {
+        Some(format!("{}.{group}", Self::key(kind)?))
+    }
+
     /// Whether a label is one of these.
     pub(in crate::live) fn is_key(key: &str) -> bool {
         key.starts_with(KEY_PREFIX)
@@ -65,7 +71,23 @@ impl Aside {
 
     /// What the labels say of a trouble with so many messages, unless that has ended.
     pub(super) fn of(labels: &Labels, kind: Kind, messages: u64, at: u64) -> Option<Self> {
-        let aside: Self = serde_json::from_str(labels.get(&Self::key(kind)?)?).ok()?;
+        Self::read(labels.get(&Self::key(kind)?)?, kind, messages, at)
+    }
+
+    /// The same for a group, given the labels of its stream.
+    pub(super) fn of_group(
+        labels: &Labels,
+        group: &str,
+        kind: Kind,
+        messages: u64,
+        at: u64,
+    ) -> Option<Self> {
+        let text = labels.get(&Self::key_of_group(kind, group)?)?;
+        Self::read(text, kind, messages, at)
+    }
+
+    fn read(text: &str, kind: Kind, messages: u64, at: u64) -> Option<Self> {
+        let aside: Self = serde_json::from_str(text).ok()?;
         aside.check(kind, at).ok()?;
         aside
             .lost
@@ -82,8 +104,8 @@ impl Aside {
             (None, None, None) => Ok(()),
             (Some(until), None, None) => check_end(until, at),
             (None, Some(hours), None) => hours.check(),
-            (None, None, Some(_)) if kind == Kind::Unroutable => Ok(()),
-            (None, None, Some(_)) => wrong("lost", "is only for exchanges: leave it out"),
+            (None, None, Some(_)) if matches!(kind, Kind::Unroutable | Kind::Cut) => Ok(()),
+            (None, None, Some(_)) => wrong("lost", "is only for lost messages: leave it out"),
             _ => wrong("until", "or `daily` or `lost` may be given, but only one"),
         }
     }

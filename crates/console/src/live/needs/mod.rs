@@ -1,27 +1,32 @@
-//! What needs somebody: the troubles of nodes, queues and exchanges, each in one sentence, the worst first.
+//! What needs somebody: the troubles of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
-//! `queue`, `exchange` and `nodes` find the troubles. They are given the time and do no IO. `aside` reads and writes the label by which
-//! somebody says that a trouble may wait.
+//! `queue`, `stream`, `group`, `exchange` and `nodes` find the troubles. They are given the time and do no IO. `aside` reads and writes
+//! the label by which somebody says that a trouble may wait.
 
 mod aside;
 mod drops;
 mod exchange;
+mod group;
 mod growth;
 mod nodes;
 mod queue;
 mod sentence;
+mod stream;
 #[cfg(test)]
 mod tests;
 
 use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
+use ticketrail_client::overview::QueueRow;
 
 pub(crate) use aside::Aside;
 pub(super) use exchange::Losses;
+pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
 use sentence::Sentence;
+pub(super) use stream::StreamMemory;
 
 /// So many lines are in a look, and as many more that were put aside. Each queue carries all of its own.
 const LINES_MAX: usize = 100;
@@ -59,10 +64,18 @@ pub(crate) enum Kind {
     Cluster,
     /// A queue refuses new messages.
     Full,
+    /// Retention has cut messages that a group was not done with.
+    Cut,
+    /// It soon will.
+    NearCut,
+    /// A stream will fill a disk.
+    FillsDisk,
     /// Messages wait, and nobody asks for them.
     NoWorker,
     /// Messages wait, and the workers finish none.
     Stuck,
+    /// Keys wait for parked messages, until somebody acts.
+    HeldKeys,
     /// More messages come than the workers finish.
     Grows,
     /// An exchange drops messages that reach no queue.
@@ -94,14 +107,34 @@ enum Weight {
 #[serde(untagged)]
 enum Subject {
     Cluster {},
-    Queue { namespace: String, queue: String },
-    Exchange { namespace: String, exchange: String },
+    Queue {
+        namespace: String,
+        queue: String,
+    },
+    Group {
+        namespace: String,
+        queue: String,
+        group: String,
+    },
+    Exchange {
+        namespace: String,
+        exchange: String,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 struct MessageAt {
     id: u64,
     offset: u64,
+}
+
+impl Subject {
+    fn queue(row: &QueueRow) -> Self {
+        Self::Queue {
+            namespace: row.namespace.clone(),
+            queue: row.name.clone(),
+        }
+    }
 }
 
 impl Needs {

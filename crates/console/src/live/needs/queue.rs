@@ -59,6 +59,7 @@ impl QueueMemory {
         let found = [
             self.full.map(|_| queue.full()),
             self.why_messages_wait(&queue, speed),
+            (row.stats.held_keys > 0).then(|| queue.held_keys()),
             failing.map(|first| queue.failing(first)),
             (self.drops.note(&row.stats, at)).map(|dropped| queue.drops(dropped)),
             (queue.letters > 0).then(|| queue.dead_letters()),
@@ -133,7 +134,7 @@ impl QueueMemory {
 /// A queue at one look, and the sentences about it.
 struct Seen<'a> {
     row: &'a QueueRow,
-    /// Its dead letters, and the other messages that are ready.
+    /// Its dead letters, and the other messages that are ready. Both are without what the line on held keys tells.
     letters: u64,
     waiting: u64,
 }
@@ -146,10 +147,15 @@ impl<'a> Seen<'a> {
             true => 0,
             false => (row.ready + row.in_flight + row.delayed).min(stats.dead_lettered_in),
         };
+        // No worker can take what waits behind a held key. The counts do not tell that from what waits behind other keys.
+        let behind_keys = match stats.held_keys {
+            0 => 0,
+            _ => stats.waiting_for_key,
+        };
         Self {
             row,
-            letters: row.parked + arrived,
-            waiting: row.ready.saturating_sub(arrived),
+            letters: row.parked.saturating_sub(stats.held_keys) + arrived,
+            waiting: row.ready.saturating_sub(arrived + behind_keys),
         }
     }
 
@@ -187,6 +193,15 @@ impl<'a> Seen<'a> {
         let words = format!(" is stuck: {waits}, and {workers} finished none for ");
         let sentence = self.it(words).age(since);
         self.need(Kind::Stuck, Weight::Grave, self.waiting, sentence)
+    }
+
+    fn held_keys(&self) -> Need {
+        let held = self.row.stats.held_keys;
+        let words = match held {
+            1 => " holds a key: its message was given up, and the later ones wait until somebody acts".to_owned(),
+            _ => format!(" holds {} keys: a message of each was given up, and the later ones wait until somebody acts", count(held)),
+        };
+        self.need(Kind::HeldKeys, Weight::Grave, held, self.it(words))
     }
 
     fn grows(&self, speed: Speed) -> Need {
@@ -259,13 +274,9 @@ impl<'a> Seen<'a> {
     }
 
     fn need(&self, kind: Kind, weight: Weight, messages: u64, sentence: Sentence) -> Need {
-        let subject = Subject::Queue {
-            namespace: self.row.namespace.clone(),
-            queue: self.row.name.clone(),
-        };
         Need {
             messages,
-            ..Need::new(kind, weight, subject, sentence)
+            ..Need::new(kind, weight, Subject::queue(self.row), sentence)
         }
     }
 }

@@ -47,6 +47,12 @@ impl Sentence {
         self.with(Part::Age { since })
     }
 
+    /// Goes on with another sentence.
+    pub(super) fn then(mut self, rest: Self) -> Self {
+        self.0.extend(rest.0);
+        self
+    }
+
     fn with(mut self, part: Part) -> Self {
         self.0.push(part);
         self

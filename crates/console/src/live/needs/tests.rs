@@ -355,3 +355,13 @@ fn each_look_has_the_lines_and_old_counts_make_no_queue_stuck() {
     }
     assert_eq!(kinds_at(112, true), json!(["stuck", "unroutable"]));
 }
+
+#[test]
+fn a_held_key_is_one_line_and_its_idle_workers_are_not_stuck() {
+    let mut story = Story::of("jobs", 2);
+    (story.row.ready, story.row.stats.waiting_for_key) = (5, 5);
+    (story.row.parked, story.row.stats.held_keys) = (1, 1);
+    let held =
+        "`jobs` holds a key: its message was given up, and the later ones wait until somebody acts";
+    assert_eq!(story.after(60, 0, 0), [held]);
+}

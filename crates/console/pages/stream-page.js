@@ -1,0 +1,127 @@
+// One stream: what it keeps, where its groups stand, its messages, and how it is set.
+
+import { bindingsEditor } from "./bindings.js";
+import { action, confirmed, field, fill, form, h, named, path, redirect, refill, scroll } from "./dom.js";
+import { bytes, clock, count, many, rate } from "./format.js";
+import { folded, groupPath, trouble } from "./forms.js";
+import { groupTable } from "./group-table.js";
+import { labelsEditor } from "./labels.js";
+import { groupsOf, queueOf, watch } from "./live.js";
+import { messageItem } from "./message-list.js";
+import { needList } from "./needs.js";
+import { positionControl } from "./position.js";
+import { publishForm } from "./publish.js";
+import { get, poll, post } from "./server.js";
+import { newSettings, retention, settingsForm } from "./settings.js";
+
+/** @typedef {{namespace: string, queue: string}} QueueName */
+
+const LOOK_EVERY_MS = 2_000;
+
+/** Its counts as `/api/queue` names them, each with its words. */
+const COUNTS = { kept: "kept", delayed: "delayed", published: "published", dead_lettered_in: "dead letters in", cut: "cut by retention", purged: "purged" };
+
+/** @param {string} namespace @param {string} name @returns {import("./app.js").Page} */
+export function streamPage(namespace, name) {
+  const of = { namespace, queue: name };
+  const [state, refusal, keeps, counts] = [h("p", { class: "state" }), h("div"), h("p"), h("dl", { class: "counts" })];
+  const [needs, groups, bindings, settings, labels] = [needList(), groupTable(true), bindingsEditor(of), settingsForm(of, "stream"), labelsEditor(of)];
+
+  async function look() {
+    try {
+      const { queue } = await get("queue", of);
+      // A work queue has taken its name. `live` must know that first, or the address leads here again.
+      if (!queue.stream) return queueOf(namespace, name)?.stream ? undefined : redirect(path("queues", namespace, name));
+      settings.show(queue.settings);
+      labels.show(queue.labels);
+      refill(keeps, retention(queue.settings));
+      refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));
+      refill(refusal);
+      whole.hidden = false;
+    } catch (error) {
+      const isGone = ["QUEUE_NOT_FOUND", "NAMESPACE_NOT_FOUND"].includes(error.reason);
+      refill(refusal, isGone ? h("p", {}, "There is no such stream now. ", h("a", { href: "/queues" }, "See all queues")) : trouble(error));
+      if (isGone) whole.hidden = true;
+    }
+  }
+
+  function now() {
+    const [stream, its] = [queueOf(namespace, name), groupsOf(namespace, name)];
+    needs.show([stream, ...its].flatMap((one) => one?.needs ?? []).filter((need) => need.weight !== "minor"));
+    refill(state, stream?.stream && stateOf(stream, stream.stream));
+    groups.show(its);
+  }
+
+  const actions = h("p", { class: "bar" }, action("Purge…", () => purge(of)), action("Delete the stream…", () => remove(of)));
+  const whole = h("div", {}, h("div", { class: "queue-head" }, state, actions), needs.element,
+    h("h2", {}, "Its groups"), groups.element, folded("Create a group", () => newGroupForm(of)),
+    h("h2", {}, "What it keeps"), keeps, counts, settings.element,
+    h("h2", {}, "Where messages come from"), h("p", {}, "It gets what is published to its name, and what its bindings take."), bindings.element,
+    h("h2", {}, "Messages"), publishForm(of), keptMessages(of), labels.element);
+  const element = h("section", {}, h("h1", {}, named(name), " ", h("small", {}, "a stream", namespace !== "default" && [", in ", named(namespace)])), refusal, whole);
+  const closes = [watch(now), poll(LOOK_EVERY_MS, look), bindings.close];
+  return { title: name, element, close: () => closes.forEach((close) => close()) };
+}
+
+/** @param {import("./live.js").Queue} queue @param {import("./live.js").Kept} kept */
+function stateOf(queue, { first_offset: first, end_offset: end, first_at }) {
+  const since = end > first ? ` since ${clock(first_at)}` : "";
+  return `It keeps ${many(end - first, "message")}${since}; ${rate(queue.came)} in; ${bytes(queue.bytes)}.`;
+}
+
+/** @param {QueueName} of */
+function newGroupForm(of) {
+  const name = h("input", { placeholder: "billing", spellcheck: "false" });
+  const [start, settings, made] = [positionControl("It begins at", "earliest"), newSettings(of.namespace, "group"), h("p", { role: "status" })];
+  const create = async () => {
+    fill(made);
+    const { group, already_existed: existed } = await post("group/create", { ...of, group: name.value, start: start.read(), settings: settings.read() });
+    fill(made, "The group ", h("a", { href: groupPath(of.namespace, of.queue, group.name) }, named(group.name)),
+      existed ? " was there already, and was not moved." : ` is created, at offset ${count(group.next_offset)}.`);
+  };
+  return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary" }), made);
+}
+
+/** Its messages from any place on, in their order. @param {QueueName} of */
+function keptMessages(of) {
+  const from = positionControl("Show", "latest", { latest: "the newest", earliest: "the oldest", time: "from a time on", offset: "from an offset on" });
+  const [list, more] = [h("ul", { class: "messages" }, h("li", {}, "…")), h("div")];
+  /** Answers to earlier questions are dropped. */
+  let asked = 0;
+
+  /** @param {import("./position.js").Position} start @param {boolean} isFirst */
+  async function add(start, isFirst) {
+    const mine = asked += 1;
+    const page = await get("stream/messages", { ...of, start: JSON.stringify(start) });
+    if (mine !== asked) return;
+    const items = page.messages.map((/** @type {any} */ message) => messageItem(of, message));
+    if (isFirst) fill(list, items.length > 0 ? items : h("li", {}, "None."));
+    else list.append(...items);
+    fill(more, page.next_offset !== null && action("More", () => add({ offset: page.next_offset }, false)));
+  }
+
+  add("latest", true).catch((error) => fill(list, h("li", { class: "bad" }, error.message)));
+  return h("div", { class: "message-list" }, form(null, h("div", { class: "bar" }, from.fields, action("Look at messages", async () => add(from.read(), true)))),
+    h("p", { class: "note" }, "Looking moves no group."), scroll("its messages", list, more));
+}
+
+/** @param {QueueName} of */
+async function purge(of) {
+  const { stats: { kept }, stream: { groups } } = (await get("queue", of)).queue;
+  if (kept === 0) return "It keeps no message.";
+  const question = [`Remove all ${many(kept, "message")} from `, named(of.queue), `, for good? They are gone for its ${many(groups, "group")}, read or not.`,
+    " Those that arrive until you confirm go, too. To let one group skip them, move that group instead."];
+  if (!await confirmed(question, "Remove them")) return "";
+  return `${many((await post("queue/purge", of)).purged, "message")} removed.`;
+}
+
+/** @param {QueueName} of */
+async function remove(of) {
+  const { queue: { stats, stream }, binding_count: bindings } = await get("queue", of);
+  const messages = stats.kept + stats.delayed;
+  const question = ["Delete the stream ", named(of.queue), ` with ${many(messages, "message")}, ${many(stream.groups, "group")} and ${many(bindings, "binding")}, for good?`,
+    stream.groups > 0 && " This cancels the consumers of its groups."];
+  if (!await confirmed(question, "Delete it")) return "";
+  await post("queue/delete", of);
+  return "It is gone.";
+}

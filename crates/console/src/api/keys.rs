@@ -1,0 +1,68 @@
+//! The keys that wait in a queue or a group.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use axum::routing::get;
+use axum::{Json, Router};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use ticketrail_client::proto::{KeyOrder, ListKeysRequest, WaitingKey};
+
+use super::messages::exact::with_exact_ids;
+use super::{Answer, QueueName};
+use crate::Shared;
+use crate::json::key;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new().route("/api/keys", get(list))
+}
+
+#[derive(Debug, Deserialize)]
+struct Look {
+    #[serde(flatten)]
+    of: QueueName,
+    #[serde(default)]
+    show: Show,
+    /// Only this key.
+    #[serde(default)]
+    key: String,
+}
+
+/// Which keys come first.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Show {
+    #[default]
+    Wait,
+    Count,
+    /// Only those that a parked message holds.
+    Held,
+}
+
+async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+    let order = match look.show {
+        Show::Wait | Show::Held => KeyOrder::LongestWait,
+        Show::Count => KeyOrder::MostMessages,
+    };
+    let request = ListKeysRequest {
+        queue: look.of.queue.clone(),
+        group: look.of.group.clone(),
+        order: order.into(),
+        key: look.key.clone(),
+        held_only: look.show == Show::Held,
+        ..ListKeysRequest::default()
+    };
+    let fetch = async {
+        let found = shared.of(&look.of.namespace).list_keys(request).await?;
+        let keys: Vec<Value> = found.keys.iter().map(for_page).collect();
+        Ok(Json(json!({ "keys": keys, "total": found.total })))
+    };
+    shared.cached(format!("keys {look:?}"), fetch).await
+}
+
+fn for_page(waiting: &WaitingKey) -> Value {
+    let mut told = key::json(waiting);
+    told["head"] = with_exact_ids(told["head"].take());
+    told
+}

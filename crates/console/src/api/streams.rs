@@ -1,0 +1,153 @@
+//! Streams and their consumer groups: a look at what a stream keeps, and how a group is shown, created, moved and deleted.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use axum::extract::{Query, State};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use prost_types::Timestamp;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use ticketrail_client::proto::{ReadStreamRequest, ReadStreamResponse};
+use ticketrail_client::{Client, QueueSettings, Reason, Result, StreamPosition};
+
+use super::messages::beginning;
+use super::messages::exact::Exact;
+use super::{Answer, QueueName, Refused, done, settings};
+use crate::Shared;
+use crate::json::group;
+
+/// So many messages are on a page.
+const PAGE_SIZE: u32 = 50;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/api/stream/messages", get(messages))
+        .route("/api/group", get(show))
+        .route("/api/group/create", post(create))
+        .route("/api/group/seek", post(seek))
+        .route("/api/group/delete", post(delete))
+}
+
+/// A place in a stream, as a page names it.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Position {
+    Earliest,
+    Latest,
+    Offset(Exact),
+    /// As in RFC 3339.
+    Time(String),
+}
+
+impl Position {
+    fn read(self, field: &str) -> Result<StreamPosition, Refused> {
+        Ok(match self {
+            Self::Earliest => StreamPosition::Earliest,
+            Self::Latest => StreamPosition::Latest,
+            Self::Offset(offset) => StreamPosition::Offset(offset.0),
+            Self::Time(text) => {
+                let time = text.parse::<Timestamp>().ok();
+                let time = time.and_then(|time| SystemTime::try_from(time).ok());
+                let wrong = format!("`{field}` must be a time, such as 2026-01-31T06:00:00Z");
+                StreamPosition::Time(time.ok_or_else(|| Refused::field(field, &wrong))?)
+            }
+        })
+    }
+}
+
+#[derive(Deserialize)]
+struct Look {
+    #[serde(flatten)]
+    of: QueueName,
+    /// A [`Position`], as JSON. `latest` means the page that ends with the newest message.
+    start: String,
+}
+
+async fn messages(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+    let start: Position = serde_json::from_str(&look.start)
+        .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
+    let (client, stream) = (shared.of(&look.of.namespace), &look.of.queue);
+    let page = match start.read("start")? {
+        StreamPosition::Latest => newest(&client, stream).await?,
+        start => read(&client, stream, start).await?,
+    };
+    Ok(Json(json!({
+        "messages": page.messages.iter().map(beginning).collect::<Vec<_>>(),
+        "next_offset": (page.next_offset < page.end_offset).then(|| page.next_offset.to_string()),
+    })))
+}
+
+async fn newest(client: &Client, stream: &str) -> Result<ReadStreamResponse> {
+    let kept = client.get_queue(stream).await?.stream.unwrap_or_default();
+    let first = kept.end_offset.saturating_sub(PAGE_SIZE.into());
+    match read(client, stream, StreamPosition::Offset(first)).await {
+        // It keeps less than a page.
+        Err(error) if error.is(Reason::PositionOutOfRange) => {
+            read(client, stream, StreamPosition::Earliest).await
+        }
+        page => page,
+    }
+}
+
+async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<ReadStreamResponse> {
+    let request = ReadStreamRequest {
+        stream: stream.to_owned(),
+        start: Some(start.into()),
+        max_messages: Some(PAGE_SIZE),
+        ..ReadStreamRequest::default()
+    };
+    client.read_stream_page(request).await
+}
+
+async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+    let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
+    shared.cached(format!("group {of:?}"), fetch).await
+}
+
+#[derive(Deserialize)]
+struct New {
+    #[serde(flatten)]
+    of: QueueName,
+    start: Position,
+    /// As `group show --output json` names them.
+    #[serde(default)]
+    settings: Map<String, Value>,
+}
+
+async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+    let mut wanted = QueueSettings::default();
+    settings::change(&mut wanted, &new.settings)?;
+    let (client, start) = (shared.of(&new.of.namespace), new.start.read("start")?);
+    let created = client.create_group(new.of.queue, new.of.group, start, wanted);
+    let created = created.await?;
+    Ok(Json(json!({
+        "group": created.group.as_ref().map(group::json),
+        "already_existed": created.already_existed,
+    })))
+}
+
+#[derive(Deserialize)]
+struct Seek {
+    #[serde(flatten)]
+    of: QueueName,
+    to: Position,
+    /// Say what it would do, and leave the group where it is.
+    #[serde(default)]
+    preview: bool,
+}
+
+async fn seek(State(shared): State<Arc<Shared>>, Json(wanted): Json<Seek>) -> Answer {
+    let (named, to) = (shared.group(&wanted.of), wanted.to.read("to")?);
+    let sought = match wanted.preview {
+        true => named.preview_seek(to).await?,
+        false => named.seek(to).await?,
+    };
+    Ok(Json(group::seek_json(&sought)))
+}
+
+async fn delete(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+    shared.group(&of).delete().await?;
+    done()
+}

@@ -1,0 +1,40 @@
+//! Consumer groups of streams: where they stand, and how they are moved.
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::{Group, SeekGroupResponse};
+
+use super::queue::{active_consumer_json, failing_json, settings_json, stats_json};
+use super::{seconds, time};
+
+/// A group with its position, its lag, its settings and its counts.
+pub fn json(group: &Group) -> Value {
+    json!({
+        "namespace": group.namespace,
+        "stream": group.stream,
+        "name": group.name,
+        "incarnation": group.incarnation,
+        "etag": group.etag,
+        "created_at": time(group.created_at.as_ref()),
+        "paused": group.paused,
+        "next_offset": group.next_offset,
+        "oldest_pending_offset": group.oldest_pending_offset,
+        "lag": group.lag,
+        "lag_seconds": seconds(Some(&group.lag_time.unwrap_or_default())),
+        "active_consumer": group.active_consumer.as_ref().map(active_consumer_json),
+        "first_failing": group.first_failing.as_ref().map(failing_json),
+        "settings": group.settings.as_ref().map(settings_json),
+        "stats": group.stats.as_ref().map(stats_json),
+    })
+}
+
+/// What a seek did. If it was only asked what it would do, `moved` is false.
+pub fn seek_json(seek: &SeekGroupResponse) -> Value {
+    json!({
+        "moved": seek.position.is_some(),
+        "offset": seek.offset,
+        "time": time(seek.time.as_ref()),
+        "previous_offset": seek.previous_offset,
+        "replayed": seek.replayed,
+        "skipped": seek.skipped,
+    })
+}

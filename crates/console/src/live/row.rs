@@ -1,0 +1,183 @@
+//! A work queue, a stream or a consumer group, as the pages know it.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use ticketrail_client::overview::{GroupRow, QueueRow};
+
+use super::epoch_ms;
+use super::needs::Need;
+use super::workers::{self, Worker};
+use crate::playground::is_played;
+
+/// Ages that differ by less are those of the same message: they come from two clocks.
+const SAME_AGE_MS: u64 = 1_500;
+
+/// See the top of the file. The `name` of a group is that of its stream.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(super) struct Queue {
+    pub(super) id: u64,
+    namespace: String,
+    name: String,
+    pub(super) ready: u64,
+    pub(super) in_flight: u64,
+    delayed: u64,
+    parked: u64,
+    /// Those with a stream, and the programs that call `Receive`.
+    consumers: u32,
+    /// The names of the first of them. None if the cluster cannot tell.
+    workers: Option<Vec<String>>,
+    last_worker: Option<Worker>,
+    /// Its troubles, the worst first.
+    pub(super) needs: Vec<Need>,
+    bytes: u64,
+    paused: bool,
+    full: bool,
+    /// A playground made it.
+    played: bool,
+    /// Messages a second: come, acknowledged, and delivered again since they had failed.
+    pub(super) came: f64,
+    pub(super) done: f64,
+    failed: f64,
+    /// When the oldest ready message was published, in milliseconds since 1970.
+    pub(super) oldest_at: Option<u64>,
+    /// The queue or exchange that gets its dead letters.
+    dead_letter_queue: Option<String>,
+    dead_letter_exchange: Option<String>,
+    /// Ever since it was created: what is no reason to worry, and what is.
+    #[serde(skip)]
+    pub(super) published: u64,
+    pub(super) acknowledged: u64,
+    dead_letters_in: u64,
+    dead_letters_out: u64,
+    expired: u64,
+    dropped: u64,
+    #[serde(skip)]
+    redelivered: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stream: Option<Kept>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) group: Option<Place>,
+}
+
+/// What a stream keeps. Times are milliseconds since 1970.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+struct Kept {
+    first_offset: u64,
+    end_offset: u64,
+    first_at: Option<u64>,
+    last_at: Option<u64>,
+}
+
+/// Where a group stands on its stream.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(super) struct Place {
+    name: String,
+    next_offset: u64,
+    oldest_pending_offset: u64,
+    lag: u64,
+    /// When the oldest message of its lag came, in milliseconds since 1970.
+    pending_at: Option<u64>,
+}
+
+impl Queue {
+    /// As it is at `at`. It was `known` at the look `passed_ms` before.
+    pub(super) fn new(
+        row: QueueRow,
+        needs: Vec<Need>,
+        at: u64,
+        passed_ms: u64,
+        known: Option<&Self>,
+    ) -> Self {
+        let stats = &row.stats;
+        let known_at = known.and_then(|known| known.oldest_at);
+        let oldest_at = row.oldest_ready_age.map(|age| began(age, at, known_at));
+        let failed = known.map_or(0.0, |known| {
+            let seconds = passed_ms.max(1) as f64 / 1_000.0;
+            stats.redelivered.saturating_sub(known.redelivered) as f64 / seconds
+        });
+        let target = row.settings.dead_letter.as_ref();
+        let (to_queue, to_exchange) = match target {
+            Some(target) if target.exchange.is_empty() => (target.routing_key.clone(), None),
+            Some(target) => (None, Some(target.exchange.clone())),
+            None => (None, None),
+        };
+        Self {
+            id: row.incarnation,
+            ready: row.ready,
+            in_flight: row.in_flight,
+            delayed: row.delayed,
+            parked: row.parked,
+            consumers: row.consumers,
+            workers: workers::names(&row),
+            last_worker: Worker::last_of(&row),
+            needs,
+            bytes: stats.bytes,
+            paused: row.paused,
+            full: row.full,
+            played: is_played(&row.namespace, &row.labels),
+            came: rounded(row.published_per_second.unwrap_or_default()),
+            done: rounded(row.acknowledged_per_second.unwrap_or_default()),
+            failed: rounded(failed),
+            oldest_at,
+            dead_letter_queue: to_queue,
+            dead_letter_exchange: to_exchange,
+            published: stats.published + stats.dead_lettered_in,
+            acknowledged: stats.acknowledged,
+            dead_letters_in: stats.dead_lettered_in,
+            dead_letters_out: stats.dead_lettered_out,
+            expired: stats.expired,
+            dropped: stats.dropped,
+            redelivered: stats.redelivered,
+            stream: row.stream.map(|stream| Kept {
+                first_offset: stream.first_offset,
+                end_offset: stream.end_offset,
+                first_at: stream.first_time.as_ref().map(epoch_ms),
+                last_at: stream.last_time.as_ref().map(epoch_ms),
+            }),
+            group: None,
+            namespace: row.namespace,
+            name: row.name,
+        }
+    }
+
+    /// The same for a group.
+    pub(super) fn of_group(
+        group: GroupRow,
+        stream: &QueueRow,
+        needs: Vec<Need>,
+        at: u64,
+        passed_ms: u64,
+        known: Option<&Self>,
+    ) -> Self {
+        let known_at = known.and_then(|known| known.group.as_ref()?.pending_at);
+        let place = Place {
+            name: group.name,
+            next_offset: group.next_offset,
+            oldest_pending_offset: group.oldest_pending_offset,
+            lag: group.lag,
+            pending_at: (group.lag > 0).then(|| began(group.lag_time, at, known_at)),
+        };
+        Self {
+            group: Some(place),
+            played: is_played(&stream.namespace, &stream.labels),
+            ..Self::new(group.row, needs, at, passed_ms, known)
+        }
+    }
+}
+
+/// When a message of this age came. If that is about the `known` time, it is the same message, by clocks that differ a little.
+fn began(age: Duration, at: u64, known: Option<u64>) -> u64 {
+    let began = at.saturating_sub(millis(age));
+    let same = known.filter(|known| known.abs_diff(began) < SAME_AGE_MS);
+    same.unwrap_or(began)
+}
+
+/// One digit behind the point.
+fn rounded(rate: f64) -> f64 {
+    (rate * 10.0).round() / 10.0
+}
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,93 @@
+//! The queues and groups from look to look: what is remembered of each, and which of them have changed.
+
+use std::collections::HashMap;
+
+use ticketrail_client::overview::{Overview, QueueRow};
+
+use super::needs::{GroupMemory, QueueMemory, StreamMemory};
+use super::row::Queue;
+use crate::playground::is_played;
+
+/// More time between two looks means that the cluster's clock has jumped, or that this machine has slept.
+const PASSED_MS_MAX: u64 = 15_000;
+
+/// What the last look saw, by incarnation.
+#[derive(Debug, Default)]
+pub(super) struct Rows {
+    queues: HashMap<u64, (Queue, (QueueMemory, StreamMemory))>,
+    groups: HashMap<u64, (Queue, GroupMemory)>,
+}
+
+/// What differs from the look before.
+#[derive(Debug, Default)]
+pub(super) struct Changed {
+    pub(super) queues: Vec<Queue>,
+    pub(super) groups: Vec<Queue>,
+    /// The incarnations of both.
+    pub(super) gone: Vec<u64>,
+}
+
+impl Rows {
+    /// All queues, all groups, and what has changed in the `passed_ms` since the look before.
+    pub(super) fn note(
+        &mut self,
+        seen: Overview,
+        at: u64,
+        passed_ms: u64,
+    ) -> (Vec<Queue>, Vec<Queue>, Changed) {
+        let mut before = std::mem::take(self);
+        let (mut queues, mut groups, mut changed) = (Vec::new(), Vec::new(), Changed::default());
+        // Otherwise the rows are those of an earlier look: it would seem that nothing gets done.
+        let is_fresh = seen.queues_error.is_none();
+        let watched_ms =
+            |known: &Option<Queue>| known.as_ref().map_or(0, |_| passed_ms.min(PASSED_MS_MAX));
+
+        let streams = seen.queues.iter().filter(|row| row.stream.is_some());
+        let name = |row: &QueueRow| (row.namespace.clone(), row.name.clone());
+        let streams: HashMap<_, _> = streams.map(|row| (name(row), row)).collect();
+        for row in seen.groups {
+            let Some(&stream) = streams.get(&name(&row.row)) else {
+                continue;
+            };
+            let (known, memory) = before.groups.remove(&row.row.incarnation).unzip();
+            let mut memory = memory.unwrap_or_default();
+            let needs = match &known {
+                _ if is_played(&stream.namespace, &stream.labels) => Vec::new(),
+                Some(known) if !is_fresh => known.needs.clone(),
+                _ => memory.note(&row, stream, at, watched_ms(&known)),
+            };
+            let group = Queue::of_group(row, stream, needs, at, passed_ms, known.as_ref());
+            if known.as_ref() != Some(&group) {
+                changed.groups.push(group.clone());
+            }
+            groups.push(group.clone());
+            self.groups.insert(group.id, (group, memory));
+        }
+
+        let free_bytes = seen
+            .nodes
+            .iter()
+            .filter_map(|node| node.disk_free_bytes)
+            .min();
+        for row in seen.queues {
+            let (known, memory) = before.queues.remove(&row.incarnation).unzip();
+            let (mut of_queue, mut of_stream) = memory.unwrap_or_default();
+            let needs = match &known {
+                _ if is_played(&row.namespace, &row.labels) => Vec::new(),
+                Some(known) if !is_fresh => known.needs.clone(),
+                _ if row.stream.is_some() => Vec::from_iter(of_stream.note(&row, free_bytes, at)),
+                _ => of_queue.note(&row, at, watched_ms(&known)),
+            };
+            let queue = Queue::new(row, needs, at, passed_ms, known.as_ref());
+            if known.as_ref() != Some(&queue) {
+                changed.queues.push(queue.clone());
+            }
+            queues.push(queue.clone());
+            self.queues.insert(queue.id, (queue, (of_queue, of_stream)));
+        }
+
+        changed.gone.extend(before.queues.into_keys());
+        changed.gone.extend(before.groups.into_keys());
+        (queues, groups, changed)
+    }
+}
