@@ -1,0 +1,166 @@
+"""`AsyncCluster`: where a program of asyncio begins."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Sequence
+from typing import TYPE_CHECKING
+
+import grpc
+
+from ticketrail import dead_letters, groups, publishing, queues, receiving, streams, topology, transactions
+from ticketrail.arguments import Seconds
+from ticketrail.async_worker import AsyncWorker, stop_workers_of
+from ticketrail.client import Client, Plan
+from ticketrail.cluster import Cluster
+from ticketrail.drivers import awaited, checked, run_async
+from ticketrail.engine.options import WorkOptions
+from ticketrail.handlers import AsyncHandler, AsyncQueues, ByQueue
+from ticketrail.keys import keys
+from ticketrail.producers import AsyncProducer, Expected
+from ticketrail.received import AsyncReceivedMessage
+from ticketrail.receiving import ReceiveOptions
+from ticketrail.stored import StoredMessage
+from ticketrail.streams import Position, Reader
+from ticketrail.transactions import AsyncTransformer
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class AsyncCluster(Client):
+    """A `Cluster` for asyncio. It has the same arguments and the same methods, which are awaited.
+
+    Example:
+        async with ticketrail.AsyncCluster() as cluster:
+            await cluster.publish("orders", {"cups": 2})
+
+    No call blocks the loop or takes a thread, so thousands can run at once. It belongs to no loop: make it anywhere,
+    also before a loop runs. Cancelling a task cancels its call. That call may have taken effect all the same.
+
+    Attributes:
+        blocking: A `Cluster` on the same connections, for threads, and for its stubs.
+    """
+
+    @checked
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | grpc.Channel | None = None,
+        *,
+        namespace: str = "",
+        timeout: Seconds | None = None,
+        channel: grpc.Channel | None = None,
+    ) -> None:
+        self.blocking = Cluster(endpoints, namespace=namespace, timeout=timeout, channel=channel)
+        self._line = self.blocking._line
+
+    publish = awaited(publishing.publish)
+    publish_to_exchange = awaited(publishing.publish_to_exchange)
+    cancel_delayed = awaited(publishing.cancel_delayed)
+
+    @checked
+    def producer(self, name: str, *, expected: Expected = None, timeout: Seconds | None = None) -> AsyncProducer:
+        """A named producer, as `Cluster.producer` describes it. `async with` opens it, and so does `await`."""
+        return AsyncProducer(self._line, name, expected, timeout)
+
+    @checked
+    def work(
+        self,
+        queues: AsyncQueues,
+        handler: AsyncHandler | None = None,
+        *,
+        concurrency: int | ByQueue[int] = 1,
+        **options: Unpack[WorkOptions],
+    ) -> AsyncWorker:
+        """A worker that awaits a handler for each message of one queue, or of several. See `AsyncWorker`.
+
+        Example:
+            await cluster.work("orders", pay, concurrency=100).run()
+
+        It does nothing until `await run()`, `await start()` or `async with` starts it.
+        """
+        return AsyncWorker(self.blocking, queues, handler, concurrency=concurrency, **options)
+
+    @checked
+    def transform(
+        self,
+        queues: str | ByQueue[AsyncTransformer],
+        handler: AsyncTransformer | None = None,
+        *,
+        concurrency: int | ByQueue[int] = 1,
+        **options: Unpack[WorkOptions],
+    ) -> AsyncWorker:
+        """A worker whose handler returns what is to be published, as `Cluster.transform` describes it."""
+        handlers = transactions.transforming(self, queues, handler, is_async=True)
+        return AsyncWorker(self.blocking, handlers, concurrency=concurrency, **options)
+
+    transact = awaited(transactions.transact)
+
+    @awaited
+    def receive(self, queue: str, **options: Unpack[ReceiveOptions]) -> Plan[list[AsyncReceivedMessage]]:
+        """Leases some messages of a queue, as `Cluster.receive` describes it. Settle each with `await message.ack()`.
+
+        If the task is cancelled just as messages are on their way, they are delivered again when their leases end. So
+        limit the time with `wait`, and not by cancelling.
+        """
+        deliveries = yield from receiving.receive(self._line, queue, options)
+        return [AsyncReceivedMessage(queue, delivery, self, options.get("group") or "") for delivery in deliveries]
+
+    acknowledge = awaited(receiving.acknowledge)
+    settle = awaited(receiving.settle)
+    set_aside = awaited(receiving.set_aside)
+    keeps_rejected = awaited(receiving.keeps_rejected)
+
+    create_queue = awaited(queues.create_queue)
+    update_queue = awaited(queues.update_queue)
+    get_queue = awaited(queues.get_queue)
+    delete_queue = awaited(queues.delete_queue)
+    stats = awaited(queues.stats)
+    keys = awaited(keys)
+    purge = awaited(queues.purge)
+    pause = awaited(queues.pause)
+    resume = awaited(queues.resume)
+
+    create_stream = awaited(streams.create_stream)
+    update_stream = awaited(streams.update_stream)
+    create_group = awaited(groups.create_group)
+    update_group = awaited(groups.update_group)
+    get_group = awaited(groups.get_group)
+    list_groups = awaited(groups.list_groups)
+    seek_group = awaited(groups.seek_group)
+    delete_group = awaited(groups.delete_group)
+
+    @checked
+    def read_stream(
+        self, stream: str, start: Position = "earliest", *, follow: bool = False, timeout: Seconds | None = None
+    ) -> AsyncIterator[StoredMessage]:
+        """The messages of a stream, for `async for`, as `Cluster.read_stream` describes them."""
+        reader = Reader(self._line, stream, start, follow, timeout)
+
+        async def messages() -> AsyncIterator[StoredMessage]:
+            while not reader.has_ended:
+                for message in await run_async(reader.page()):
+                    yield message
+
+        return messages()
+
+    create_exchange = awaited(topology.create_exchange)
+    delete_exchange = awaited(topology.delete_exchange)
+    bind = awaited(topology.bind)
+    unbind = awaited(topology.unbind)
+    create_namespace = awaited(topology.create_namespace)
+    delete_namespace = awaited(topology.delete_namespace)
+
+    peek = awaited(dead_letters.peek)
+    read_dead_letters = awaited(dead_letters.read_dead_letters)
+    redrive = awaited(dead_letters.redrive)
+
+    async def close(self) -> None:
+        """Stops the workers of this cluster, lets their handlers end, and closes the connections."""
+        await stop_workers_of(self.blocking)
+        self.blocking.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

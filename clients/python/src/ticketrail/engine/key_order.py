@@ -1,0 +1,110 @@
+"""The leases of a worker with a `key_prefetch`: the messages of one key run one after the other."""
+
+from collections.abc import Iterable, Sequence
+from itertools import islice, takewhile
+from time import monotonic
+
+from ticketrail.engine.job import ACK, Job, Settlement
+from ticketrail.engine.leases import Leases, is_about
+from ticketrail.engine.prefetch import Prefetch
+from ticketrail.v1 import consumer_service_pb2 as consuming
+
+DOUBTED_FOR_S = 60  # no delivery is on its way for so long
+
+
+class KeyedLeases(Leases):
+    """When a lease ends without an ack, the cluster ends the later leases of its key. Those messages must not begin.
+
+    Some may still be on their way, and look like the new deliveries that follow them. So the key is *doubted*: its
+    messages wait until the cluster has extended the lease of one of them. An extension is sent after the settlement,
+    so it fails for each of the old leases.
+    """
+
+    def __init__(self, queue: str, prefetch: Prefetch, group: str = "") -> None:
+        super().__init__(queue, prefetch, group)
+        self.busy: set[str] = set()  # the keys of the jobs that run
+        self.doubted: dict[str, float] = {}  # since when, the oldest first
+        self.asked: dict[Job, int] = {}  # waiting jobs of doubted keys, with the frame that extends them
+
+    def add(self, deliveries: Sequence[consuming.Delivery]) -> None:
+        with self.lock:
+            known = len(self.waiting)
+            super().add(deliveries)
+            for job in islice(self.waiting, known, None):
+                job.group_key = job.message.group_key
+            if self.doubted:
+                self.ring()
+
+    def take(self) -> Job | None:
+        with self.lock:
+            free = (job for job in self.waiting if job.group_key not in self.busy and job.group_key not in self.doubted)
+            if self.is_stopping or (job := next(free, None)) is None:
+                return None
+            self.waiting.remove(job)
+            if job.group_key:
+                self.busy.add(job.group_key)
+            job.began_at = monotonic()
+            self.running.add(job)
+            return job
+
+    def finish(self, job: Job, settlement: Settlement) -> bool:
+        with self.lock:
+            if not super().finish(job, settlement):
+                return False
+            self.busy.discard(job.group_key)
+            if settlement is not ACK:
+                self.doubt([job])
+            return True
+
+    def lose(self, ids: Iterable[int]) -> None:
+        """The later leases of the same keys may be named in the next frame."""
+        with self.lock:
+            lost = [self.held[id] for id in ids if id in self.held]
+            self.doubt(lost)
+            super().lose([job.id for job in lost])
+
+    def doubt(self, jobs: list[Job]) -> None:
+        keys = {job.group_key for job in jobs if job.group_key}
+        for key in keys:
+            self.doubted.pop(key, None)
+            self.doubted[key] = monotonic()
+        self.asked = {job: frame for job, frame in self.asked.items() if job.group_key not in keys}
+
+    def unasked(self) -> list[Job]:
+        if not self.doubted:
+            return []
+        return [job for job in self.waiting if job.group_key in self.doubted and job not in self.asked]
+
+    @property
+    def needs_extension(self) -> bool:
+        return bool(self.unasked())
+
+    def frames(self, extension: Settlement | None) -> list[consuming.ConsumeRequest]:
+        frames = super().frames(extension)
+        if extension:
+            self.asked.update(dict.fromkeys(self.unasked(), self.frame_count))
+        return frames
+
+    def confirm(self, answer: consuming.ConsumeSettled) -> set[Job]:
+        with self.lock:
+            late = super().confirm(answer)
+            if ended := [job.id for one in answer.exceptions for job in self.waiting if is_about(one, job)]:
+                self.lose(set(ended))
+            for job in [job for job, frame in self.asked.items() if frame <= answer.through_settlement]:
+                del self.asked[job]
+                self.doubted.pop(job.group_key, None)
+            self.forget_old_doubts()
+            return late
+
+    def forget_old_doubts(self) -> None:
+        """Of keys that have gone on at another consumer, or have no more messages."""
+        before = monotonic() - DOUBTED_FOR_S
+        if old := set(takewhile(lambda key: self.doubted[key] < before, self.doubted)):
+            for key in old.difference(job.group_key for job in self.waiting):
+                del self.doubted[key]
+
+    def open_stream(self, is_resumed: bool) -> None:
+        with self.lock:
+            super().open_stream(is_resumed)
+            self.doubted = dict.fromkeys(self.doubted, monotonic())  # their settlements may come only now
+            self.asked.clear()

@@ -1,0 +1,90 @@
+"""Calls the handler of one queue, and turns what comes of it into a settlement."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import Any
+
+from ticketrail.engine.failures import FailureLog
+from ticketrail.engine.job import ACK, RELEASE, Job, Settlement
+from ticketrail.engine.leases import Leases
+from ticketrail.errors import failure_reason
+from ticketrail.handlers import NotNow, Reject
+from ticketrail.received import ReceivedMessage, verdict
+from ticketrail.v1 import consumer_service_pb2 as consuming
+
+# The runner whose handler is the caller: it must not wait for its own worker to end.
+CURRENT: ContextVar[Runner | None] = ContextVar("ticketrail.runner", default=None)
+
+
+class Runner(ABC):
+    """What threads and tasks have in common."""
+
+    def __init__(self, leases: Leases, failures: FailureLog, handler: Callable[[ReceivedMessage], Any]) -> None:
+        self.leases, self.failures, self.handler = leases, failures, handler
+        self.concurrency = leases.prefetch.concurrency
+        self.abandoned: set[Job] = set()  # settled, though their handlers still run
+
+    @abstractmethod
+    def wake(self) -> None:
+        """Jobs may be waiting. Any thread may call this."""
+
+    @abstractmethod
+    def abandon(self, job: Job) -> None:
+        """This job is settled without its handler, and no longer counts against the concurrency."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """No job will follow."""
+
+    def succeed(self, job: Job) -> bool:
+        """The handler has returned. False if the job was settled without it."""
+        chosen = verdict(job.message)
+        if chosen is None:
+            return self.leases.finish(job, ACK)
+        delay_s = chosen.delay.ToTimedelta().total_seconds() if chosen.HasField("delay") else None
+        return self.settle(job, Settlement(chosen.kind, chosen.failure_reason, delay_s), None)
+
+    def fail(self, job: Job, error: BaseException) -> bool:
+        """The handler has raised. False if the job was settled without it."""
+        verdict(job.message)
+        return self.settle(job, settlement_after(error), error)
+
+    def fail_unfinished(self, job: Job, error: Exception) -> None:
+        """Counts a job as failed while its handler runs."""
+        self.settle_unfinished(job, settlement_after(error), error)
+
+    def interrupt_all(self) -> int:
+        """Releases the jobs that run, and returns their number."""
+        return sum(self.settle_unfinished(job, RELEASE, None) for job in self.leases.running.copy())
+
+    def settle_unfinished(self, job: Job, settlement: Settlement, error: Exception | None) -> bool:
+        self.abandoned.add(job)  # first, since its handler may end at any moment, and removes it
+        if not self.settle(job, settlement, error):
+            self.abandoned.discard(job)
+            return False
+        job.message.lease_lost = True
+        self.abandon(job)
+        return True
+
+    def settle(self, job: Job, settlement: Settlement, error: BaseException | None) -> bool:
+        if settlement.kind == consuming.SETTLE_KIND_RELEASE:
+            return self.leases.finish(job, settlement)
+        with self.failures.lock:  # a worker that stops does not end between the settlement and its line
+            if not self.leases.finish(job, settlement):
+                return False
+            self.failures.add(job, settlement, error)
+            return True
+
+
+def settlement_after(error: BaseException) -> Settlement:
+    try:
+        if isinstance(error, NotNow):
+            return Settlement(consuming.SETTLE_KIND_RELEASE, seconds=error.delay.total_seconds())
+        if isinstance(error, Reject):
+            return Settlement(consuming.SETTLE_KIND_REJECT, failure_reason(str(error)))
+        return Settlement(consuming.SETTLE_KIND_NACK, failure_reason(error))
+    except Exception:  # a program's own class, with a broken `__str__` or `__init__`
+        return Settlement(consuming.SETTLE_KIND_NACK, type(error).__name__)

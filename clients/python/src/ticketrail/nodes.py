@@ -1,0 +1,134 @@
+"""A channel that follows the nodes: gRPC takes a list of addresses, but no list of names, and keeps each connection."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+import weakref
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, wait
+from functools import partial, partialmethod
+from typing import Any
+
+import grpc
+
+from ticketrail.addresses import Addresses, Node, target, written
+from ticketrail.namespaces import ForwardingChannel, InNamespace
+
+RENEWED_AFTER_S = 2  # names are looked up, and connections replaced, no more often
+
+
+class Connections:
+    """What one process has of the nodes. A forked child shares its sockets, but not its threads."""
+
+    def __init__(self, nodes: list[Node]) -> None:
+        self.process_id = os.getpid()
+        self.addresses = Addresses(nodes)
+        self.lock = threading.Lock()  # for what follows
+        self.channel: grpc.Channel | None = None
+        self.opened: set[Node] = set()
+        self.opened_at = 0.0
+        self.has_failed = False
+
+
+# A child never lets go of its parent's channels: gRPC would close them, on sockets that the parent still uses.
+INHERITED: list[Connections] = []
+
+
+class Nodes(ForwardingChannel):
+    """Passes each call to a channel of gRPC, which the first call opens, and replaces that channel in three cases.
+
+    A name has other addresses than before, as after the restart of a pod. Or a call ended with UNAVAILABLE: behind a
+    balancer only a new connection leads to another node. Calls and streams that run stay on the old channel. Or the
+    process is a fork of the one that opened the channel.
+    """
+
+    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]]) -> None:
+        self.nodes, self.options = nodes, options
+        self.connections = Connections(nodes)
+        self.is_closed = False
+
+    def __str__(self) -> str:
+        return written(self.nodes)
+
+    def own(self) -> Connections:
+        """Asks for the process id each time, since servers such as uWSGI fork without telling Python."""
+        connections = self.connections
+        if connections.process_id != os.getpid():
+            INHERITED.append(connections)
+            self.connections = Connections(self.nodes)
+        return self.connections
+
+    def lookups(self) -> tuple[list[Future[None]], float]:
+        """The lookups of names that `current` would wait for now, and for how long. An event loop awaits them first."""
+        return self.own().addresses.renew(RENEWED_AFTER_S)
+
+    def current(self) -> grpc.Channel:
+        """The channel for a call that begins now."""
+        lookups, wait_s = self.lookups()
+        if lookups:
+            wait(lookups, wait_s)
+        own = self.own()
+        with own.lock:
+            if self.is_closed:
+                raise ValueError("the channel to the cluster is closed: make a new `Cluster`")
+            now, known = time.monotonic(), own.addresses.known()
+            is_due = own.has_failed and now > own.opened_at + RENEWED_AFTER_S
+            if own.channel is None or is_due or known != own.opened:
+                own.channel = grpc.insecure_channel(target(known), self.options)
+                own.opened, own.opened_at, own.has_failed = known, now, False
+            return own.channel
+
+    def ended(self, call: grpc.Call | grpc.RpcError) -> None:
+        if call.code() is grpc.StatusCode.UNAVAILABLE:
+            self.connections.has_failed = True
+
+    def method(self, kind: str, name: str, request_serializer: Any = None, *arguments: Any, **options: Any) -> Method:
+        serialize = request_serializer
+        if serialize and not isinstance(serialize, InNamespace):
+            serialize = InNamespace(serialize)
+        return Method(self, lambda: getattr(self.current(), kind)(name, serialize, *arguments, **options))
+
+    def subscribe(self, callback: Callable[[Any], None], try_to_connect: bool = False) -> None:
+        self.current().subscribe(callback, try_to_connect)
+
+    def unsubscribe(self, callback: Callable[[Any], None]) -> None:
+        if channel := self.own().channel:
+            channel.unsubscribe(callback)
+
+    def close(self) -> None:
+        own = self.own()
+        with own.lock:
+            self.is_closed = True
+        if own.channel:
+            own.channel.close()
+
+
+class Method:
+    """What a stub calls. It tells the nodes how each call ended."""
+
+    def __init__(self, nodes: Nodes, current: Callable[[], Any]) -> None:
+        self.nodes, self.current = nodes, current
+
+    def call(self, way: str, *arguments: Any, **options: Any) -> Any:
+        try:
+            answer = getattr(self.current(), way)(*arguments, **options)
+        except grpc.RpcError as error:
+            self.nodes.ended(error)
+            raise
+        if isinstance(answer, grpc.Call):  # a stream, or a future
+            ended = partial(ended_if_alive, self.nodes, weakref.ref(answer))
+            if not answer.add_callback(ended):
+                ended()
+        return answer
+
+    __call__ = partialmethod(call, "__call__")
+    with_call = partialmethod(call, "with_call")
+    future = partialmethod(call, "future")
+
+
+def ended_if_alive(nodes: Nodes, call: weakref.ref[grpc.Call]) -> None:
+    """The reference is weak, since gRPC cancels a stream that its program has let go."""
+    if (alive := call()) is not None:
+        nodes.ended(alive)

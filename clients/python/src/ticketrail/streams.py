@@ -1,0 +1,129 @@
+"""The plans that create streams and change their retention, and the reading of a stream without a group."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from datetime import datetime
+from typing import TYPE_CHECKING, Literal, TypeAlias
+
+from google.protobuf.field_mask_pb2 import FieldMask
+
+from ticketrail import arguments
+from ticketrail.arguments import Seconds
+from ticketrail.client import Client, Line, Plan
+from ticketrail.dead_letters import PAGE_MESSAGES_MAX, as_delivery
+from ticketrail.hints import did_you_mean
+from ticketrail.receiving import WAIT_MAX_S
+from ticketrail.settings import RETENTION_LIMITS, Retention, changed, declared
+from ticketrail.stored import StoredMessage
+from ticketrail.v1 import topology_service_pb2 as topology
+from ticketrail.v1.stream_service_pb2 import ReadStreamRequest, ReadStreamResponse
+from ticketrail.v1.topology_service_pb2 import Queue, StreamPosition
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+Position: TypeAlias = Literal["earliest", "latest"] | int | datetime
+"""A place in a stream: its oldest message, its end, an offset, or the first message at or after a time."""
+
+
+def create_stream(
+    self: Client,
+    name: str,
+    *,
+    labels: Mapping[str, str] | None = None,
+    timeout: Seconds | None = None,
+    **retention: Unpack[Retention],
+) -> Plan[Queue]:
+    """Creates a stream, unless it exists with this retention. So a program can call this each time that it starts.
+
+    Example:
+        cluster.create_stream("events", max_age=timedelta(days=7), max_bytes=10 << 30)
+
+    A stream is a queue that keeps its messages: `publish`, `bind`, `get_queue` and `delete_queue` take its name. It
+    cuts its oldest messages as soon as one limit is passed, whether its groups have read them or not.
+
+    Args:
+        max_age: How long it keeps each message: seconds, or a `timedelta`.
+        max_bytes: The most bytes that it keeps.
+        max_messages: The most messages that it keeps.
+        keep_forever: True in place of all limits.
+        deduplication_window: How long it remembers a `deduplication_id`; by default 5 minutes.
+        labels: Texts to keep with the stream.
+
+    Raises:
+        AlreadyExists: It exists with another retention, which `update_stream` changes. Or it is a work queue.
+    """
+    settings = declared(retention)
+    if not (settings.keep_forever or has_limit(settings)):
+        raise TypeError("say what the stream keeps: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
+    settings.kind = topology.QUEUE_KIND_STREAM
+    request = topology.CreateQueueRequest(name=arguments.name("name", name), settings=settings, labels=labels)
+    return (yield from self._line.call(request, topology.CreateQueueResponse, self._line.end(timeout))).queue
+
+
+def update_stream(
+    self: Client, name: str, *, timeout: Seconds | None = None, **retention: Unpack[Retention]
+) -> Plan[Queue]:
+    """Changes the limits of `create_stream` that are named, and keeps the others. A lower limit cuts messages at once.
+
+    None removes a limit, and `keep_forever=True` removes all.
+    """
+    if not retention:
+        raise TypeError("update_stream() names no limit: give one, such as `max_age=86_400`")
+    values, paths = changed(retention)
+    if values.keep_forever:
+        paths += RETENTION_LIMITS
+    elif has_limit(values):
+        paths.append("keep_forever")
+    mask = FieldMask(paths=sorted(set(paths)))
+    request = topology.UpdateQueueRequest(name=arguments.name("name", name), settings=values, update_mask=mask)
+    return (yield from self._line.call(request, topology.UpdateQueueResponse, self._line.end(timeout))).queue
+
+
+def has_limit(settings: topology.QueueSettings) -> bool:
+    return any(field.name in RETENTION_LIMITS for field, _ in settings.ListFields())
+
+
+class Reader:
+    """Where `read_stream` is in its stream."""
+
+    def __init__(self, line: Line, stream: str, start: Position, follow: bool, timeout: Seconds | None) -> None:
+        self.line, self.follows, self.timeout = line, arguments.flag("follow", follow), timeout
+        # The first call does not wait. If it did, its repetition would find another "latest", and skip messages.
+        self.request = ReadStreamRequest(
+            stream=arguments.name("stream", stream), start=position("start", start), max_messages=PAGE_MESSAGES_MAX
+        )
+        self.end_offset = math.inf
+        self.has_ended = False
+
+    def page(self) -> Plan[list[StoredMessage]]:
+        """The next messages, perhaps none."""
+        request = self.request
+        end = self.line.end(self.timeout) + request.wait.seconds
+        page = yield from self.line.call(request, ReadStreamResponse, end)
+        request.start.offset, request.incarnation = page.next_offset, page.incarnation
+        if self.follows:
+            request.wait.seconds = WAIT_MAX_S
+        else:
+            self.end_offset = min(self.end_offset, page.end_offset)
+        self.has_ended = page.next_offset >= self.end_offset
+        wanted = (one for one in page.messages if one.offset < self.end_offset)
+        return [StoredMessage(request.stream, as_delivery(one)) for one in wanted]
+
+
+def position(argument: str, value: object) -> StreamPosition:
+    """A `Position`, as the protos have it."""
+    if value == "earliest":
+        return StreamPosition(earliest=True)
+    if value == "latest":
+        return StreamPosition(latest=True)
+    if isinstance(value, datetime):
+        return StreamPosition(time=arguments.timestamp(argument, value))
+    if hasattr(value, "__index__"):
+        return StreamPosition(offset=arguments.whole(argument, value, most=arguments.UINT64_MAX))
+    way_out = 'give "earliest", "latest", an offset as an int, or a datetime'
+    if isinstance(value, str):
+        raise ValueError(f"`{argument}` is {value!r}{did_you_mean(value, ['earliest', 'latest'])}: {way_out}")
+    raise TypeError(f"`{argument}` is of type {type(value).__name__}: {way_out}")

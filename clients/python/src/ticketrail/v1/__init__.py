@@ -1,0 +1,1 @@
+"""The messages and services of the protos. `clients/generate` writes this folder."""
