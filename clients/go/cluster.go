@@ -1,0 +1,108 @@
+// Package ticketrail is the Go client of Ticketrail, a replicated message broker.
+//
+// Begin with [Connect]. A [Cluster] declares queues and streams, publishes and receives. A [Worker] calls handlers for their messages.
+// Every call is repeated through elections and dead nodes until it is done, is refused, or its context is over.
+//
+// The generated stubs are in the package ticketrail.example/ticketrail/v1. They work on [Cluster.Conn].
+package ticketrail
+
+import (
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"google.golang.org/grpc"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// Options say where a cluster is, and who calls it. The zero value is ready to use.
+type Options struct {
+	// Endpoints lists the nodes, such as "a:7400,b:7400,[fd00::3]:7400". The default is the variable TICKETRAIL_NODES, then
+	// TICKETRAIL_ENDPOINTS, then the nodes of `ticketrail dev`.
+	Endpoints string
+	// Namespace contains the queues and exchanges. The default is the variable TICKETRAIL_NAMESPACE, then "default".
+	Namespace string
+	// Name is how operators see this program among the consumers of a queue. The default is [DefaultName].
+	Name string
+	// Logger gets a line for each failed message and each outage, and never a body. The default is the standard logger.
+	Logger Logger
+	// DebugLogger gets the stack of each handler that panics. By default nobody does.
+	DebugLogger Logger
+}
+
+// Logger takes lines from many goroutines. A *log.Logger is one.
+type Logger interface {
+	Printf(format string, values ...any)
+}
+
+// Cluster is a connection to all nodes. One is enough for a program: it is safe for concurrent use.
+type Cluster struct {
+	options      Options
+	limits       timeLimits
+	conn         *grpc.ClientConn
+	publisher    pb.PublisherServiceClient
+	consumer     pb.ConsumerServiceClient
+	topology     pb.TopologyServiceClient
+	queues       pb.QueueAdminServiceClient
+	streams      pb.StreamServiceClient
+	messages     pb.MessageServiceClient
+	transactions pb.TransactionServiceClient
+}
+
+// The file name of this program, as one word.
+var program = regexp.MustCompile(`[^A-Za-z0-9.+-]`).ReplaceAllString(fmt.Sprintf("%.50s", filepath.Base(os.Args[0])), "_")
+
+// DefaultName is the file name of this program and its process id.
+func DefaultName() string {
+	return fmt.Sprintf("%s (%d)", program, os.Getpid())
+}
+
+// Connect does not wait for a node, so a program may start before its cluster. It fails only for endpoints that it cannot read.
+func Connect(options Options) (*Cluster, error) {
+	options.Endpoints = firstSet(options.Endpoints, os.Getenv("TICKETRAIL_NODES"), os.Getenv("TICKETRAIL_ENDPOINTS"), "127.0.0.1:7400,7401,7402")
+	options.Namespace = firstSet(options.Namespace, os.Getenv("TICKETRAIL_NAMESPACE"))
+	options.Name = firstSet(options.Name, DefaultName())
+	if options.Logger == nil {
+		options.Logger = log.Default()
+	}
+	conn, err := dial(options)
+	if err != nil {
+		return nil, err
+	}
+	return &Cluster{
+		options:      options,
+		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, settings: settingsTimeout},
+		conn:         conn,
+		publisher:    pb.NewPublisherServiceClient(conn),
+		consumer:     pb.NewConsumerServiceClient(conn),
+		topology:     pb.NewTopologyServiceClient(conn),
+		queues:       pb.NewQueueAdminServiceClient(conn),
+		streams:      pb.NewStreamServiceClient(conn),
+		messages:     pb.NewMessageServiceClient(conn),
+		transactions: pb.NewTransactionServiceClient(conn),
+	}, nil
+}
+
+// Conn is the connection, for the generated stubs. Their calls get the cluster's namespace, fail with an [*Error], and are repeated.
+// So give each PublishRequest a RequestId or a Producer, each TransactRequest a RequestId, and each ReceiveRequest a ReceiveAttemptId.
+// Streams are not opened again.
+func (c *Cluster) Conn() *grpc.ClientConn {
+	return c.conn
+}
+
+// Close ends the connection, and every call on it. Stop workers first.
+func (c *Cluster) Close() error {
+	return c.conn.Close()
+}
+
+func firstSet(values ...string) string {
+	for _, value := range values {
+		if value != "" {
+			return value
+		}
+	}
+	return ""
+}

@@ -1,0 +1,260 @@
+package ticketrail
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sort"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// Unlimited as MaxDeliveries makes a queue with a dead-letter queue try for ever.
+const Unlimited = -1
+
+// NoBackoff as Backoff makes a queue retry without a wait.
+const NoBackoff time.Duration = -1
+
+// QueueSettings are explained in docs/queues.md. A zero field has its default.
+type QueueSettings struct {
+	// Lease is the time to settle or extend a delivery; by default 30 s.
+	Lease time.Duration
+	// MaxDeliveries is the number of failures after which the queue gives up on a message. The default is 10 with a dead-letter target, and
+	// [Unlimited] without one.
+	MaxDeliveries int
+	// A failed message is retried at once, then after Backoff (1 s), then BackoffFactor (2) times later each time, up to BackoffMax (1 min).
+	// With [NoBackoff] it is always retried at once.
+	Backoff       time.Duration
+	BackoffFactor float64
+	BackoffMax    time.Duration
+	// DeadLetter is the queue for messages that this one gives up on. With DeadLetterExchange it is their routing key.
+	DeadLetter         string
+	DeadLetterExchange string
+	// ParkRejected keeps rejected messages in a queue without a dead-letter target. By default they are dropped.
+	ParkRejected bool
+	// MessageTTL is how long a message may wait.
+	MessageTTL time.Duration
+	// MaxMessages and MaxBytes limit the queue. Overflow says what happens then.
+	MaxMessages uint64
+	MaxBytes    uint64
+	Overflow    Overflow
+	// IdleExpiry deletes the queue when it has been unused for so long.
+	IdleExpiry time.Duration
+	// SingleActiveConsumer delivers to one consumer at a time.
+	SingleActiveConsumer bool
+	// MessagesPerSecond limits the deliveries to all consumers together.
+	MessagesPerSecond float64
+	// HoldFailedKeys parks a message with a GroupKey in its place when it is given up or rejected. Its key then waits until somebody
+	// redrives, replaces or deletes the message. By default the key goes on.
+	HoldFailedKeys bool
+	// DeduplicationWindow is how long a DeduplicationID is remembered: 20 s to 7 days; by default 5 min.
+	DeduplicationWindow time.Duration
+	// DeduplicateUntilDone remembers it instead while its message waits or is worked on.
+	DeduplicateUntilDone bool
+}
+
+// Overflow is what a full queue does.
+type Overflow string
+
+// A full queue refuses new messages, which is the default. Or it drops its oldest ones, or makes dead letters of them.
+const (
+	RejectPublish  Overflow = "reject_publish"
+	DropHead       Overflow = "drop_head"
+	DeadLetterHead Overflow = "dead_letter_head"
+)
+
+// ExchangeType decides which bindings of an exchange match a message.
+type ExchangeType string
+
+// A binding matches by an equal key, always, by a pattern such as "order.*", or by headers.
+const (
+	DirectExchange  ExchangeType = "direct"
+	FanoutExchange  ExchangeType = "fanout"
+	TopicExchange   ExchangeType = "topic"
+	HeadersExchange ExchangeType = "headers"
+)
+
+// ExchangeSettings are explained in docs/exchanges.md.
+type ExchangeSettings struct {
+	// Type is required.
+	Type ExchangeType
+	// Alternate is the exchange for messages that match no binding.
+	Alternate string
+}
+
+// Binding routes messages from Exchange to Queue, or to ToExchange.
+type Binding struct {
+	Exchange   string
+	Queue      string
+	ToExchange string
+	// Key is the routing key on a direct exchange, and the pattern on a topic exchange.
+	Key string
+	// Headers are what a message must have on a headers exchange: all of them, or one with MatchAny. A nil value matches any value.
+	Headers  Headers
+	MatchAny bool
+}
+
+// CreateQueue succeeds if the queue exists with these settings, so a program may call it at each start.
+// It fails with [ErrAlreadyExists] if the settings differ.
+func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSettings) error {
+	wanted, err := settings.proto()
+	if err == nil {
+		_, err = c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: wanted})
+	}
+	return err
+}
+
+// DeleteQueue deletes a queue or a stream, with its messages and groups. It succeeds if there is none, since its own first attempt may
+// have deleted it.
+func (c *Cluster) DeleteQueue(ctx context.Context, name string) error {
+	_, err := c.topology.DeleteQueue(ctx, &pb.DeleteQueueRequest{Name: name})
+	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Reason == "QUEUE_NOT_FOUND" {
+		return nil
+	}
+	return err
+}
+
+// Stats counts the messages of a queue, such as Ready, InFlight and Acknowledged.
+func (c *Cluster) Stats(ctx context.Context, queue string) (*pb.QueueStats, error) {
+	answer, err := c.queues.GetQueueStats(ctx, &pb.GetQueueStatsRequest{Queue: queue})
+	return answer.GetStats(), c.withNearestQueue(ctx, queue, err)
+}
+
+// CreateExchange succeeds if the exchange exists with these settings. It fails with [ErrAlreadyExists] if they differ.
+func (c *Cluster) CreateExchange(ctx context.Context, name string, settings ExchangeSettings) error {
+	kind, err := enumValue("Type", string(settings.Type), "EXCHANGE_TYPE_", pb.ExchangeType_value)
+	if err == nil {
+		wanted := &pb.ExchangeSettings{Type: pb.ExchangeType(kind), AlternateExchange: settings.Alternate}
+		_, err = c.topology.CreateExchange(ctx, &pb.CreateExchangeRequest{Name: name, Settings: wanted})
+	}
+	return err
+}
+
+// Bind creates a binding. It succeeds if the binding exists.
+func (c *Cluster) Bind(ctx context.Context, binding Binding) error {
+	wanted, err := binding.proto()
+	if err == nil {
+		_, err = c.topology.CreateBinding(ctx, &pb.CreateBindingRequest{Binding: wanted})
+	}
+	return c.withNearestQueue(ctx, binding.Queue, err)
+}
+
+func (s QueueSettings) proto() (*pb.QueueSettings, error) {
+	overflow, err := enumValue("Overflow", firstSet(string(s.Overflow), string(RejectPublish)), "OVERFLOW_POLICY_", pb.OverflowPolicy_value)
+	if err != nil {
+		return nil, err
+	}
+	settings := &pb.QueueSettings{
+		LeaseDuration: duration(s.Lease), MessageTtl: duration(s.MessageTTL), IdleExpiry: duration(s.IdleExpiry),
+		MaxMessages: optional(s.MaxMessages), MaxBytes: optional(s.MaxBytes), Overflow: pb.OverflowPolicy(overflow),
+		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
+		DeduplicationWindow: duration(s.DeduplicationWindow),
+	}
+	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
+		return nil, err
+	}
+	if s.DeadLetter != "" || s.DeadLetterExchange != "" {
+		settings.DeadLetter = &pb.DeadLetterTarget{Exchange: s.DeadLetterExchange, RoutingKey: optional(s.DeadLetter)}
+	}
+	if s.HoldFailedKeys {
+		settings.OnKeyFailure = pb.KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD
+	}
+	if s.DeduplicateUntilDone {
+		settings.Deduplication = pb.DeduplicationMode_DEDUPLICATION_MODE_UNTIL_DONE
+	}
+	if s.ParkRejected {
+		settings.OnReject = pb.RejectPolicy_REJECT_POLICY_PARK
+	}
+	return settings, nil
+}
+
+// backoff has the defaults of the command line, so that a queue is the same whoever declares it. Those of the protos differ.
+func (s QueueSettings) backoff() *pb.RetryBackoff {
+	backoff := &pb.RetryBackoff{Factor: optional(s.BackoffFactor), Max: duration(s.BackoffMax)}
+	switch {
+	case s.Backoff == NoBackoff:
+		backoff.Base = durationpb.New(0)
+		return backoff
+	case s.Backoff == 0 && s.BackoffFactor == 0 && s.BackoffMax == 0:
+		return nil
+	case s.Backoff == 0:
+		s.Backoff = time.Second
+	}
+	backoff.Base, backoff.FirstAtOnce = durationpb.New(s.Backoff), true
+	if backoff.Max == nil {
+		backoff.Max = durationpb.New(clamp(s.Backoff, time.Minute, delayMax))
+	}
+	return backoff
+}
+
+func (b Binding) proto() (*pb.Binding, error) {
+	if (b.Queue == "") == (b.ToExchange == "") {
+		return nil, invalid("a binding has one destination: set either Queue or ToExchange")
+	}
+	binding := &pb.Binding{Exchange: b.Exchange, RoutingKey: b.Key, Destination: &pb.Binding_Queue{Queue: b.Queue}}
+	if b.ToExchange != "" {
+		binding.Destination = &pb.Binding_ToExchange{ToExchange: b.ToExchange}
+	}
+	if b.MatchAny {
+		binding.Match = pb.HeadersMatch_HEADERS_MATCH_ANY
+	}
+	for _, key := range b.Headers.keys() {
+		match := &pb.HeaderMatch{Key: key}
+		if value := b.Headers[key]; value != nil {
+			var err error
+			if match.Value, err = headerValue(key, value); err != nil {
+				return nil, err
+			}
+		}
+		binding.Headers = append(binding.Headers, match)
+	}
+	return binding, nil
+}
+
+// enumValue finds a word in an enum of the protos.
+func enumValue(field, word, prefix string, values map[string]int32) (int32, error) {
+	if value := values[prefix+strings.ToUpper(word)]; value != 0 {
+		return value, nil
+	}
+	var words []string
+	for name, value := range values {
+		if value != 0 {
+			words = append(words, strings.ToLower(strings.TrimPrefix(name, prefix)))
+		}
+	}
+	sort.Strings(words)
+	return 0, invalid("%s is `%s`: use one of %s", field, word, strings.Join(words, ", "))
+}
+
+// count is a number whose zero in Go means the default, so that -1 stands for the zero of the protos.
+func count(field string, value int) (*uint32, error) {
+	switch {
+	case value == -1:
+		return proto.Uint32(0), nil
+	case value < 0 || int64(value) > math.MaxUint32:
+		return nil, invalid("%s is %d: use a positive number that fits 32 bits, or 0 for the default", field, value)
+	}
+	return optional(uint32(value)), nil
+}
+
+// optional leaves a zero unset.
+func optional[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
+// duration leaves a zero unset.
+func duration(value time.Duration) *durationpb.Duration {
+	if value == 0 {
+		return nil
+	}
+	return durationpb.New(value)
+}

@@ -1,0 +1,190 @@
+package ticketrail
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// The kinds of [Error] that programs act on. Test for them with errors.Is.
+var (
+	// ErrInvalid means that an argument is wrong. The text names it.
+	ErrInvalid = errors.New("an argument is invalid")
+	// ErrNotFound means that the queue, group, exchange or namespace does not exist.
+	ErrNotFound = errors.New("not found")
+	// ErrAlreadyExists means that the queue, group or exchange exists with other settings.
+	ErrAlreadyExists = errors.New("exists with other settings")
+	// ErrUnroutable means that the message reached no queue, and is not stored.
+	ErrUnroutable = errors.New("the message reaches no queue")
+	// ErrQueueFull means that a queue was still full when the context ended.
+	ErrQueueFull = errors.New("the queue is full")
+	// ErrTooManyKeys means that the queue still had a million group keys. Such an error also matches ErrQueueFull.
+	ErrTooManyKeys = errors.New("the queue has too many keys")
+	// ErrTooManyDeduplicationIDs means that the cluster or the namespace still remembered all the ids that it can. It matches ErrQueueFull, too.
+	ErrTooManyDeduplicationIDs = errors.New("too many deduplication ids are remembered")
+	// ErrTransactionRefused means that nothing of a transaction was done. The Settlements and Items of the error say why.
+	ErrTransactionRefused = errors.New("the transaction is refused")
+	// ErrUnavailable means that the cluster did not answer in time. The call may or may not have taken effect.
+	ErrUnavailable = errors.New("the cluster is unavailable")
+	// ErrReused means that another message was stored under this request id or sequence.
+	ErrReused = errors.New("the request id or sequence was used for another message")
+	// ErrFenced means that another process has opened a producer with this name.
+	ErrFenced = errors.New("another process has opened the producer")
+	// ErrLeaseLost means that a delivery was settled too late. Another consumer may have the message.
+	ErrLeaseLost = errors.New("the lease is lost")
+	// ErrOutOfRange means that the stream has cut this position, or has not reached it. The text says what the stream keeps.
+	ErrOutOfRange = errors.New("the stream does not have the position")
+)
+
+// Error is why a call failed. It also matches the error of its context, if that ended the call.
+type Error struct {
+	// Code is the gRPC code.
+	Code codes.Code
+	// Reason is a word that never changes, such as QUEUE_FULL: see docs/errors.md. It is empty if no node answered.
+	Reason string
+	// Message names the thing, and says what to do.
+	Message string
+	// Metadata has the details of the reason, such as "queue" or "expected_sequence".
+	Metadata map[string]string
+	// Settlements and Items have the error of each wrong part of a refused [Transaction], up to 20 of each, by its index. The index of a
+	// settlement counts through Ack, Nack, Reject and Release. Its Reason is LEASE_LOST, ALREADY_SETTLED or MESSAGE_NOT_FOUND.
+	Settlements, Items map[int]*Error
+
+	status     *status.Status
+	contextErr error
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("%s (%s)", e.Message, firstSet(e.Reason, e.Code.String()))
+}
+
+// Is serves errors.Is.
+func (e *Error) Is(kind error) bool {
+	switch kind {
+	case ErrInvalid:
+		return e.Code == codes.InvalidArgument
+	case ErrNotFound:
+		// A publish to a queue that does not exist is unroutable, too.
+		return e.Code == codes.NotFound || e.Reason == "UNROUTABLE" && e.Metadata["exchange"] == ""
+	case ErrAlreadyExists:
+		return e.Code == codes.AlreadyExists
+	case ErrUnroutable:
+		return e.Reason == "UNROUTABLE"
+	case ErrQueueFull:
+		return e.Reason == "QUEUE_FULL" || e.Is(ErrTooManyKeys) || e.Is(ErrTooManyDeduplicationIDs)
+	case ErrTooManyKeys:
+		return e.Reason == "TOO_MANY_KEYS"
+	case ErrTooManyDeduplicationIDs:
+		return e.Reason == "TOO_MANY_DEDUPLICATION_IDS"
+	case ErrTransactionRefused:
+		return e.Reason == "TRANSACTION_REFUSED"
+	case ErrUnavailable:
+		return e.Code == codes.Unavailable || e.Code == codes.DeadlineExceeded || e.Reason == "OVERLOADED"
+	case ErrReused:
+		return e.Reason == "REQUEST_ID_REUSED" || e.Reason == "SEQUENCE_REUSED"
+	case ErrFenced:
+		return e.Reason == "PRODUCER_FENCED"
+	case ErrLeaseLost:
+		return e.Reason == "LEASE_LOST"
+	case ErrOutOfRange:
+		return e.Reason == "POSITION_OUT_OF_RANGE"
+	}
+	return false
+}
+
+// Unwrap is the error of the context, or nil.
+func (e *Error) Unwrap() error {
+	return e.contextErr
+}
+
+// GRPCStatus serves status.Code and status.FromError.
+func (e *Error) GRPCStatus() *status.Status {
+	if e.status != nil {
+		return e.status
+	}
+	return status.New(e.Code, e.Message)
+}
+
+// newError reads the trailer, and of the details of the status only our own: the types of the others would tie the module to one
+// version of genproto.
+func newError(err error, trailer metadata.MD) *Error {
+	told := status.Convert(err)
+	details := map[string]string{}
+	for key, values := range trailer {
+		if name := strings.TrimPrefix(key, "ticketrail-"); name != key {
+			details[strings.ReplaceAll(name, "-", "_")] = strings.Join(values, "")
+		}
+	}
+	reason := details["reason"]
+	delete(details, "reason")
+	failure := &Error{Code: told.Code(), Reason: reason, Message: told.Message(), Metadata: details, status: told}
+	for _, detail := range told.Proto().GetDetails() {
+		var refusal pb.TransactionRefusal
+		if strings.HasSuffix(detail.GetTypeUrl(), "/ticketrail.v1.TransactionRefusal") && proto.Unmarshal(detail.GetValue(), &refusal) == nil {
+			failure.Settlements, failure.Items = errorsOf(refusal.Settlements), errorsOf(refusal.Items)
+		}
+	}
+	return failure
+}
+
+func errorsOf(refused []*pb.RefusedItem) map[int]*Error {
+	byIndex := make(map[int]*Error, len(refused))
+	for _, item := range refused {
+		why := item.Refusal
+		// Of many items with the same reason, only the first ones have a sentence.
+		text := firstSet(why.GetMessage(), "the item is refused")
+		byIndex[int(item.Index)] = &Error{Code: codes.Code(why.GetCode()), Reason: why.GetReason(), Message: text, Metadata: why.GetMetadata()}
+	}
+	return byIndex
+}
+
+// withNearestQueue adds the name that may have been meant to the error for a missing queue. Other errors stay as they are.
+func (c *Cluster) withNearestQueue(ctx context.Context, queue string, err error) error {
+	var missing *Error
+	if !errors.As(err, &missing) || missing.Reason != "QUEUE_NOT_FOUND" {
+		return err
+	}
+	ctx, end := context.WithTimeout(ctx, c.limits.settings)
+	defer end()
+	route, _ := c.topology.ExplainRoute(ctx, &pb.ExplainRouteRequest{RoutingKey: queue}, singleAttempt{}) // the error is clear without it
+	if nearest := route.GetNearest().GetQueue(); nearest != "" {
+		missing.Metadata["nearest_queue"] = nearest
+		missing.Message += fmt.Sprintf("; did you mean `%s`?", nearest)
+	}
+	return err
+}
+
+func invalid(format string, values ...any) error {
+	return &Error{Code: codes.InvalidArgument, Reason: "INVALID_FIELD", Message: fmt.Sprintf(format, values...)}
+}
+
+func (e *Error) endedBy(ctx context.Context) *Error {
+	if e.isTemporary() || e.Code == codes.Canceled {
+		e.contextErr = ctx.Err()
+	}
+	return e
+}
+
+func (e *Error) isTemporary() bool {
+	return e.Is(ErrUnavailable) || e.Is(ErrQueueFull) || e.Is(ErrTransactionRefused) && e.Metadata["retry_after_ms"] != ""
+}
+
+func (e *Error) mayBeDone() bool {
+	return e.Code == codes.DeadlineExceeded || e.Code == codes.Unavailable && e.Reason != "NO_LEADER" && e.Reason != "SHUTTING_DOWN"
+}
+
+func (e *Error) retryAfter() time.Duration {
+	if pause, err := time.ParseDuration(e.Metadata["retry_after_ms"] + "ms"); err == nil {
+		return pause
+	}
+	return retryPause
+}

@@ -1,0 +1,134 @@
+package ticketrail
+
+import (
+	"time"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// lingered stands for a linger that is over. Nothing comes out of it.
+var lingered = make(<-chan time.Time)
+
+// read takes one frame from the node.
+func (s *session) read(response *pb.ConsumeResponse) {
+	now := time.Now()
+	s.stream.heardAt = now
+	switch frame := response.Frame.(type) {
+	case *pb.ConsumeResponse_Opened:
+		s.opened(frame.Opened, now)
+	case *pb.ConsumeResponse_Deliveries:
+		for _, delivery := range frame.Deliveries.Deliveries {
+			s.jobs.take(&Delivery{StoredMessage: StoredMessage{s.source(), delivery}, cluster: s.worker.cluster, isInWorker: true}, now)
+		}
+	case *pb.ConsumeResponse_Settled:
+		s.patience = s.worker.cluster.limits.silence
+		s.excepted(frame.Settled.Exceptions)
+		for _, one := range s.stream.answer(frame.Settled.ThroughSettlement) {
+			s.jobs.confirm(one)
+		}
+		s.jobs.order.answered(frame.Settled.ThroughSettlement)
+	case *pb.ConsumeResponse_LeaseLost:
+		lost := map[uint64]bool{}
+		for _, id := range frame.LeaseLost.DeliveryIds {
+			lost[id] = true
+		}
+		s.lose(func(one *job) bool { return lost[one.deliveryID] })
+	case *pb.ConsumeResponse_Drained:
+		s.stream.isDrained = true
+	case *pb.ConsumeResponse_GoAway:
+		s.streamEnded(unavailable("the node stops"))
+	}
+}
+
+func (s *session) opened(opened *pb.ConsumeOpened, now time.Time) {
+	s.id, s.stream.isOpen, s.stream.lease = opened.SessionId, true, opened.LeaseDuration.AsDuration()
+	s.tick.Reset(clamp(s.stream.lease/6, 10*time.Millisecond, retryPause))
+	s.outage.ends(now)
+	s.jobs.reopen()
+	s.jobs.order.reopen(now)
+	if !opened.Resumed {
+		s.lose(func(*job) bool { return true })
+	}
+}
+
+// excepted looks at the settlements that had no effect. One that was repeated is no news.
+func (s *session) excepted(exceptions []*pb.SettleException) {
+	lost := map[string]bool{}
+	for _, exception := range exceptions {
+		if exception.Outcome == pb.SettleOutcome_SETTLE_OUTCOME_INVALID {
+			s.logger.Printf("a settlement of %s is refused, so its message is delivered again: %s", s.source().title(), exception.Refusal.GetMessage())
+		} else if exception.Outcome != pb.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED {
+			lost[string(exception.Receipt)] = true
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+	var late []*Delivery
+	for _, one := range s.jobs.all {
+		if lost[string(one.receipt)] && one.outcome != nil && !one.isGivenBack() && !one.delivery.leaseLost.Swap(true) {
+			late = append(late, one.delivery)
+		}
+	}
+	if len(late) > 0 {
+		s.logger.Printf("the lease of %s ended before its settlement: the work may be done twice", andMore(late))
+	}
+	s.lose(func(one *job) bool { return lost[string(one.receipt)] })
+}
+
+func (s *session) lose(isLost func(*job) bool) {
+	if running := s.jobs.lose(isLost); len(running) > 0 {
+		s.logger.Printf("the lease of %s ended while its handler runs: the work may be done twice", andMore(running))
+	}
+}
+
+// flush sends what is due. The credit and the drain go first, so that what is released does not come back to us.
+func (s *session) flush() {
+	current := s.stream
+	if current == nil || !current.isOpen || !current.isWritable || current.isClosed {
+		return
+	}
+	now := time.Now()
+	var frames []*pb.ConsumeRequest
+	if s.isStopping && !current.isDraining {
+		current.isDraining, current.heardAt = true, now
+		frames = append(frames, &pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Drain{Drain: &pb.ConsumeDrain{}}})
+	}
+	if !s.isStopping && current.prefetch != uint32(s.prefetch.current) {
+		current.prefetch = uint32(s.prefetch.current)
+		frames = append(frames, &pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Credit{Credit: s.prefetch.credit()}})
+	}
+	unasked := s.jobs.order.unasked(s.jobs.waiting)
+	if len(unasked) > 0 || s.areResultsDue() {
+		s.linger = nil
+		frames = append(frames, current.settlements(s.jobs.results())...)
+	}
+	if len(unasked) > 0 || now.Sub(current.extendedAt) >= clamp(current.lease/3, 0, extendInterval) {
+		current.extendedAt = now
+		frames = append(frames, current.settlements(s.jobs.extensions(current.lease), nil)...)
+	}
+	for _, one := range unasked {
+		s.jobs.order.asked[one] = current.answered + uint64(len(current.unanswered))
+	}
+	if current.isDrained && len(s.jobs.all) == 0 {
+		current.isClosed, current.heardAt = true, now
+		frames = append(frames, nil)
+	}
+	if len(frames) > 0 {
+		current.isWritable = false
+		current.outgoing <- frames
+	}
+}
+
+// areResultsDue lets results gather for a moment while the handlers have other work, and sends them at once otherwise.
+func (s *session) areResultsDue() bool {
+	switch unsent := len(s.jobs.unsent); {
+	case unsent == 0:
+		return false
+	case len(s.jobs.waiting) == 0 || unsent >= s.prefetch.current/4 || s.linger == lingered:
+		return true
+	case s.linger == nil:
+		s.linger = time.After(settleLinger)
+	}
+	return false
+}

@@ -1,0 +1,115 @@
+package ticketrail
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// GroupSettings are those [QueueSettings] that a consumer group has. A zero field has its default.
+type GroupSettings struct {
+	Lease                time.Duration
+	MaxDeliveries        int
+	Backoff              time.Duration
+	BackoffFactor        float64
+	BackoffMax           time.Duration
+	DeadLetter           string
+	DeadLetterExchange   string
+	ParkRejected         bool
+	IdleExpiry           time.Duration
+	SingleActiveConsumer bool
+	MessagesPerSecond    float64
+	HoldFailedKeys       bool
+}
+
+// CreateGroup creates a consumer group that begins at start. Each group gets every message of the stream, and gives it to one of its
+// consumers. A group that exists with these settings stays where it is, so a program may call this at each start.
+// It fails with [ErrAlreadyExists] if the settings differ, and with [ErrOutOfRange] if the stream does not have the position.
+func (c *Cluster) CreateGroup(ctx context.Context, stream, name string, start Position, settings GroupSettings) error {
+	wanted, err := settings.proto()
+	if err == nil {
+		_, err = c.streams.CreateGroup(ctx, &pb.CreateGroupRequest{Stream: stream, Name: name, Start: start.proto, Settings: wanted})
+	}
+	return c.withNearestQueue(ctx, stream, err)
+}
+
+// Group shows a group. Lag is the exact number of messages that it is not done with, and LagTime the age of the oldest of them.
+// Stats.Cut counts what retention took from it unread.
+func (c *Cluster) Group(ctx context.Context, stream, name string) (*pb.Group, error) {
+	answer, err := c.streams.GetGroup(ctx, &pb.GetGroupRequest{Stream: stream, Name: name})
+	return answer.GetGroup(), c.withNearestQueue(ctx, stream, err)
+}
+
+// Groups lists the groups of a stream by name. An empty stream means all streams.
+func (c *Cluster) Groups(ctx context.Context, stream string) ([]*pb.Group, error) {
+	var groups []*pb.Group
+	for request := (&pb.ListGroupsRequest{Stream: stream, PageSize: optional[uint32](pageItemsMax)}); ; {
+		page, err := c.streams.ListGroups(ctx, request)
+		if err != nil {
+			return nil, c.withNearestQueue(ctx, stream, err)
+		}
+		groups = append(groups, page.Groups...)
+		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			return groups, nil
+		}
+	}
+}
+
+// SeekGroup moves a group backwards or forwards, also while its workers run. The group gets every message from there on. The answer
+// counts those that are Replayed and Skipped. Handlers that are running go on, and see [Delivery.LeaseLost].
+//
+// If the answer is lost, it fails with [ErrUnavailable] and is not repeated: that would move the group a second time.
+func (c *Cluster) SeekGroup(ctx context.Context, stream, name string, to Position) (*pb.SeekGroupResponse, error) {
+	// This call may be repeated, so it is the one that waits for the cluster, and tells the log.
+	if _, err := c.Group(ctx, stream, name); err != nil {
+		return nil, err
+	}
+	return c.streams.SeekGroup(ctx, &pb.SeekGroupRequest{Stream: stream, Name: name, To: to.proto})
+}
+
+// PauseGroup stops the deliveries of a group until ResumeGroup. Its leased messages can be settled, and other groups go on.
+func (c *Cluster) PauseGroup(ctx context.Context, stream, name string) error {
+	if name == "" {
+		return errNoGroup(stream)
+	}
+	_, err := c.queues.PauseQueue(ctx, &pb.PauseQueueRequest{Queue: stream, Group: name})
+	return c.withNearestQueue(ctx, stream, err)
+}
+
+// ResumeGroup lets a group deliver again.
+func (c *Cluster) ResumeGroup(ctx context.Context, stream, name string) error {
+	if name == "" {
+		return errNoGroup(stream)
+	}
+	_, err := c.queues.ResumeQueue(ctx, &pb.ResumeQueueRequest{Queue: stream, Group: name})
+	return c.withNearestQueue(ctx, stream, err)
+}
+
+// DeleteGroup deletes a group with its position, and ends its workers. The stream keeps its messages. It succeeds if the group does not
+// exist, since its own first attempt may have deleted it.
+func (c *Cluster) DeleteGroup(ctx context.Context, stream, name string) error {
+	_, err := c.streams.DeleteGroup(ctx, &pb.DeleteGroupRequest{Stream: stream, Name: name})
+	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Reason == "GROUP_NOT_FOUND" {
+		return nil
+	}
+	return c.withNearestQueue(ctx, stream, err)
+}
+
+// errNoGroup is for calls that would take an empty name for a whole work queue.
+func errNoGroup(stream string) error {
+	return invalid("the name of the group is empty: give one of those that Groups lists for `%s`", stream)
+}
+
+func (s GroupSettings) proto() (*pb.QueueSettings, error) {
+	settings, err := QueueSettings{
+		Lease: s.Lease, MaxDeliveries: s.MaxDeliveries, Backoff: s.Backoff, BackoffFactor: s.BackoffFactor, BackoffMax: s.BackoffMax,
+		DeadLetter: s.DeadLetter, DeadLetterExchange: s.DeadLetterExchange, ParkRejected: s.ParkRejected, IdleExpiry: s.IdleExpiry,
+		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: s.MessagesPerSecond, HoldFailedKeys: s.HoldFailedKeys,
+	}.proto()
+	if err == nil {
+		settings.Overflow = pb.OverflowPolicy_OVERFLOW_POLICY_UNSPECIFIED // a group has none
+	}
+	return settings, err
+}

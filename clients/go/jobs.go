@@ -1,0 +1,160 @@
+package ticketrail
+
+import (
+	"bytes"
+	"time"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// job is a message from its delivery until the cluster has confirmed its settlement.
+type job struct {
+	delivery  *Delivery
+	key       jobKey
+	arrivedAt time.Time
+	// See keyOrder.keyOf.
+	groupKey string
+	// Of its newest delivery. The id is 0 if that came on an earlier stream.
+	receipt    []byte
+	deliveryID uint64
+	isBegun    bool
+	// Nil until its handler has ended, or it is given back.
+	outcome *outcome
+	// Its outcome is in jobs.unsent.
+	isUnsent bool
+}
+
+// jobKey is Key within one queue.
+type jobKey struct {
+	offset, messageID uint64
+	publishedAt       int64
+}
+
+// jobs are the messages that a session holds. A message that is delivered again meanwhile is not worked on twice.
+type jobs struct {
+	all map[jobKey]*job
+	// For a handler, in the order of their delivery.
+	waiting []*job
+	// With an outcome that the present stream was not given.
+	unsent []*job
+	order  keyOrder
+}
+
+// take adds a delivery, unless its message is here already: then only its receipt is new. What was given back comes for its next try,
+// perhaps before the answer to that. A replay is handled again, too: whoever moved the group may have deleted the earlier result.
+func (j *jobs) take(delivery *Delivery, now time.Time) {
+	sent := delivery.proto
+	key := jobKey{sent.Offset, sent.MessageId, sent.PublishedAt.AsTime().UnixMilli()}
+	known := j.all[key]
+	if known != nil && known.isReplayedBy(delivery) {
+		known.delivery.leaseLost.Store(true)
+		known = nil
+	}
+	if known == nil || known.isGivenBack() && !(sent.RedeliveredToSession && bytes.Equal(sent.Receipt, known.receipt)) {
+		known = &job{delivery: delivery, key: key, arrivedAt: now, groupKey: j.order.keyOf(delivery)}
+		j.all[key], j.waiting = known, append(j.waiting, known)
+	}
+	known.receipt, known.deliveryID = sent.Receipt, sent.DeliveryId
+	known.delivery.leaseLost.Store(false)
+	j.send(known)
+}
+
+// next is the job for a free handler, or nil.
+func (j *jobs) next() *job {
+	for index, one := range j.waiting {
+		if j.order.begin(one) {
+			copy(j.waiting[1:], j.waiting[:index])
+			j.waiting[0], j.waiting = nil, j.waiting[1:]
+			one.isBegun = true
+			return one
+		}
+	}
+	return nil
+}
+
+// end gives a job its outcome, unless it has one.
+func (j *jobs) end(one *job, end outcome) {
+	if one.outcome == nil {
+		one.outcome = &end
+		j.send(one)
+	}
+}
+
+func (j *jobs) send(one *job) {
+	if one.outcome != nil && !one.isUnsent {
+		one.isUnsent, j.unsent = true, append(j.unsent, one)
+	}
+}
+
+func (j *jobs) releaseWaiting() {
+	for _, one := range j.waiting {
+		j.end(one, outcome{kind: release})
+	}
+	j.waiting = nil
+}
+
+// results takes what is unsent.
+func (j *jobs) results() (items []*pb.SettleItem, sent []*job) {
+	sent, j.unsent = j.unsent, nil
+	for _, one := range sent {
+		one.isUnsent = false
+		items = append(items, one.outcome.item(one.receipt))
+	}
+	return items, sent
+}
+
+func (j *jobs) extensions(lease time.Duration) (items []*pb.SettleItem) {
+	for _, one := range j.all {
+		if one.outcome == nil && !one.delivery.LeaseLost() {
+			items = append(items, outcome{kind: extend, time: lease}.item(one.receipt))
+		}
+	}
+	return items
+}
+
+// confirm forgets a job, unless the message has come again since.
+func (j *jobs) confirm(one *job) {
+	if j.all[one.key] == one && !one.isUnsent {
+		delete(j.all, one.key)
+	}
+}
+
+// lose takes note of leases that have ended. What waits is forgotten. It returns the deliveries whose handlers go on.
+func (j *jobs) lose(isLost func(*job) bool) (running []*Delivery) {
+	for _, one := range j.all {
+		if isLost(one) {
+			j.order.doubt(one) // the later leases of its key may be named in the next frame
+		}
+		if one.isBegun && one.outcome == nil && isLost(one) && !one.delivery.leaseLost.Swap(true) {
+			running = append(running, one.delivery)
+		}
+	}
+	var kept []*job
+	for _, one := range j.waiting {
+		if isLost(one) {
+			delete(j.all, one.key)
+		} else {
+			kept = append(kept, one)
+		}
+	}
+	j.waiting = kept
+	return running
+}
+
+// reopen is for a new stream. What waits is forgotten: it is sent again if it is still ours. Every unconfirmed outcome is sent again.
+func (j *jobs) reopen() {
+	j.lose(func(one *job) bool { return !one.isBegun })
+	for _, one := range j.all {
+		one.deliveryID = 0
+		j.send(one)
+	}
+}
+
+// isReplayedBy says whether a seek has brought the message again. After a lease that merely ended, its count would be higher.
+func (j *job) isReplayedBy(again *Delivery) bool {
+	return again.group != "" && j.isBegun && !bytes.Equal(again.proto.Receipt, j.receipt) && again.DeliveryCount() <= j.delivery.DeliveryCount()
+}
+
+func (j *job) isGivenBack() bool {
+	return j.outcome != nil && (j.outcome.kind == nack || j.outcome.kind == release)
+}

@@ -1,0 +1,111 @@
+package ticketrail
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"reflect"
+	"sort"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
+)
+
+// Names are looked up, and connections replaced, so often.
+const renewedAfter = 2 * time.Second
+
+type node struct {
+	host, port string
+	ips        []string // as they were last found
+	isMissed   bool     // the log has said that the name is not found
+}
+
+// nodes tells gRPC all addresses of all names, also when they change.
+type nodes struct {
+	all      []*node
+	resolver *manual.Resolver
+	told     []resolver.Address
+	renewals int
+	logger   Logger
+}
+
+// newNodes reads `a:7400,[fd00::2]:7400,7401` as the command line does: a port alone belongs to the host before it.
+func newNodes(text string, logger Logger) (*nodes, error) {
+	if strings.ContainsAny(text, "@?") {
+		// Without the text, which may have a password.
+		return nil, invalid("an endpoint takes no user, password or query: write nodes as host:port,host:port")
+	}
+	n := &nodes{resolver: manual.NewBuilderWithScheme("nodes"), logger: logger}
+	for _, part := range strings.Split(strings.ReplaceAll(text, "http://", ""), ",") {
+		if part = strings.Trim(part, " /"); part == "" {
+			continue
+		}
+		host, port, err := net.SplitHostPort(part)
+		if err != nil && len(n.all) > 0 {
+			host, port = n.all[len(n.all)-1].host, part
+		}
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil || host == "" || strings.Contains(host, "/") {
+			return nil, invalid("`%s` is not host:port: write nodes as 10.0.0.1:7400,name:7400,[fd00::3]:7400", part)
+		}
+		n.all = append(n.all, &node{host: host, port: port})
+	}
+	if len(n.all) == 0 {
+		return nil, invalid("the list of nodes is empty: write it as host:port,host:port")
+	}
+	n.told = n.lookUp()
+	n.resolver.InitialState(resolver.State{Addresses: n.told})
+	return n, nil
+}
+
+// follow goes on until the connection is closed. Where no node serves, it has gRPC connect anew: behind a balancer only a new connection leads to
+// another node.
+func (n *nodes) follow(connection *grpc.ClientConn) {
+	for {
+		time.Sleep(renewedAfter)
+		switch connection.GetState() {
+		case connectivity.Shutdown:
+			return
+		case connectivity.TransientFailure:
+			n.renewals++
+		}
+		if addresses := n.lookUp(); !reflect.DeepEqual(addresses, n.told) {
+			n.told = addresses
+			n.resolver.UpdateState(resolver.State{Addresses: addresses})
+		}
+	}
+}
+
+func (n *nodes) lookUp() (addresses []resolver.Address) {
+	var lookups sync.WaitGroup
+	for _, one := range n.all {
+		lookups.Add(1)
+		go func(one *node) { defer lookups.Done(); one.lookUp(n.logger) }(one)
+	}
+	lookups.Wait()
+	for _, one := range n.all {
+		for _, ip := range one.ips {
+			// To gRPC an address with another ServerName is another address.
+			addresses = append(addresses, resolver.Address{Addr: net.JoinHostPort(ip, one.port), ServerName: fmt.Sprint("ticketrail-", n.renewals)})
+		}
+	}
+	return addresses
+}
+
+// lookUp keeps the last addresses of a name that is not found: its node is down, or the name server is.
+func (n *node) lookUp(logger Logger) {
+	ctx, end := context.WithTimeout(context.Background(), 10*time.Second)
+	defer end()
+	if ips, err := net.DefaultResolver.LookupHost(ctx, n.host); err == nil {
+		sort.Strings(ips)
+		n.ips = ips
+	} else if n.ips == nil && !n.isMissed {
+		n.isMissed = true
+		logger.Printf("the name `%s` is not found, and is looked up again later: %v", n.host, err)
+	}
+}

@@ -1,0 +1,108 @@
+package ticketrail
+
+import (
+	"context"
+	"errors"
+	"path"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// repeater makes the calls of one connection.
+type repeater struct {
+	options  Options
+	mutex    sync.Mutex
+	loggedAt time.Time
+}
+
+// singleAttempt marks a call whose caller repeats it, or does without the answer.
+type singleAttempt struct{ grpc.EmptyCallOption }
+
+// repeat makes a call until it is done, or refused for good, or its context is over. So a request must be safe to send twice: a publish by
+// its producer's sequence or its request id, a receive by its attempt id, a settlement by its receipts. A call that would take newer
+// messages the second time, or move a group again, is repeated only if a node says that nothing was done.
+func (r *repeater) repeat(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn,
+	call grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	timeout, once := attemptTimeout, false
+	switch request := request.(type) {
+	case *pb.ReceiveRequest:
+		timeout += request.Wait.AsDuration() + request.MaxBatchWait.AsDuration()
+	case *pb.ReadStreamRequest:
+		timeout += request.Wait.AsDuration()
+	case *pb.PurgeQueueRequest, *pb.EndLeasesRequest, *pb.DeleteDeadLettersRequest, *pb.SeekGroupRequest:
+		// No attempt is spent while no node is there.
+		once, timeout, options = true, onlyAttemptTimeout, append([]grpc.CallOption{grpc.WaitForReady(true)}, options...)
+	}
+	publish, isPublish := request.(*pb.PublishRequest)
+	transaction, isTransaction := request.(*pb.TransactRequest)
+	// A receipt settles once, so it protects its transaction for ever.
+	isKnownByID := publish.GetRequestId() != "" || transaction.GetRequestId() != "" && len(transaction.Settlements) == 0
+	var forgottenAt time.Time
+	for began := time.Now(); ; {
+		var trailer metadata.MD
+		sentAt := time.Now()
+		limited, end := context.WithTimeout(ctx, timeout)
+		err := call(limited, method, request, answer, conn, append([]grpc.CallOption{grpc.Trailer(&trailer)}, options...)...)
+		end()
+		if err == nil {
+			return nil
+		}
+		failure := newError(err, trailer)
+		if !failure.isTemporary() || once && failure.mayBeDone() || isSingleAttempt(options) {
+			return failure.endedBy(ctx)
+		}
+		if (isPublish || isTransaction) && failure.Code == codes.DeadlineExceeded && timeout < onlyAttemptTimeout {
+			timeout *= 2 // it may be large, and the line slow
+		}
+		if isKnownByID && forgottenAt.IsZero() && failure.mayBeDone() {
+			forgottenAt = sentAt.Add(requestIDRepeatMax)
+		}
+		if !sleep(ctx, failure.retryAfter()) || !forgottenAt.IsZero() && time.Now().After(forgottenAt) {
+			return failure.endedBy(ctx)
+		}
+		if time.Since(began) > repeatLoggedAfter {
+			r.log(path.Base(method), failure)
+		}
+	}
+}
+
+func (r *repeater) log(call string, failure *Error) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if time.Since(r.loggedAt) < repeatLogInterval {
+		return
+	}
+	r.loggedAt = time.Now()
+	if errors.Is(failure, ErrUnavailable) {
+		r.options.Logger.Printf("%s waits for the cluster at %s: %v", call, r.options.Endpoints, failure)
+	} else {
+		r.options.Logger.Printf("%s is repeated until it is done: %v", call, failure)
+	}
+}
+
+func isSingleAttempt(options []grpc.CallOption) bool {
+	for _, option := range options {
+		if _, is := option.(singleAttempt); is {
+			return true
+		}
+	}
+	return false
+}
+
+// sleep says whether the time passed before the context was over.
+func sleep(ctx context.Context, pause time.Duration) bool {
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return ctx.Err() == nil
+	}
+}

@@ -1,0 +1,114 @@
+package ticketrail
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// StoredMessage is a message of a queue or a stream, as a [StreamReader] gives it. A [Delivery] has the same methods.
+type StoredMessage struct {
+	source
+	proto *pb.Delivery
+}
+
+// Body is the payload.
+func (m *StoredMessage) Body() []byte { return m.proto.Message.GetBody() }
+
+// Text is the payload as a string.
+func (m *StoredMessage) Text() string { return string(m.Body()) }
+
+// JSON decodes the payload as json.Unmarshal does. Its error quotes nothing of the body, so a handler may return it.
+func (m *StoredMessage) JSON(value any) error {
+	var (
+		syntax   *json.SyntaxError
+		mismatch *json.UnmarshalTypeError
+		misuse   *json.InvalidUnmarshalError
+	)
+	switch err := json.Unmarshal(m.Body(), value); {
+	case err == nil, errors.As(err, &misuse):
+		return err
+	case errors.As(err, &syntax):
+		return &decodeError{fmt.Sprintf("the body is not JSON: see byte %d", syntax.Offset), err}
+	case errors.As(err, &mismatch):
+		return &decodeError{fmt.Sprintf("the body has no %v for `%s`: see byte %d", mismatch.Type, firstSet(mismatch.Field, "."), mismatch.Offset), err}
+	default:
+		return &decodeError{fmt.Sprintf("the body is no %T: a value gives a %T", value, err), err}
+	}
+}
+
+// Headers makes a new map at each call.
+func (m *StoredMessage) Headers() Headers { return headersOf(m.proto.Message) }
+
+// ID is the id of the message. Its copies in other queues have the same: see Key.
+func (m *StoredMessage) ID() uint64 { return m.proto.MessageId }
+
+// Key is the same each time this message is delivered from this queue, and names no other message. Use it for a row or a [RequestID].
+// In a stream each group has its own keys, and a replay brings the same keys again. It is not the GroupKey.
+func (m *StoredMessage) Key() string {
+	if m.group != "" {
+		return Key(m.queue, m.proto) + "/" + m.group
+	}
+	return Key(m.queue, m.proto)
+}
+
+// Offset is its place in its queue or stream, from 0: see [AtOffset].
+func (m *StoredMessage) Offset() uint64 { return m.proto.Offset }
+
+// Queue is the queue or stream that it is in.
+func (m *StoredMessage) Queue() string { return m.queue }
+
+// Exchange is empty for a message that was published to a queue.
+func (m *StoredMessage) Exchange() string { return m.proto.Exchange }
+
+// RoutingKey is the key that it was published with.
+func (m *StoredMessage) RoutingKey() string { return m.proto.RoutingKey }
+
+// PublishedAt is by the cluster's clock.
+func (m *StoredMessage) PublishedAt() time.Time { return m.proto.PublishedAt.AsTime() }
+
+// ContentType is that of the [Message].
+func (m *StoredMessage) ContentType() string { return m.proto.Message.GetProperties().GetContentType() }
+
+// CorrelationID is that of the [Message].
+func (m *StoredMessage) CorrelationID() string {
+	return m.proto.Message.GetProperties().GetCorrelationId()
+}
+
+// ReplyTo is that of the [Message].
+func (m *StoredMessage) ReplyTo() string { return m.proto.Message.GetProperties().GetReplyTo() }
+
+// GroupKey is that of the [Message].
+func (m *StoredMessage) GroupKey() string { return m.proto.Message.GetProperties().GetGroupKey() }
+
+// DeduplicationID is that of the [Message].
+func (m *StoredMessage) DeduplicationID() string {
+	return m.proto.Message.GetProperties().GetDeduplicationId()
+}
+
+// Proto has all that the cluster sent, such as the deaths of a dead letter. Do not change it.
+func (m *StoredMessage) Proto() *pb.Delivery { return m.proto }
+
+// String leaves out the body and the headers, so that they reach no log.
+func (m *StoredMessage) String() string { return fmt.Sprintf("message %d of %s", m.ID(), m.title()) }
+
+// GoString is String.
+func (m *StoredMessage) GoString() string { return m.String() }
+
+// Key is [StoredMessage.Key] for users of the stubs. The id alone is not enough: copies of a message share it, also as dead letters in one
+// queue. Ids and offsets begin again in a new cluster, so the time of the publish is a part of it. For a group, add a slash and its name.
+func Key(queue string, delivery *pb.Delivery) string {
+	return fmt.Sprintf("%s/%d/%d/%d", queue, delivery.Offset, delivery.MessageId, delivery.PublishedAt.AsTime().UnixMilli())
+}
+
+// decodeError hides the text of its cause, which may quote the body.
+type decodeError struct {
+	text  string
+	cause error
+}
+
+func (e *decodeError) Error() string { return e.text }
+func (e *decodeError) Unwrap() error { return e.cause }

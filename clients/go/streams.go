@@ -1,0 +1,141 @@
+package ticketrail
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "ticketrail.example/ticketrail/v1"
+)
+
+// Retention is what a stream keeps: set a limit, or Forever. The stream cuts its oldest messages as soon as one limit is passed, whether
+// its groups have read them or not.
+type Retention struct {
+	MaxAge      time.Duration
+	MaxBytes    uint64
+	MaxMessages uint64
+	// Forever takes the place of all limits.
+	Forever bool
+	// DeduplicationWindow is as in [QueueSettings].
+	DeduplicationWindow time.Duration
+}
+
+// CreateStream creates a queue that keeps its messages: see docs/streams.md. Publish, Bind, Stats and DeleteQueue take its name.
+// It succeeds if the stream exists with this retention, so a program may call it at each start. It fails with [ErrAlreadyExists] otherwise.
+func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention) error {
+	if keep == (Retention{DeduplicationWindow: keep.DeduplicationWindow}) {
+		return invalid("the Retention of `%s` is empty: set MaxAge, MaxBytes, MaxMessages or Forever", name)
+	}
+	_, err := c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: &pb.QueueSettings{
+		Kind:   pb.QueueKind_QUEUE_KIND_STREAM,
+		MaxAge: duration(keep.MaxAge), MaxBytes: optional(keep.MaxBytes), MaxMessages: optional(keep.MaxMessages), KeepForever: keep.Forever,
+		DeduplicationWindow: duration(keep.DeduplicationWindow),
+	}})
+	return err
+}
+
+// Position is a place in a stream. [Earliest], [Latest], [AtOffset] and [AtTime] make one. The zero value is refused.
+type Position struct {
+	proto *pb.StreamPosition
+}
+
+// Earliest is the oldest message that the stream keeps.
+func Earliest() Position {
+	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Earliest{Earliest: true}}}
+}
+
+// Latest is the end of the stream: the next message that is published.
+func Latest() Position {
+	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Latest{Latest: true}}}
+}
+
+// AtOffset is the message with this offset. It may be the end.
+func AtOffset(offset uint64) Position {
+	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Offset{Offset: offset}}}
+}
+
+// AtTime is the first message that came to the stream at this time or later.
+func AtTime(at time.Time) Position {
+	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Time{Time: timestamppb.New(at)}}}
+}
+
+// ReadOptions say where reading ends.
+type ReadOptions struct {
+	// Follow waits for new messages until the context is over. By default reading ends where the stream ended when it began.
+	Follow bool
+}
+
+// StreamReader gives the messages of a stream in the order of their offsets, each once. It continues at another node when one dies.
+// One goroutine may use it at a time. It needs no closing.
+type StreamReader struct {
+	cluster   *Cluster
+	request   *pb.ReadStreamRequest
+	follows   bool
+	endOffset uint64
+	hasEnded  bool
+	page      []*pb.PeekedMessage
+	current   *StoredMessage
+	err       error
+}
+
+// ReadStream reads without a group, so the cluster remembers nothing. Reading begins at the first Next:
+//
+//	reader := cluster.ReadStream("events", ticketrail.Earliest(), ticketrail.ReadOptions{})
+//	for reader.Next(ctx) {
+//		fmt.Println(reader.Message().Text())
+//	}
+//	return reader.Err()
+func (c *Cluster) ReadStream(stream string, start Position, options ReadOptions) *StreamReader {
+	// The first call does not wait. If it did, its repetition would find another Latest, and skip messages.
+	request := &pb.ReadStreamRequest{Stream: stream, Start: start.proto, MaxMessages: optional[uint32](pageItemsMax)}
+	return &StreamReader{cluster: c, request: request, follows: options.Follow, endOffset: math.MaxUint64}
+}
+
+// Next goes to the next message. It is false at the end, and after an error. A further call then tries again, at the same place.
+func (r *StreamReader) Next(ctx context.Context) bool {
+	r.current, r.err = nil, nil
+	for len(r.page) == 0 && !r.hasEnded && r.err == nil {
+		r.err = r.fetch(ctx)
+	}
+	if len(r.page) == 0 || r.page[0].Offset >= r.endOffset {
+		return false
+	}
+	r.current, r.page = &StoredMessage{source{queue: r.request.Stream}, asDelivery(r.page[0])}, r.page[1:]
+	return true
+}
+
+// Message is the one that Next went to. It stays valid after further calls.
+func (r *StreamReader) Message() *StoredMessage {
+	return r.current
+}
+
+// Err is why Next was false, or nil at the end. It is [ErrOutOfRange] if the stream has cut the next message: nothing is skipped silently.
+// It matches the error of a context that is over.
+func (r *StreamReader) Err() error {
+	return r.err
+}
+
+func (r *StreamReader) fetch(ctx context.Context) error {
+	answer, err := r.cluster.streams.ReadStream(ctx, r.request)
+	if err != nil {
+		return r.cluster.withNearestQueue(ctx, r.request.Stream, err)
+	}
+	r.request.Start, r.request.Incarnation = AtOffset(answer.NextOffset).proto, answer.Incarnation
+	if r.follows {
+		r.request.Wait = duration(waitMax)
+	} else if answer.EndOffset < r.endOffset {
+		r.endOffset = answer.EndOffset
+	}
+	r.page, r.hasEnded = answer.Messages, answer.NextOffset >= r.endOffset
+	return nil
+}
+
+// asDelivery has no receipt, so it settles nothing.
+func asDelivery(kept *pb.PeekedMessage) *pb.Delivery {
+	return &pb.Delivery{
+		MessageId: kept.MessageId, Offset: kept.Offset, PublishedAt: kept.PublishedAt, Position: kept.Position, Exchange: kept.Exchange,
+		RoutingKey: kept.RoutingKey, Message: kept.Message, Deaths: kept.Deaths, CorrectedFrom: kept.CorrectedFrom, Failures: kept.Failures,
+	}
+}
