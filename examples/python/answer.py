@@ -1,33 +1,25 @@
-"""Answers the questions of ask.py, such as `6 * 7`: python answer.py QUEUE
+"""Answers the questions of ask.py, such as `6 * 7`, until Ctrl-C: python answer.py QUEUE"""
 
-Ctrl-C ends it.
-"""
-
+import contextlib
 import re
 import sys
 
-import grpc
-import ticketrail as tr
+import ticketrail
 
-cluster = tr.Cluster()
+cluster = ticketrail.Cluster()
 
 
-def answer(delivery):
-    question = delivery.message
+def answer(question: ticketrail.ReceivedMessage) -> None:
     factors = re.fullmatch(rb"(-?[0-9]{1,9}) \* (-?[0-9]{1,9})\s*", question.body)
-    if not factors or not question.properties.reply_to:
-        raise tr.Reject("a question is such as `6 * 7`, and has a `reply_to`")
-    properties = tr.Properties(correlation_id=question.properties.correlation_id)
-    message = tr.Message(body=b"%d" % (int(factors[1]) * int(factors[2])), properties=properties)
-    try:
-        # With a timeout: one asker whose queue is full must not hold a thread for ever.
-        cluster.publish(question.properties.reply_to, message, timeout=30)
-    except grpc.RpcError as error:
-        if tr.reason(error) != "UNROUTABLE":  # who asked is gone, and so is the queue
-            raise
+    if not factors or not question.reply_to:
+        raise ticketrail.Reject("a question is such as `6 * 7`, and has a `reply_to`")
+    product = int(factors[1]) * int(factors[2])
+    with contextlib.suppress(ticketrail.Unroutable):  # the asker is gone, and so is its queue
+        # With a timeout: one asker whose queue is full must not block a thread for ever.
+        cluster.publish(question.reply_to, str(product), correlation_id=question.correlation_id, timeout=30)
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    tr.work(sys.argv[1], answer, threads=8, cluster=cluster)
+    cluster.work(sys.argv[1], answer, threads=8).run()

@@ -2,44 +2,30 @@
 
 import sys
 import uuid
-from datetime import timedelta
 
-import grpc
-import ticketrail as tr
+import ticketrail
 
-PATIENCE = timedelta(seconds=5)  # then a question is gone, and asked again
+PATIENCE_S = 5  # then a question expires, and is asked again
 
 
-def main(queue, count):
-    cluster = tr.Cluster()
-    answers = f"answers-{uuid.uuid4()}"
+def main(queue: str, count: int) -> None:
+    cluster, answers = ticketrail.Cluster(), f"answers-{uuid.uuid4()}"
     questions = {str(n): f"{n} * 7" for n in range(1, count + 1)}
     while questions:
+        cluster.create_queue(answers, idle_expiry=20)  # the cluster deletes it when nobody has used it for so long
+        messages = (
+            ticketrail.Message(body=question.encode(), properties=ticketrail.Properties(correlation_id=number))
+            for number, question in questions.items()
+        )
+        cluster.publish(queue, *messages, reply_to=answers, ttl=PATIENCE_S)
         try:
-            ask(cluster, queue, questions, answers)
-        except grpc.RpcError as error:
-            if tr.reason(error) != "QUEUE_NOT_FOUND":  # this machine slept, and its queue was deleted meanwhile
-                raise
-
-
-def ask(cluster: tr.Cluster, queue: str, questions: dict[str, str], answers: str) -> None:
-    """Asks all open questions, and takes out those that are answered in time."""
-    # The cluster deletes it when nobody has used it for so long.
-    settings = tr.QueueSettings(idle_expiry=timedelta(seconds=20))
-    cluster.topology.CreateQueue(tr.CreateQueueRequest(name=answers, settings=settings))
-    cluster.publish(queue, *(asked(number, question, answers) for number, question in questions.items()))
-    request = tr.ReceiveRequest(queue=answers, max_messages=1_000, wait=PATIENCE)
-    while questions and (deliveries := cluster.consumer.Receive(request).deliveries):
-        for delivery in deliveries:
-            question = questions.pop(delivery.message.properties.correlation_id, None)
-            if question:
-                print(f"{question} = {delivery.message.body.decode()}", flush=True)
-        cluster.acknowledge(deliveries)
-
-
-def asked(number, question, answers):
-    properties = tr.Properties(correlation_id=number, reply_to=answers, ttl=PATIENCE)
-    return tr.Message(body=question.encode(), properties=properties)
+            while questions and (replies := cluster.receive(answers, max_messages=1_000, wait=PATIENCE_S)):
+                for reply in replies:
+                    if question := questions.pop(reply.correlation_id, None):
+                        print(f"{question} = {reply.text()}", flush=True)
+                cluster.acknowledge(replies)
+        except ticketrail.NotFound:
+            continue  # this machine slept, and its queue was deleted meanwhile
 
 
 if __name__ == "__main__":

@@ -7,9 +7,8 @@ refuses is set aside. Ends with Ctrl-C.
 import contextlib
 import sqlite3
 import sys
-from datetime import timedelta
 
-import ticketrail as tr
+import ticketrail
 
 # Skips a delivery that has its row, and nothing else. INSERT OR IGNORE would also skip what breaks another rule.
 INSERT = "INSERT INTO messages (delivery, body) VALUES (?, ?) ON CONFLICT (delivery) DO NOTHING"
@@ -28,32 +27,28 @@ def opened(path: str) -> sqlite3.Connection:
     return database
 
 
-def store(cluster: tr.Cluster, database: sqlite3.Connection, queue: str, deliveries: list[tr.Delivery]) -> None:
-    """One transaction for all of them. Where it is refused, one for each half, until the row at fault is alone."""
+def store(cluster: ticketrail.Cluster, database: sqlite3.Connection, batch: list[ticketrail.ReceivedMessage]) -> None:
+    """One transaction for all of them. If it is refused, one for each half, until the row at fault is alone."""
     try:
         with database:
-            database.executemany(INSERT, [(tr.key(queue, one), one.message.body) for one in deliveries])
+            database.executemany(INSERT, [(message.key, message.body) for message in batch])
     except REFUSED as why:
-        if half := len(deliveries) // 2:
-            store(cluster, database, queue, deliveries[:half])
-            store(cluster, database, queue, deliveries[half:])
+        if half := len(batch) // 2:
+            store(cluster, database, batch[:half])
+            store(cluster, database, batch[half:])
         else:
-            cluster.set_aside(queue, deliveries[0], why)
+            cluster.set_aside(batch[0], why)
     else:
-        cluster.acknowledge(deliveries)
+        cluster.acknowledge(batch)
 
 
 def main(queue: str, path: str) -> None:
-    database, cluster = opened(path), tr.Cluster()
-    # 500, or what has come a second after the first one.
-    request = tr.ReceiveRequest(
-        queue=queue, max_messages=500, wait=timedelta(seconds=20), max_batch_wait=timedelta(seconds=1)
-    )
+    database, cluster = opened(path), ticketrail.Cluster()
     while True:
-        if deliveries := list(cluster.consumer.Receive(request).deliveries):
-            store(cluster, database, queue, deliveries)
-            (count,) = database.execute("SELECT count(*) FROM messages").fetchone()
-            print(count, "rows", flush=True)
+        # 500, or those that have arrived a second after the first one.
+        if batch := cluster.receive(queue, max_messages=500, wait=20, max_batch_wait=1):
+            store(cluster, database, batch)
+            print(*database.execute("SELECT count(*) FROM messages").fetchone(), "rows", flush=True)
 
 
 if __name__ == "__main__":

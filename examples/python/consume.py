@@ -11,15 +11,14 @@ import sys
 import time
 
 import grpc
+from ticketrail import connect  # a plain gRPC channel to all nodes
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import consumer_service_pb2_grpc as consuming_grpc
 
-from connect import connect
 
-
-def consume(consumer, open_frame):
+def consume(consumer: consuming_grpc.ConsumerServiceStub, open_frame: consuming.ConsumeOpen) -> None:
     """One stream: works on what comes, until the stream breaks."""
-    requests = queue.SimpleQueue()  # what we send
+    requests: queue.SimpleQueue[consuming.ConsumeRequest | None] = queue.SimpleQueue()  # what we send
     requests.put(consuming.ConsumeRequest(open=open_frame))
     try:
         for frame in consumer.Consume(iter(requests.get, None)):
@@ -28,9 +27,7 @@ def consume(consumer, open_frame):
             elif frame.HasField("deliveries"):
                 for delivery in frame.deliveries.deliveries:
                     print("worked on", delivery.message.body.decode(errors="replace"), flush=True)
-                    done = consuming.SettleRange(
-                        first_delivery_id=delivery.delivery_id, kind=consuming.SETTLE_KIND_ACK
-                    )
+                    done = consuming.SettleRange(first_delivery_id=delivery.delivery_id, kind=consuming.SETTLE_KIND_ACK)
                     settlement = consuming.ConsumeSettlement(ranges=[done])
                     requests.put(consuming.ConsumeRequest(settlement=settlement))
             elif frame.HasField("go_away"):
@@ -39,7 +36,7 @@ def consume(consumer, open_frame):
         requests.put(None)  # nothing more to send
 
 
-def main(queue_name):
+def main(queue_name: str) -> None:
     consumer = consuming_grpc.ConsumerServiceStub(connect())
     open_frame = consuming.ConsumeOpen(queue=queue_name, prefetch=50, consumer_name="example consumer")
     while True:

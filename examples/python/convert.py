@@ -8,12 +8,13 @@ import re
 import sys
 import time
 
-import ticketrail as tr
+import ticketrail
 
 
-def convert(delivery):
-    job = re.fullmatch(r"(?:([0-9]{1,9}) )?(.*)", delivery.message.body.decode(errors="replace"), re.DOTALL)
-    milliseconds, name = job.groups(default="0")
+def convert(message: ticketrail.ReceivedMessage) -> None:
+    text = message.body.decode(errors="replace")
+    job = re.fullmatch(r"([0-9]{1,9}) (.*)", text, re.DOTALL)
+    milliseconds, name = job.groups() if job else ("0", text)
     print("began", name, flush=True)
     time.sleep(int(milliseconds) / 1_000)
     print("converted", name, flush=True)
@@ -22,4 +23,4 @@ def convert(delivery):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    tr.work(sys.argv[1], convert)
+    ticketrail.Cluster().work(sys.argv[1], convert).run()

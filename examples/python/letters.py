@@ -1,45 +1,37 @@
-"""Counts the dead letters in QUEUE and puts some back to where they came from: python letters.py QUEUE
+"""Counts the dead letters in QUEUE and sends some back to where they came from: python letters.py QUEUE
 
-Those that failed again and again go back, say because a database was away. What a worker rejected stays. The
-cluster does it, whoever dies.
+Those that failed again and again go back, say because a database was away. Those that a worker rejected stay. The
+cluster does it, whichever process dies.
 """
 
 import sys
-import time
 from collections import Counter
 
-import ticketrail as tr
-
-FAILED = tr.DEATH_REASON_MAX_DELIVERIES
+import ticketrail
 
 
-def word(reason):
-    return tr.DeathReason.Name(reason).removeprefix("DEATH_REASON_").lower()
-
-
-def main(queue):
-    letters = tr.Cluster().dead_letters
-    counts, part = Counter(), tr.SummarizeDeadLettersRequest(queue=queue)
+def main(queue: str) -> None:
+    cluster = ticketrail.Cluster()
+    # Every call of the gRPC API is on the stubs. This one counts without reading the letters.
+    counts: Counter[str] = Counter()
+    request = ticketrail.SummarizeDeadLettersRequest(queue=queue)
     while True:
-        answer = letters.SummarizeDeadLetters(part)
-        for group in answer.groups:
-            counts[word(group.reason), group.source_queue] += group.count
-        part.page_token = answer.next_page_token
-        if not part.page_token:
+        page = cluster.dead_letters.SummarizeDeadLetters(request)
+        for group in page.groups:
+            reason = ticketrail.DeathReason.Name(group.reason).removeprefix("DEATH_REASON_").lower()
+            counts[f"{reason} from {group.source_queue}"] += group.count
+        request.page_token = page.next_page_token
+        if not request.page_token:
             break
-    for (reason, source), count in sorted(counts.items()):
-        print(f"{count} {reason} from {source}", flush=True)
+    for what, count in sorted(counts.items()):
+        print(count, what, flush=True)
 
-    print("putting back", word(FAILED), flush=True)
-    redrive = tr.RedriveDeadLettersRequest(queue=queue, filter=tr.MessageFilter(reasons=[FAILED]))
-    job = letters.RedriveDeadLetters(redrive).job
-    while job.state == tr.JOB_STATE_RUNNING:
-        time.sleep(0.2)
-        job = letters.GetJob(tr.GetJobRequest(job_id=job.id)).job
-        print(job.moved, "put back", flush=True)
+    print("putting back max_deliveries", flush=True)
+    job = cluster.redrive(queue, reasons=["max_deliveries"])
+    print(job.moved, "put back")
     if job.left:
-        print(job.left, "left: a consumer holds them, or their queue is gone")
-    print(tr.JobState.Name(job.state).removeprefix("JOB_STATE_").lower())
+        print(job.left, "left: a consumer has leased them, or their queue is gone")
+    print(ticketrail.JobState.Name(job.state).removeprefix("JOB_STATE_").lower())
 
 
 if __name__ == "__main__":

@@ -6,22 +6,19 @@ retry-service-config.json tells it, and the producer's sequence makes a repeated
 
 import sys
 
+from ticketrail import connect  # a plain gRPC channel to all nodes
 from ticketrail.v1 import message_pb2 as messages
 from ticketrail.v1 import publisher_service_pb2 as publishing
 from ticketrail.v1 import publisher_service_pb2_grpc as publishing_grpc
 
-from connect import connect
-
 BATCH = 10
 
 
-def main(queue, count):
+def main(queue: str, count: int) -> None:
     publisher = publishing_grpc.PublisherServiceStub(connect())
 
     # Message n has sequence n: a run under the same name goes on where the one before it ended.
-    producer = publisher.OpenProducer(
-        publishing.OpenProducerRequest(name=f"numbers for {queue}"), timeout=30
-    )
+    producer = publisher.OpenProducer(publishing.OpenProducerRequest(name=f"numbers for {queue}"), timeout=30)
     for first in range(producer.last_sequence + 1, count + 1, BATCH):
         bodies = [f"message {n}" for n in range(first, min(first + BATCH, count + 1))]
         items = [

@@ -9,15 +9,14 @@ import sys
 import uuid
 
 from google.protobuf.duration_pb2 import Duration
+from ticketrail import connect  # a plain gRPC channel to all nodes
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import consumer_service_pb2_grpc as consuming_grpc
-
-from connect import connect
 
 DONE = (consuming.SETTLE_OUTCOME_OK, consuming.SETTLE_OUTCOME_ALREADY_SETTLED)
 
 
-def main(queue):
+def main(queue: str) -> None:
     consumer = consuming_grpc.ConsumerServiceStub(connect())
     while True:
         # The attempt id makes a repeated call give the same leases once more, and no others.
@@ -38,8 +37,7 @@ def main(queue):
         # NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
         # With either, `failure_reason` tells operators why.
         items = [
-            consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
-            for delivery in deliveries
+            consuming.SettleItem(receipt=delivery.receipt, kind=consuming.SETTLE_KIND_ACK) for delivery in deliveries
         ]
         answer = consumer.Settle(consuming.SettleRequest(queue=queue, items=items), timeout=30)
         for delivery, result in zip(deliveries, answer.results):

@@ -8,12 +8,13 @@ import re
 import sys
 import time
 
-import ticketrail as tr
+import ticketrail
 
 
-def work(delivery):
-    job = re.fullmatch(r"(?:([0-9]{1,9}) )?(.*)", delivery.message.body.decode(errors="replace"), re.DOTALL)
-    milliseconds, name = job.groups(default="0")
+def work(message: ticketrail.ReceivedMessage) -> None:
+    text = message.body.decode(errors="replace")
+    job = re.fullmatch(r"([0-9]{1,9}) (.*)", text, re.DOTALL)
+    milliseconds, name = job.groups() if job else ("0", text)
     time.sleep(int(milliseconds) / 1_000)
     print(f"done {name}\n", end="", flush=True)  # in one piece, since others print, too
 
@@ -21,4 +22,4 @@ def work(delivery):
 if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    tr.work(sys.argv[1], work, threads=int(sys.argv[2]))
+    ticketrail.Cluster().work(sys.argv[1], work, threads=int(sys.argv[2])).run()

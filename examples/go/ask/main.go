@@ -6,19 +6,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
 	"strconv"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
-
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
 
 const patience = 10 * time.Second
@@ -27,12 +22,11 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: ask QUEUE COUNT")
 	}
-	queue, answers := os.Args[1], "answers-"+connect.NewID()
+	ctx, queue, answers := context.Background(), os.Args[1], "answers-"+ticketrail.NewID()
 	count, err := strconv.Atoi(os.Args[2])
-	connect.Must(err)
-	ctx, cluster := context.Background(), connect.Cluster()
-	topology := ticketrail.NewTopologyServiceClient(cluster)
-	settings := &ticketrail.QueueSettings{IdleExpiry: durationpb.New(30 * time.Second)}
+	must(err)
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
 
 	open := map[string]bool{}
 	for n := 1; n <= count; n++ {
@@ -40,47 +34,40 @@ func main() {
 	}
 	for len(open) > 0 {
 		// Each time: the queue is deleted while this machine sleeps.
-		_, err = topology.CreateQueue(ctx, &ticketrail.CreateQueueRequest{Name: answers, Settings: settings})
-		connect.Must(err)
-		var questions []*ticketrail.PublishItem
+		must(cluster.CreateQueue(ctx, answers, ticketrail.QueueSettings{IdleExpiry: 30 * time.Second}))
+		var questions []ticketrail.Message
 		for question := range open {
-			questions = append(questions, &ticketrail.PublishItem{RoutingKey: queue, Message: &ticketrail.Message{
-				Body:       []byte(question),
-				Properties: &ticketrail.Properties{ReplyTo: answers, CorrelationId: question, Ttl: durationpb.New(patience)},
-			}})
+			questions = append(questions, ticketrail.Message{Body: []byte(question), ReplyTo: answers, CorrelationID: question, TTL: patience})
 		}
-		for _, batch := range connect.Batches(questions) {
-			_, err := ticketrail.NewPublisherServiceClient(cluster).Publish(ctx, &ticketrail.PublishRequest{
-				Items: batch, RequestId: connect.NewID(),
-			})
-			connect.Must(err)
-		}
-		printAnswers(ticketrail.NewConsumerServiceClient(cluster), answers, open)
+		_, err := cluster.PublishBatch(ctx, queue, questions)
+		must(err)
+		printAnswers(ctx, cluster, answers, open)
 	}
-
-	_, err = topology.DeleteQueue(ctx, &ticketrail.DeleteQueueRequest{Name: answers})
-	if status.Code(err) != codes.NotFound { // the answer to a first call was lost
-		connect.Must(err)
-	}
+	must(cluster.DeleteQueue(ctx, answers))
 }
 
 // printAnswers goes on until each open question has one, or our patience is over.
-func printAnswers(consumer ticketrail.ConsumerServiceClient, answers string, open map[string]bool) {
+func printAnswers(ctx context.Context, cluster *ticketrail.Cluster, queue string, open map[string]bool) {
 	for begin := time.Now(); len(open) > 0 && time.Since(begin) < patience; {
-		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
-			Queue: answers, MaxMessages: proto.Uint32(1000), Wait: durationpb.New(time.Second), ReceiveAttemptId: connect.NewID(),
-		})
-		if status.Code(err) == codes.NotFound {
+		answers, err := cluster.Receive(ctx, queue, ticketrail.ReceiveOptions{MaxMessages: 1000, Wait: time.Second})
+		if errors.Is(err, ticketrail.ErrNotFound) {
 			return
 		}
-		connect.Must(err)
-		for _, answer := range received.Deliveries {
-			question := answer.Message.Properties.GetCorrelationId()
-			if open[question] { // else it was asked twice
-				fmt.Printf("%s = %s\n", question, answer.Message.Body)
+		must(err)
+		for _, answer := range answers {
+			if question := answer.CorrelationID(); open[question] { // else it was asked twice
+				fmt.Println(question, "=", answer.Text())
 				delete(open, question)
 			}
 		}
-		connect.Settle(consumer, ticketrail.SettleKind_SETTLE_KIND_ACK, received.Deliveries...)
+		if err := cluster.Ack(ctx, answers...); !errors.Is(err, ticketrail.ErrLeaseLost) {
+			must(err)
+		}
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
 	}
 }

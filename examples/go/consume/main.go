@@ -17,16 +17,20 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
+	pb "ticketrail.example/ticketrail/v1"
 )
 
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: consume QUEUE")
 	}
-	consumer := ticketrail.NewConsumerServiceClient(connect.Cluster())
-	open := &ticketrail.ConsumeOpen{Queue: os.Args[1], Prefetch: proto.Uint32(50), ConsumerName: connect.Name}
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	consumer := pb.NewConsumerServiceClient(cluster.Conn())
+	open := &pb.ConsumeOpen{Queue: os.Args[1], Prefetch: proto.Uint32(50), ConsumerName: ticketrail.DefaultName()}
 	for {
 		err := consume(consumer, open)
 		switch {
@@ -43,7 +47,7 @@ func main() {
 }
 
 // One stream: works on what comes, until the stream breaks.
-func consume(consumer ticketrail.ConsumerServiceClient, open *ticketrail.ConsumeOpen) error {
+func consume(consumer pb.ConsumerServiceClient, open *pb.ConsumeOpen) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	stream, err := consumer.Consume(ctx)
@@ -51,26 +55,26 @@ func consume(consumer ticketrail.ConsumerServiceClient, open *ticketrail.Consume
 		return err
 	}
 	// An error of Send is io.EOF only: Recv tells what it was.
-	_ = stream.Send(&ticketrail.ConsumeRequest{Frame: &ticketrail.ConsumeRequest_Open{Open: open}})
+	_ = stream.Send(&pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Open{Open: open}})
 	for {
 		received, err := stream.Recv()
 		if err != nil {
 			return err
 		}
 		switch frame := received.Frame.(type) {
-		case *ticketrail.ConsumeResponse_Opened:
+		case *pb.ConsumeResponse_Opened:
 			open.SessionId = frame.Opened.SessionId
-		case *ticketrail.ConsumeResponse_Deliveries:
+		case *pb.ConsumeResponse_Deliveries:
 			for _, delivery := range frame.Deliveries.Deliveries {
 				fmt.Printf("worked on %s\n", delivery.Message.Body)
-				done := &ticketrail.SettleRange{
+				done := &pb.SettleRange{
 					FirstDeliveryId: delivery.DeliveryId,
-					Kind:            ticketrail.SettleKind_SETTLE_KIND_ACK,
+					Kind:            pb.SettleKind_SETTLE_KIND_ACK,
 				}
-				settlement := &ticketrail.ConsumeSettlement{Ranges: []*ticketrail.SettleRange{done}}
-				_ = stream.Send(&ticketrail.ConsumeRequest{Frame: &ticketrail.ConsumeRequest_Settlement{Settlement: settlement}})
+				settlement := &pb.ConsumeSettlement{Ranges: []*pb.SettleRange{done}}
+				_ = stream.Send(&pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Settlement{Settlement: settlement}})
 			}
-		case *ticketrail.ConsumeResponse_GoAway:
+		case *pb.ConsumeResponse_GoAway:
 			return nil
 		}
 	}

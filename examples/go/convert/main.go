@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -14,52 +15,59 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
+
+const lease = 30 * time.Second
 
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: convert QUEUE")
 	}
-	consumer := ticketrail.NewConsumerServiceClient(connect.Cluster())
-	for interrupted := connect.Interrupted(); interrupted.Err() == nil; {
-		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
-			Queue: os.Args[1], Wait: durationpb.New(2 * time.Second), LeaseDuration: connect.Lease, ReceiveAttemptId: connect.NewID(),
-			ConsumerName: connect.Name,
-		})
-		connect.Must(err)
-		for _, job := range received.Deliveries { // one, or none
-			connect.Settle(consumer, work(consumer, job), job)
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
+	for ctx, interrupted := context.Background(), ticketrail.SignalContext(); interrupted.Err() == nil; {
+		jobs, err := cluster.Receive(ctx, os.Args[1], ticketrail.ReceiveOptions{Wait: 2 * time.Second, Lease: lease})
+		must(err)
+		for _, job := range jobs { // one, or none
+			if err := work(ctx, job); errors.Is(err, ticketrail.ErrLeaseLost) {
+				log.Print(err)
+			} else {
+				must(err)
+			}
 		}
 	}
 }
 
-// work keeps the lease of a job until that has ended, and says how.
-func work(consumer ticketrail.ConsumerServiceClient, job *ticketrail.Delivery) ticketrail.SettleKind {
-	takes, name := read(job.Message.Body)
+// work keeps the lease of a job until that has ended. A lost lease does not end it: its acknowledgement may still be in time.
+func work(ctx context.Context, job *ticketrail.Delivery) error {
+	takes, name := read(job.Text())
 	fmt.Println("began", name)
-	extend := time.NewTicker(5 * time.Second)
-	defer extend.Stop()
 	for converted := time.After(takes); ; {
 		select {
-		case <-extend.C:
-			connect.Settle(consumer, ticketrail.SettleKind_SETTLE_KIND_EXTEND, job)
+		case <-time.After(5 * time.Second):
+			if err := job.Extend(ctx, lease); err != nil {
+				log.Print(err)
+			}
 		case <-converted:
 			fmt.Println("converted", name)
-			return ticketrail.SettleKind_SETTLE_KIND_ACK
+			return job.Ack(ctx)
 		}
 	}
 }
 
 // read takes apart `MILLISECONDS NAME`; any other text takes no time.
-func read(body []byte) (time.Duration, string) {
-	number, name, _ := strings.Cut(string(body), " ")
+func read(body string) (time.Duration, string) {
+	number, name, _ := strings.Cut(body, " ")
 	milliseconds, err := strconv.ParseUint(number, 10, 32)
 	if err != nil || name == "" {
-		return 0, string(body)
+		return 0, body
 	}
 	return time.Duration(milliseconds) * time.Millisecond, name
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
 }

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
+	pb "ticketrail.example/ticketrail/v1"
 )
 
 func main() {
@@ -20,12 +20,14 @@ func main() {
 		log.Fatal("usage: letters QUEUE")
 	}
 	queue, ctx := os.Args[1], context.Background()
-	letters := ticketrail.NewDeadLetterServiceClient(connect.Cluster())
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
+	letters := pb.NewDeadLetterServiceClient(cluster.Conn())
 
 	groups := map[string]uint64{}
-	for part := (&ticketrail.SummarizeDeadLettersRequest{Queue: queue}); ; {
+	for part := (&pb.SummarizeDeadLettersRequest{Queue: queue}); ; {
 		summary, err := letters.SummarizeDeadLetters(ctx, part)
-		connect.Must(err)
+		must(err)
 		for _, group := range summary.Groups {
 			groups[name(group.Reason)+" from "+group.SourceQueue] += group.Count
 		}
@@ -37,17 +39,17 @@ func main() {
 		fmt.Println(count, group)
 	}
 
-	reason := ticketrail.DeathReason_DEATH_REASON_MAX_DELIVERIES
+	reason := pb.DeathReason_DEATH_REASON_MAX_DELIVERIES
 	fmt.Println("putting back", name(reason))
-	begun, err := letters.RedriveDeadLetters(ctx, &ticketrail.RedriveDeadLettersRequest{
-		Queue: queue, Filter: &ticketrail.MessageFilter{Reasons: []ticketrail.DeathReason{reason}},
+	begun, err := letters.RedriveDeadLetters(ctx, &pb.RedriveDeadLettersRequest{
+		Queue: queue, Filter: &pb.MessageFilter{Reasons: []pb.DeathReason{reason}},
 	})
-	connect.Must(err)
+	must(err)
 	job := begun.Job
-	for job.State == ticketrail.JobState_JOB_STATE_RUNNING {
+	for job.State == pb.JobState_JOB_STATE_RUNNING {
 		time.Sleep(200 * time.Millisecond)
-		now, err := letters.GetJob(ctx, &ticketrail.GetJobRequest{JobId: job.Id})
-		connect.Must(err)
+		now, err := letters.GetJob(ctx, &pb.GetJobRequest{JobId: job.Id})
+		must(err)
 		job = now.Job
 		fmt.Println(job.Moved, "put back")
 	}
@@ -57,6 +59,12 @@ func main() {
 	fmt.Println(strings.ToLower(strings.TrimPrefix(job.State.String(), "JOB_STATE_")))
 }
 
-func name(reason ticketrail.DeathReason) string {
+func name(reason pb.DeathReason) string {
 	return strings.ToLower(strings.TrimPrefix(reason.String(), "DEATH_REASON_"))
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
 }

@@ -1,6 +1,6 @@
 // Publishes numbered messages, ten a call: publish QUEUE COUNT
 //
-// Each is stored once, whatever fails on the way: connect repeats the calls until they are done, and the producer's
+// Each is stored once, whatever fails on the way: calls are repeated until they are done, and the producer's
 // sequence makes that free of harm.
 package main
 
@@ -11,8 +11,7 @@ import (
 	"os"
 	"strconv"
 
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
 
 const batch = 10
@@ -21,32 +20,29 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: publish QUEUE COUNT")
 	}
-	queue := os.Args[1]
+	ctx, queue := context.Background(), os.Args[1]
 	count, err := strconv.ParseUint(os.Args[2], 10, 64)
-	connect.Must(err)
-	publisher := ticketrail.NewPublisherServiceClient(connect.Cluster())
-
+	must(err)
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
 	// Message n has sequence n: a run under the same name goes on where the one before it ended.
-	ctx := context.Background()
-	producer, err := publisher.OpenProducer(ctx, &ticketrail.OpenProducerRequest{Name: "numbers for " + queue})
-	connect.Must(err)
-
-	for first := producer.LastSequence + 1; first <= count; first += batch {
-		request := &ticketrail.PublishRequest{Producer: &ticketrail.ProducerSequence{
-			ProducerId: producer.ProducerId, Epoch: producer.Epoch, FirstSequence: first,
-		}}
+	producer, err := cluster.OpenProducer(ctx, "numbers for "+queue)
+	must(err)
+	for first := producer.LastSequence() + 1; first <= count; first += batch {
+		var messages []ticketrail.Message
 		for n := first; n < first+batch && n <= count; n++ {
-			request.Items = append(request.Items, &ticketrail.PublishItem{
-				RoutingKey: queue, // the name of the queue
-				Mandatory:  true,  // an error where there is no such queue
-				Message:    &ticketrail.Message{Body: []byte(fmt.Sprint("message ", n))},
-			})
+			messages = append(messages, ticketrail.Message{Body: []byte(fmt.Sprint("message ", n))})
 		}
-		_, err := publisher.Publish(ctx, request)
-		connect.Must(err)
-		// Answered: on the disks of a majority.
-		for _, item := range request.Items {
-			fmt.Printf("confirmed %s\n", item.Message.Body)
+		_, err := producer.Publish(ctx, queue, first, messages...)
+		must(err)
+		for _, message := range messages {
+			fmt.Printf("confirmed %s\n", message.Body)
 		}
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
 	}
 }

@@ -12,8 +12,7 @@ import (
 	"os"
 	"strings"
 
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
 
 const sentAgain = 50
@@ -22,41 +21,36 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: shop FILE QUEUE")
 	}
-	file, queue := os.Args[1], os.Args[2]
+	ctx, file, queue := context.Background(), os.Args[1], os.Args[2]
 	text, err := os.ReadFile(file)
-	connect.Must(err)
-	plain := strings.ReplaceAll(strings.TrimPrefix(string(text), "\uFEFF"), "\r\n", "\n") // as Windows saves it
-	orders := strings.SplitAfter(plain, "\n")
-	orders = orders[:len(orders)-1] // what has no end yet is still being written
-
-	publisher := ticketrail.NewPublisherServiceClient(connect.Cluster())
-	open := &ticketrail.OpenProducerRequest{Name: file}
-	if len(orders) == 0 {
-		// Refused if there were some.
-		open.Expected = ticketrail.ProducerExpectation_PRODUCER_EXPECTATION_NEW
+	must(err)
+	if strings.HasPrefix(string(text), "\xff\xfe") || strings.HasPrefix(string(text), "\xfe\xff") {
+		log.Fatalf("%s is in UTF-16: save it as UTF-8", file)
 	}
-	producer, err := publisher.OpenProducer(context.Background(), open)
-	connect.Must(err)
-	sent := int(producer.LastSequence)
+	var orders []ticketrail.Message
+	lines := strings.Split(strings.TrimPrefix(string(text), "\uFEFF"), "\n") // Windows adds this mark, and "\r"
+	for _, line := range lines[:len(lines)-1] {                              // what has no end yet is still being written
+		orders = append(orders, ticketrail.Message{Body: []byte(strings.TrimSuffix(line, "\r"))})
+	}
+
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
+	producer, err := cluster.OpenProducer(ctx, file)
+	must(err)
+	sent, skipped := int(producer.LastSequence()), 0
 	if sent > len(orders) {
 		log.Fatalf("%d orders of %s were sent, and it has %d", sent, file, len(orders))
+	} else if sent > sentAgain {
+		skipped = sent - sentAgain
 	}
-
-	first := sent - sentAgain
-	if first < 0 {
-		first = 0
-	}
-	var items []*ticketrail.PublishItem
-	for _, order := range orders[first:] {
-		message := &ticketrail.Message{Body: []byte(strings.TrimSuffix(order, "\n"))}
-		items = append(items, &ticketrail.PublishItem{RoutingKey: queue, Message: message})
-	}
-	for _, batch := range connect.Batches(items) {
-		sequence := &ticketrail.ProducerSequence{ProducerId: producer.ProducerId, Epoch: producer.Epoch, FirstSequence: uint64(first) + 1}
-		if _, err := publisher.Publish(context.Background(), &ticketrail.PublishRequest{Items: batch, Producer: sequence}); err != nil {
-			log.Fatalf("%s was refused in lines %d to %d: %v", file, first+1, first+len(batch), err)
-		}
-		first += len(batch)
+	if confirms, err := producer.Publish(ctx, queue, uint64(skipped)+1, orders[skipped:]...); err != nil {
+		log.Fatalf("%s was refused from line %d on: %v", file, skipped+len(confirms)+1, err)
 	}
 	fmt.Printf("sent %d orders\n", len(orders)-sent)
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
 }

@@ -7,55 +7,43 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
-
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
 
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: work QUEUE")
 	}
-	queue := os.Args[1]
-	consumer := ticketrail.NewConsumerServiceClient(connect.Cluster())
-	for {
-		// The attempt id makes a repeated call give the same leases once more, and no others.
-		received, err := consumer.Receive(context.Background(), &ticketrail.ReceiveRequest{
-			Queue: queue, MaxMessages: proto.Uint32(10), Wait: durationpb.New(10 * time.Second),
-			ReceiveAttemptId: connect.NewID(), ConsumerName: connect.Name,
-		})
-		connect.Must(err)
-		if len(received.Deliveries) == 0 {
-			continue // none came within the wait
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
+	for ctx := context.Background(); ; {
+		deliveries, err := cluster.Receive(ctx, os.Args[1], ticketrail.ReceiveOptions{MaxMessages: 10, Wait: 10 * time.Second})
+		must(err)
+		for _, delivery := range deliveries {
+			// If the work fails, delivery.Nack gives the message back, and delivery.Reject gives it up.
+			fmt.Println("worked on", delivery.Text())
 		}
-
-		settle := &ticketrail.SettleRequest{Queue: queue}
-		for _, delivery := range received.Deliveries {
-			fmt.Printf("worked on %s\n", delivery.Message.Body)
-			// NACK gives a message back, REJECT gives it up: to the dead-letter queue, or it is dropped where there is none.
-			// With either, FailureReason tells operators why.
-			settle.Items = append(settle.Items, &ticketrail.SettleItem{
-				Receipt: delivery.Receipt, Kind: ticketrail.SettleKind_SETTLE_KIND_ACK,
-			})
+		if err := cluster.Ack(ctx, deliveries...); !errors.Is(err, ticketrail.ErrLeaseLost) {
+			must(err)
 		}
-
-		settled, err := consumer.Settle(context.Background(), settle)
-		connect.Must(err)
-		for i, result := range settled.Results {
-			body := received.Deliveries[i].Message.Body
-			switch result.Outcome {
-			case ticketrail.SettleOutcome_SETTLE_OUTCOME_OK, ticketrail.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED:
-				fmt.Printf("acknowledged %s\n", body)
-			default:
-				fmt.Printf("will be retried: %s\n", body)
+		for _, delivery := range deliveries {
+			if delivery.LeaseLost() {
+				fmt.Println("will be retried:", delivery.Text())
+			} else {
+				fmt.Println("acknowledged", delivery.Text())
 			}
 		}
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
 	}
 }

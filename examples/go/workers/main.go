@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"os"
@@ -11,30 +12,34 @@ import (
 	"strings"
 	"time"
 
-	"ticketrail.example/connect"
-	ticketrail "ticketrail.example/ticketrail/v1"
+	"ticketrail.example/ticketrail"
 )
 
 func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: workers QUEUE THREADS")
 	}
-	threads, err := strconv.ParseUint(os.Args[2], 10, 16)
-	connect.Must(err)
-	connect.Handle(os.Args[1], uint32(threads), func(delivery *ticketrail.Delivery) (ticketrail.SettleKind, error) {
-		takes, name := job(delivery.Message.Body)
-		time.Sleep(takes)
-		fmt.Println("done", name)
-		return ticketrail.SettleKind_SETTLE_KIND_ACK, nil // or NACK, with the error of the work
-	})
+	threads, err := strconv.Atoi(os.Args[2])
+	must(err)
+	cluster, err := ticketrail.Connect(ticketrail.Options{})
+	must(err)
+	must(cluster.NewWorker(ticketrail.Consumer{Queue: os.Args[1], Handler: work, Concurrency: threads}).Run(ticketrail.SignalContext()))
 }
 
-// job reads `MILLISECONDS NAME`; any other text takes no time.
-func job(body []byte) (time.Duration, string) {
-	number, name, _ := strings.Cut(string(body), " ")
+// work reads `MILLISECONDS NAME`; any other text takes no time.
+func work(_ context.Context, delivery *ticketrail.Delivery) error {
+	number, name, _ := strings.Cut(delivery.Text(), " ")
 	milliseconds, err := strconv.ParseUint(number, 10, 32)
 	if err != nil || name == "" {
-		return 0, string(body)
+		milliseconds, name = 0, delivery.Text()
 	}
-	return time.Duration(milliseconds) * time.Millisecond, name
+	time.Sleep(time.Duration(milliseconds) * time.Millisecond)
+	fmt.Println("done", name)
+	return nil // or the error of the work: then the message is delivered again
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
 }
