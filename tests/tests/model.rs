@@ -22,7 +22,7 @@ use ticketrail_tests::model::compare::{Difference, Life, Pair, Script, shrink, w
 use ticketrail_tests::model::coverage::Coverage;
 use ticketrail_tests::model::dice::Dice;
 use ticketrail_tests::model::generate::{Generator, wild};
-use ticketrail_tests::model::lies::{LIES, Lie};
+use ticketrail_tests::model::lies::{KEY_LIES, LIES, Lie, STREAM_LIES};
 use ticketrail_tests::model::scenes::SCENES;
 
 fn number(name: &str, otherwise: u64) -> u64 {
@@ -148,8 +148,10 @@ const EPISODES: u64 = 200;
 
 /// Plays an episode and lies when it can after some entries: `None` if there was no occasion, else
 /// whether the lie was found.
-fn lie_is_found(seed: u64, lie: Lie) -> Option<bool> {
-    let mut generator = Generator::new(seed);
+fn lie_is_found(seed: u64, lie: Lie, (streams, keys): (bool, bool)) -> Option<bool> {
+    let mut generator = Generator::new(seed)
+        .having_streams(streams)
+        .having_keys(keys);
     let mut pair = Pair::new();
     let mut told = false;
     for index in 1..1_500 {
@@ -170,8 +172,10 @@ fn lie_is_found(seed: u64, lie: Lie) -> Option<bool> {
 
 #[test]
 fn every_lie_is_found() {
-    for (name, lie) in LIES {
-        let found = (1..=EPISODES).find(|seed| lie_is_found(*seed, lie) == Some(true));
+    let lies = LIES.map(|lie| (lie, (false, false))).into_iter();
+    let lies = lies.chain(STREAM_LIES.map(|lie| (lie, (true, false))));
+    for ((name, lie), having) in lies.chain(KEY_LIES.map(|lie| (lie, (false, true)))) {
+        let found = (1..=EPISODES).find(|seed| lie_is_found(*seed, lie, having) == Some(true));
         assert!(
             found.is_some(),
             "never found in {EPISODES} episodes: {name}"

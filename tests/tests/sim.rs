@@ -318,6 +318,13 @@ fn not_void(done: &Counts, seeds: u64) {
         ("messages with a priority", done.prioritized, 1),
         ("rounds in a second namespace", done.neighbour_rounds, 1),
         ("entries while two jobs ran", done.jobs_at_once, 1),
+        ("deliveries in groups", done.delivered_in_groups, 20),
+        ("messages read from a stream", done.read_from_stream, 5),
+        ("messages cut for their age", done.cut_by_age, 1),
+        ("messages cut for a stream's size", done.cut_by_size, 1),
+        ("transactions", done.transactions, 3),
+        ("messages that waited for their key", done.waited_for_key, 3),
+        ("orders that came again", done.deduplicated, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -369,6 +376,15 @@ fn not_void(done: &Counts, seeds: u64) {
         ("questions about exchanges", done.explained),
         ("bindings gone with their queue", done.unbound),
         ("single active consumers", done.single_active),
+        ("messages cut before a group read them", done.cut_unread),
+        ("messages cut while they were leased", done.cut_leased),
+        ("seeks that replay", done.replays),
+        ("seeks that skip", done.skips),
+        ("dead letters back in their group", done.back_in_group),
+        ("transactions that came again", done.transactions_repeated),
+        ("transactions that were refused", done.transactions_refused),
+        ("leases recalled with an earlier one", done.recalled),
+        ("keys that were held", done.held_keys),
     ];
     for (what, times) in reached_by_some {
         assert!(

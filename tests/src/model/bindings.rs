@@ -49,7 +49,7 @@ impl Model {
         to: &Destination,
     ) -> Result<(), Rejection> {
         match to {
-            Destination::Queue(name) => self.need_queue(namespace, name).map(drop),
+            Destination::Queue(name) => self.need_target(namespace, name).map(drop),
             Destination::Exchange(name) => self.need_exchange(namespace, name).map(drop),
         }
     }

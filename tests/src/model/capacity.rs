@@ -48,8 +48,11 @@ impl Queue {
         self.load(|m| rejects || !m.is_parked())
     }
 
-    /// Whether this is more than it may hold.
+    /// Whether this is more than it may hold. A stream cuts instead.
     fn is_too_much(&self, load: Load) -> bool {
+        if self.stream.is_some() {
+            return false;
+        }
         let over = |max: Option<u64>, there| max.is_some_and(|max| there > u128::from(max));
         over(self.settings.max_messages, load.messages) || over(self.settings.max_bytes, load.bytes)
     }

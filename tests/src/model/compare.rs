@@ -4,11 +4,13 @@
 //! restored from rows a while ago, and wants them to agree on everything that can be asked.
 //! [`shrink`] makes a failing script short.
 
+mod keys;
 mod labels;
 mod letters;
 mod life;
 mod producers;
 mod routes;
+mod streams;
 mod views;
 
 use std::collections::BTreeMap;
@@ -25,6 +27,7 @@ use ticketrail_core::state::State;
 pub use self::life::Life;
 use super::coverage::Coverage;
 use super::headers::DrawnHeaders;
+use super::key_order::KeyOrder;
 use super::normal;
 use super::state::Model;
 
@@ -47,6 +50,7 @@ pub struct Pair {
     core: State,
     restored: State,
     rows: BTreeMap<RowKey, Row>,
+    key_order: KeyOrder,
     entries: usize,
     /// Entries without commands after which the core wanted to be asked again at once, one after the other.
     restless: usize,
@@ -70,6 +74,7 @@ impl Pair {
             core: State::new(),
             restored: State::new(),
             rows: BTreeMap::new(),
+            key_order: KeyOrder::default(),
             entries: 0,
             restless: 0,
             look_every: LOOK_EVERY,
@@ -85,6 +90,7 @@ impl Pair {
         index: u64,
         entry: &Entry,
     ) -> Result<(Vec<Outcome>, Vec<Event>), Difference> {
+        self.compare_previews(entry)?;
         let (outcomes, events) = self.model.apply(index, entry);
         let halted = |halt| format!("the core halted: {halt:?}");
         let applied = self
@@ -97,6 +103,12 @@ impl Pair {
             .map_err(halted)?;
         equal("restored core", &applied, &again)?;
         equal("digest", &self.core.digest(), &self.restored.digest())?;
+        let keys = self
+            .key_order
+            .after(&self.core, entry, &applied.outcomes, &applied.events)?;
+        if keys > 0 {
+            self.coverage.add("check", "order of a key", keys);
+        }
         let core: Vec<Outcome> = applied.outcomes.iter().map(normal::outcome).collect();
         let mut model: Vec<Outcome> = outcomes.iter().map(normal::outcome).collect();
         self.choose_cycles(&mut model, &core);

@@ -5,9 +5,9 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{FailureKind, Offset, Owner, QueueId, SessionId, limits};
+use ticketrail_core::{FailureKind, Grant, Offset, Owner, QueueId, SessionId, limits};
 
-use super::state::{Model, Session};
+use super::state::{Message, Model, Session};
 use super::{Answer, normal::invalid};
 
 fn check_bytes(bytes: Option<u64>) -> Result<(), Rejection> {
@@ -23,6 +23,7 @@ impl Model {
             return Err(invalid("prefetch"));
         }
         check_bytes(c.prefetch_bytes)?;
+        let key_prefetch = self.key_prefetch(c.key_prefetch)?;
         let leases = 1..=limits::LEASE_MS_MAX;
         if c.lease_ms.is_some_and(|ms| !leases.contains(&ms)) {
             return Err(invalid("lease_ms"));
@@ -39,6 +40,7 @@ impl Model {
         let exclusive = c.exclusive && !resumed && self.serves_programs();
         if !exclusive {
             let queue = self.need_queue(&c.namespace, &c.queue)?;
+            queue.refuse_stream()?;
             queue.refuse_others(Some(c.session))?;
         }
         if !resumed && self.sessions.len() >= limits::SESSIONS_MAX {
@@ -64,6 +66,7 @@ impl Model {
             in_order: false,
             prefetch: c.prefetch,
             prefetch_bytes,
+            key_prefetch: before.map_or(key_prefetch, |s| s.key_prefetch),
             is_full: false,
             priority,
             lease_ms: c.lease_ms,
@@ -73,14 +76,28 @@ impl Model {
         };
         self.sessions.insert(c.session, session);
         self.line_up(Some(c.session));
-        let holds = self.queues[&queue].messages.iter();
-        let holds = holds.filter(|m| m.holder() == Some(c.session));
-        let held = holds.filter_map(|m| m.grant(queue)).collect();
+        let held = self.grants_held(c.session);
         Ok(Outcome::Attached {
             queue,
             resumed,
             held,
         })
+    }
+
+    /// What a session holds: in queue order, or as it got it if it may have several messages of a key.
+    pub(super) fn grants_held(&self, id: SessionId) -> Vec<Grant> {
+        let Session {
+            queue,
+            key_prefetch,
+            ..
+        } = self.sessions[&id];
+        let held = self.queues[&queue].messages.iter();
+        let held = held.filter(|m| m.holder() == Some(id));
+        let mut held: Vec<Grant> = held.filter_map(|m| m.grant(queue)).collect();
+        if key_prefetch > 1 {
+            held.sort_by_key(|grant| grant.first_fence);
+        }
+        held
     }
 
     fn move_session(&mut self, queue: QueueId, c: &AttachConsumer) -> Result<(), Rejection> {
@@ -138,7 +155,6 @@ impl Model {
             });
         }
         if c.release {
-            self.tell_lost(c.session);
             self.give_back(c.session);
             self.forget_session(c.session, SessionEnd::Closed);
         } else {
@@ -231,13 +247,28 @@ impl Model {
         });
     }
 
-    /// What it held goes back as if it had never been granted.
+    /// What it held goes back as if it had never been granted, and it is told so.
     pub(super) fn give_back(&mut self, session: SessionId) {
         let id = self.sessions[&session].queue;
         for offset in self.queues[&id].held_by(session) {
-            self.release(id, offset, 0);
-            self.end_lease(id, Some(session));
+            self.give_back_one(session, offset);
         }
+    }
+
+    /// The same for one message, unless that was recalled. How many leases ended.
+    pub(super) fn give_back_one(&mut self, session: SessionId, offset: Offset) -> usize {
+        let id = self.sessions[&session].queue;
+        if !self.queues[&id]
+            .message(offset)
+            .is_some_and(Message::is_leased)
+        {
+            return 0;
+        }
+        let recalled = self.recall(id, offset);
+        self.tell_lost_one(session, offset);
+        self.release(id, offset, 0);
+        self.end_lease(id, Some(session));
+        1 + recalled
     }
 
     /// The grace is over: what it held goes back as failed, so much at once at most; then it ends.
@@ -256,32 +287,40 @@ impl Model {
             if !self.queues[&queue].held_by(session).is_empty() {
                 self.reached("not begun before a goodbye");
             }
-            self.tell_lost(session);
             self.give_back(session);
             self.forget_session(session, SessionEnd::GraceOver);
             return held.min(most);
         }
-        let held = self.queues[&queue].held_by(session);
-        let back = &held[..held.len().min(most)];
-        for offset in back {
-            self.fail_one(session, *offset);
+        let mut back = 0;
+        for offset in self.queues[&queue].held_by(session) {
+            if back < most {
+                back += self.fail_one(session, offset);
+            }
         }
-        if held.len() <= most {
+        if self.queues[&queue].held_by(session).is_empty() {
             self.forget_session(session, SessionEnd::GraceOver);
         } else {
             self.reached("a session held more than one entry may expire");
         }
-        back.len()
+        back
     }
 
-    /// A session that ends had begun this message, as far as anybody knows.
-    fn fail_one(&mut self, session: SessionId, offset: Offset) {
+    /// A session that ends had begun this message, as far as anybody knows, unless that was recalled. How many leases ended.
+    fn fail_one(&mut self, session: SessionId, offset: Offset) -> usize {
         let queue = self.sessions[&session].queue;
+        if !self.queues[&queue]
+            .message(offset)
+            .is_some_and(Message::is_leased)
+        {
+            return 0;
+        }
+        let recalled = self.recall(queue, offset);
         self.tell_lost_one(session, offset);
         self.queue_mut(queue).tally.leases_expired += 1;
         self.count_failure(queue, offset, FailureKind::ConsumerLost, &None);
         self.fail(queue, offset, None, None);
         self.end_lease(queue, Some(session));
+        1 + recalled
     }
 
     pub(super) fn forget_session(&mut self, session: SessionId, why: SessionEnd) {

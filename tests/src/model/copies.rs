@@ -49,7 +49,7 @@ impl Model {
         if run.exchange.is_empty() {
             // A key is a queue's name, and a misspelt one must not be confirmed; version 1 did so.
             let is_filler = run.routing_key.is_empty() || !self.is_careful();
-            return match self.queue(namespace, &run.routing_key) {
+            return match self.target(namespace, &run.routing_key) {
                 Some(queue) => Ok(vec![queue.id]),
                 None if run.mandatory || !is_filler => Err(unroutable()),
                 None => Ok(Vec::new()),

@@ -21,6 +21,8 @@ const WANTED: &[(&str, &[&str])] = &[
     ("event", EVENTS),
     ("session end", SESSION_ENDS),
     ("place", &PLACES),
+    ("place", STREAM_PLACES),
+    ("place", KEY_PLACES),
     (
         "check",
         &[
@@ -28,8 +30,15 @@ const WANTED: &[(&str, &[&str])] = &[
             "rows accumulated",
             "bodies",
             "peeked",
+            "order of a key",
         ],
     ),
+];
+
+/// What takes millions of messages. The core's own tests have lower bounds, and reach it.
+const OUT_OF_REACH: [(&str, &str); 2] = [
+    ("rejection", "TooManyKeys"),
+    ("rejection", "TooManyDeduplicationIds"),
 ];
 
 /// Defines the names of all variants of an enum, and a function that gives the name of one. The compiler refuses a list that lacks a variant.
@@ -50,7 +59,7 @@ names! {
     ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
-    RemoveMessages
+    RemoveMessages, CreateGroup, SeekGroup, Transact
 }
 
 names! {
@@ -66,7 +75,7 @@ names! {
 names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
-    Producer, Published, Received, Attached, Settled, Removed
+    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused
 }
 
 names! {
@@ -76,7 +85,8 @@ names! {
     JobNotFound, JobEnded, JobElsewhere, RevisionMismatch, ExchangeNotFound, ExchangeExists, ExchangeInUse,
     BindingNotFound, RoutingCycle, TooManyCopies, Unroutable, ProducerFenced, UnknownProducer, ProducerExists,
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
-    SessionNotFound, NodeIdUsed, MessageNotFound
+    SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
+    TooManyKeys, TooManyDeduplicationIds
 }
 
 names! {
@@ -85,7 +95,7 @@ names! {
 }
 names! {
     EVENTS, event_name, Event:
-    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted
+    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted, Sought
 }
 
 names! {
@@ -185,6 +195,56 @@ const PLACES: [&str; 83] = [
     "unused queue that somebody has messages of",
 ];
 
+/// The same for streams and groups.
+const STREAM_PLACES: &[&str] = &[
+    "cut by a purge",
+    "cut by age",
+    "cut by age out of turn",
+    "cut by bytes",
+    "cut by count",
+    "cut before a group read it",
+    "cut before its retry",
+    "cut while it is leased",
+    "cut while it is parked",
+    "cut, and acknowledged",
+    "cut, and not acknowledged",
+    "dead letter into a stream",
+    "delayed message gets its offset",
+    "group gone with its stream",
+    "lease ended by a seek",
+    "more streams came of age than one entry may cut",
+    "parked before a seek, and behind it",
+    "passed over by a group",
+    "replayed by a seek",
+    "sent back to its group",
+    "skipped by a seek",
+    "unused group deleted",
+];
+
+/// The same for keys, deduplication and transactions.
+const KEY_PLACES: &[&str] = &[
+    "deduplicated",
+    "deduplicated in some of its queues",
+    "follower granted again",
+    "follower granted to a consumer",
+    "follower received",
+    "held and ready again",
+    "key freed by a seek",
+    "key held by a follower",
+    "key held by its head",
+    "late settlement in a transaction",
+    "lease recalled",
+    "put aside by a group",
+    "recalled by its own transaction",
+    "replaced in its place in the line",
+    "transaction forgotten",
+    "transaction that came again",
+    "transaction uses the capacity that it frees",
+    "transaction with wrong items in both lists",
+    "waits for its key",
+    "window over",
+];
+
 /// Counts of what a run reached.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
@@ -238,7 +298,8 @@ impl Coverage {
                     self.add("removal", removal_name(removal), 1);
                 }
             }
-            Outcome::Published { refused, .. } => {
+            Outcome::Published { refused, .. }
+            | Outcome::TransactionRefused { items: refused, .. } => {
                 for item in refused {
                     self.add("rejection", rejection_name(&item.rejection), 1);
                 }
@@ -258,7 +319,8 @@ impl Coverage {
     pub fn missing(&self) -> Vec<String> {
         let wanted = WANTED.iter();
         let wanted = wanted.flat_map(|(kind, names)| names.iter().map(move |name| (*kind, *name)));
-        let missing = wanted.filter(|key| !self.counts.contains_key(key));
+        let missing =
+            wanted.filter(|key| !self.counts.contains_key(key) && !OUT_OF_REACH.contains(key));
         missing
             .map(|(kind, name)| format!("{kind}: {name}"))
             .collect()

@@ -12,6 +12,17 @@ use ticketrail_core::{
 use super::state::{Attempt, Message, Model, Queue, Session, Standing};
 use super::{Answer, normal::invalid};
 
+/// What a consumer's turn is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    /// One message that is granted alone.
+    Alone,
+    /// Others, until such a one is next.
+    UntilAlone,
+    /// Others, although such a one is next: nobody could take it.
+    PastAlone,
+}
+
 impl Model {
     /// Hands out whatever is ready, on every queue. Where nothing was touched, nothing happens.
     pub(super) fn deal_everywhere(&mut self) {
@@ -44,15 +55,22 @@ impl Model {
             return false;
         }
         let Some((session, alone)) = self.next_turn(id) else {
-            return false;
+            return self.deal_followers(id);
         };
-        let mut offsets = self.turn_of(id, session, alone);
-        if !offsets.is_empty() && self.queues[&id].kept_free == Some(session) {
+        if self.cut_for_group(id) || self.pass_over_all(id) {
+            return true;
+        }
+        let most = self.most_of_turn(id, session, alone);
+        let gets_any = !self
+            .turn_of(id, session, self.kind_of_turn(id, alone), most)
+            .is_empty();
+        if gets_any && self.queues[&id].kept_free == Some(session) {
             self.reached("kept free, and got what is more urgent");
             self.end_kept_free(id);
-            // What it was kept free for comes next, and so before some of these.
-            offsets = self.turn_of(id, session, alone);
         }
+        // What it was kept free for comes next, and so before some of these.
+        let kind = self.kind_of_turn(id, alone);
+        let offsets = self.turn_of(id, session, kind, most);
         self.leave_line(session);
         if offsets.is_empty() {
             self.reached("no credit for the bytes of the next message");
@@ -63,8 +81,6 @@ impl Model {
         if alone && !self.queues[&id].held_by(session).is_empty() {
             self.reached("granted alone beside what its consumer holds");
         }
-        let queue = self.queue_mut(id);
-        queue.alone_next = !alone && queue.has_ready(true);
         let Session {
             owner,
             lease_ms,
@@ -73,9 +89,11 @@ impl Model {
         } = self.sessions[&session];
         let lease_ms = lease_ms.unwrap_or(self.queues[&id].settings.lease_ms);
         self.end_longer_renewal(session, lease_ms);
-        *self.handed_out.entry(id).or_default() += offsets.len();
-        for offset in offsets {
-            let grant = self.lease(id, offset, lease_ms, Recipient::Session { session, client });
+        let to = Recipient::Session { session, client };
+        let rest = |model: &Self, got: &[Grant]| model.turn_of(id, session, kind, most - got.len());
+        let grants = self.lease_all(id, (alone, most), lease_ms, to, rest);
+        *self.handed_out.entry(id).or_default() += grants.len();
+        for grant in grants {
             self.events.push(Event::Delivered {
                 session,
                 owner,
@@ -89,8 +107,8 @@ impl Model {
         true
     }
 
-    /// What a consumer gets in its turn: nothing if the next message does not fit beside what it holds.
-    fn turn_of(&self, id: QueueId, session: SessionId, alone: bool) -> Vec<Offset> {
+    /// How many messages a consumer may get in its turn.
+    fn most_of_turn(&self, id: QueueId, session: SessionId, alone: bool) -> usize {
         let queue = &self.queues[&id];
         let consumer = &self.sessions[&session];
         let rivals = queue.line.iter().filter(|other| **other != session);
@@ -104,14 +122,29 @@ impl Model {
         };
         let most = most.min(self.credit(queue, session)) as usize;
         let most = most.min(queue.deliveries_allowed());
-        let most = most.min(self.left_to_hand_out(id));
-        // One that is granted alone was next, and nobody could take it.
-        let is_passed_over = !alone && queue.is_alone_next();
+        most.min(self.left_to_hand_out(id))
+    }
+
+    fn kind_of_turn(&self, id: QueueId, alone: bool) -> Turn {
+        match (alone, self.queues[&id].is_alone_next()) {
+            (true, _) => Turn::Alone,
+            (false, true) => Turn::PastAlone,
+            (false, false) => Turn::UntilAlone,
+        }
+    }
+
+    /// What it gets: nothing if the next message does not fit beside what it holds.
+    fn turn_of(&self, id: QueueId, session: SessionId, kind: Turn, most: usize) -> Vec<Offset> {
+        let (queue, consumer) = (&self.queues[&id], &self.sessions[&session]);
         let mut held: Vec<&Message> = queue.messages.iter().collect();
         held.retain(|message| message.holder() == Some(session));
         let mut offsets = Vec::new();
-        for message in queue.ready(alone).into_iter().take(most) {
-            let ends = !alone && !is_passed_over && queue.is_alone_before(message);
+        for message in self
+            .grantable(id, kind == Turn::Alone)
+            .into_iter()
+            .take(most)
+        {
+            let ends = kind == Turn::UntilAlone && queue.is_alone_before(message);
             held.push(message);
             let bytes = held.iter().map(|m| u128::from(m.bytes)).sum::<u128>();
             let max = consumer.prefetch_bytes.map_or(u128::MAX, u128::from);
@@ -123,7 +156,52 @@ impl Model {
         offsets
     }
 
-    fn lease(&mut self, id: QueueId, offset: Offset, lease_ms: u64, to: Recipient) -> Grant {
+    /// What is ready and granted alone, or what is not, but for what a group passes over.
+    fn grantable(&self, id: QueueId, alone: bool) -> Vec<&Message> {
+        let mut ready = self.queues[&id].ready(alone);
+        ready.retain(|message| !self.is_stale(id, message));
+        ready
+    }
+
+    /// One turn of somebody who has credit for `most`. `rest` says what it gets beyond what it has got. A group passes over what lies behind
+    /// each message while credit is left, and that may change what comes next.
+    fn lease_all(
+        &mut self,
+        id: QueueId,
+        (alone, most): (bool, usize),
+        lease_ms: u64,
+        to: Recipient,
+        rest: impl Fn(&Self, &[Grant]) -> Vec<Offset>,
+    ) -> Vec<Grant> {
+        let mut grants = Vec::new();
+        let mut offsets = rest(self, &grants).into_iter();
+        while let Some(offset) = offsets.next() {
+            grants.push(self.lease(id, offset, lease_ms, to));
+            // One that is granted alone is all of its turn.
+            if grants.len() < most && self.pass_over(id, false) {
+                offsets = rest(self, &grants).into_iter();
+            }
+        }
+        if !grants.is_empty() {
+            let queue = self.queue_mut(id);
+            queue.alone_next = !alone && queue.has_ready(true);
+        }
+        grants
+    }
+
+    /// The messages of these grants.
+    pub(super) fn granted(&self, id: QueueId, grants: &[Grant]) -> Vec<&Message> {
+        let message = |grant: &Grant| self.queues[&id].message(grant.first_offset);
+        grants.iter().filter_map(message).collect()
+    }
+
+    pub(super) fn lease(
+        &mut self,
+        id: QueueId,
+        offset: Offset,
+        lease_ms: u64,
+        to: Recipient,
+    ) -> Grant {
         let holder = match to {
             Recipient::Session { session, .. } => Some(session),
             Recipient::Receive { .. } => None,
@@ -132,6 +210,8 @@ impl Model {
         let granted_at = Some(self.lease_now).filter(|now| self.is_careful() && now.0 > 0);
         let queue = self.queue_mut(id);
         queue.use_delivery();
+        queue.pass(offset);
+        queue.join_line(offset);
         queue.last_fence += 1;
         let fence = Fence(queue.last_fence);
         let message = queue.message_mut(offset);
@@ -155,6 +235,7 @@ impl Model {
         if !(1..=limits::RECEIVE_MESSAGES_MAX).contains(&c.max_messages) {
             return Err(invalid("max_messages"));
         }
+        self.key_prefetch(c.key_prefetch)?;
         if c.lease_ms.is_some_and(|ms| ms > limits::LEASE_MS_MAX) {
             return Err(invalid("lease_ms"));
         }
@@ -162,9 +243,11 @@ impl Model {
             return Err(invalid("attempt"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
+        queue.refuse_stream()?;
         queue.refuse_others(None)?;
         let id = queue.id;
         self.use_queue(id);
+        self.cut_for_group(id);
         let queue = &self.queues[&id];
         if let Some(attempt) = queue.attempts.iter().find(|a| self.recalls(a, &c.attempt)) {
             let grants = still_held(queue, attempt);
@@ -178,7 +261,8 @@ impl Model {
         let lease_ms = c.lease_ms.unwrap_or(queue.settings.lease_ms);
         let most = c.max_messages as usize;
         if lease_ms == 0 {
-            let mut ready = [queue.ready(true), queue.ready(false)].concat();
+            let mut ready: Vec<&Message> = queue.messages.iter().collect();
+            ready.retain(|m| m.is_ready() && !self.is_stale(id, m));
             ready.sort_by_key(|m| (Reverse(m.priority), m.offset));
             let shown = ready.iter().take(most).map(|m| show(m, id, self.lease_now));
             let grants: Vec<Grant> = shown.collect();
@@ -191,31 +275,43 @@ impl Model {
             let grants = Vec::new();
             return Ok(Outcome::Received { grants });
         }
-        let most = most.min(queue.deliveries_allowed());
+        self.pass_over_all(id);
+        let queue = &self.queues[&id];
         let alone = queue.is_alone_next();
-        let ready = queue.ready(alone).into_iter();
-        let ready = ready.take_while(|m| alone || !queue.is_alone_before(m));
-        let ready: Vec<&Message> = ready.take(if alone { 1 } else { most }).collect();
-        let fitting = match self.is_careful() {
-            true => fitting(&ready),
-            false => ready.len(),
-        };
-        let offsets: Vec<Offset> = ready[..fitting].iter().map(|m| m.offset).collect();
-        if fitting < ready.len() {
+        let most = if alone { 1 } else { most };
+        let most = most.min(queue.deliveries_allowed());
+        let rest = |model: &Self, got: &[Grant]| model.answer_of(id, alone, most, got).0;
+        if self.answer_of(id, alone, most, &[]).1 {
             self.reached("received what fits an answer");
         }
-        if !offsets.is_empty() {
-            let queue = self.queue_mut(id);
-            queue.alone_next = !alone && queue.has_ready(true);
-        }
-        let mut grants = Vec::new();
-        for offset in offsets {
-            grants.push(self.lease(id, offset, lease_ms, Recipient::Receive { place }));
-        }
+        let to = Recipient::Receive { place };
+        let mut grants = self.lease_all(id, (alone, most), lease_ms, to, rest);
         if !grants.is_empty() {
+            self.receive_followers(id, (place, c), most, &mut grants);
             self.remember_attempt(id, c, &grants);
         }
         Ok(Outcome::Received { grants })
+    }
+
+    /// What a `Receive` gets beyond what it has got, and whether it would be more if the answer had room.
+    fn answer_of(
+        &self,
+        id: QueueId,
+        alone: bool,
+        most: usize,
+        got: &[Grant],
+    ) -> (Vec<Offset>, bool) {
+        let queue = &self.queues[&id];
+        let ready = self.grantable(id, alone).into_iter();
+        let ready = ready.take_while(|m| alone || !queue.is_alone_before(m));
+        let all = self.granted(id, got).into_iter().chain(ready);
+        let all: Vec<&Message> = all.take(most).collect();
+        let fitting = match self.is_careful() {
+            true => fitting(&all),
+            false => all.len(),
+        };
+        let more = all[got.len()..fitting].iter().map(|m| m.offset);
+        (more.collect(), fitting < all.len())
     }
 
     /// Is this the attempt of that id, and still remembered?
@@ -242,7 +338,7 @@ impl Model {
 }
 
 /// How many of these messages fit into one answer; the first one always does.
-fn fitting(messages: &[&Message]) -> usize {
+pub(super) fn fitting(messages: &[&Message]) -> usize {
     let mut bytes: u64 = 0;
     let fits = |message: &&&Message| {
         let more = message.bytes.saturating_add(limits::RECEIVE_MESSAGE_BYTES);

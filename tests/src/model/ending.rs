@@ -4,7 +4,7 @@ use ticketrail_core::command::AttachConsumer;
 use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{Event, LeaseTime, QueueId, QueueSettings, SessionId, limits};
 
-use super::queues::{check_length, check_name, first_to_purge};
+use super::queues::{check_length, check_name};
 use super::state::{Model, Queue, Standing};
 
 impl Model {
@@ -43,7 +43,9 @@ impl Model {
             .any(|job| job.queue == queue.id && !job.has_ended());
         let comes = |m: &super::Message| match m.standing {
             Standing::Delayed { .. } | Standing::Scheduled { .. } => true,
-            Standing::Parked { .. } => has_job || queue.settings.dead_letter.is_some(),
+            Standing::Parked { .. } => {
+                has_job || queue.settings.dead_letter.is_some() && !m.holds_key()
+            }
             Standing::Ready | Standing::Leased { .. } => has_job,
         };
         self.version >= 3 && (queue.settings.paused || queue.messages.iter().any(comes))
@@ -75,7 +77,12 @@ impl Model {
             self.use_queue(id);
             return 0;
         }
-        let first = first_to_purge(&queue.to_purge(true, true));
+        if queue.group.is_some() {
+            self.reached("unused group deleted");
+            self.remove_queue(id);
+            return 0;
+        }
+        let first = queue.first_to_purge(&queue.to_purge(true, true));
         if self.version >= 3 && queue.exclusive.is_none() && !first.is_empty() {
             self.events.push(Event::RemovedUnused {
                 namespace: queue.namespace.clone(),
@@ -86,7 +93,7 @@ impl Model {
         if first.len() < queue.messages.len() {
             self.reached("unused queue that is deleted in parts");
             let queue = self.queue_mut(id);
-            queue.messages.retain(|m| !first.contains(&m.offset));
+            queue.take_all(&first);
             queue.tally.purged += first.len() as u64;
             return first.len();
         }

@@ -5,6 +5,7 @@
 
 mod claims;
 mod exchanges;
+mod keys;
 mod labels;
 mod leases;
 mod letters;
@@ -12,10 +13,14 @@ mod messages;
 mod names;
 mod producers;
 mod queues;
+mod streams;
+mod transactions;
 pub mod wild;
+mod wild_keys;
 mod wild_labels;
 mod wild_letters;
 mod wild_routing;
+mod wild_streams;
 
 use ticketrail_core::command::{
     Bootstrap, Command, CreateNamespace, DeleteNamespace, DeleteQueue, Entry, PurgeQueue,
@@ -27,8 +32,9 @@ use ticketrail_core::{
     Fence, LeaseTime, Offset, ProducerId, QueueId, STATE_VERSION, WallTime, limits,
 };
 
+use self::keys::KeyHabits;
 use super::dice::Dice;
-use super::state::Model;
+use super::state::{Model, Queue};
 
 /// What can be drawn; the order is that of [`Habits::weights`].
 const KINDS: usize = 22;
@@ -38,6 +44,12 @@ const WEIGHTS: [u64; KINDS] = [
 
 /// One in so many episodes has large batches and long queues, and is short.
 const HEAVY_EVERY: u64 = 40;
+
+/// One in so many episodes has streams.
+const STREAMS_EVERY: u64 = 3;
+
+/// Of five episodes, so many have keys, deduplication ids and transactions.
+const KEYS_OF_FIVE: u64 = 2;
 
 /// What an episode is like.
 #[derive(Clone, Debug)]
@@ -78,6 +90,10 @@ struct Habits {
     fleeting: u64,
     /// The newest version is in force from the beginning.
     newest: bool,
+    /// Some queues are streams, which have groups.
+    streams: bool,
+    /// Messages have keys and deduplication ids, and there are transactions.
+    keys: Option<KeyHabits>,
 }
 
 /// What may be left over of a purge of one of the first queues.
@@ -149,6 +165,10 @@ impl Generator {
             exclusive: *dice.pick(&[3, 12, u64::MAX]),
             fleeting: *dice.pick(&[3, 12, u64::MAX]),
             newest: !dice.one_in(4),
+            streams: seed.is_multiple_of(STREAMS_EVERY),
+            // Heavy episodes differ in this, too.
+            keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
+                .then(|| KeyHabits::new(&mut dice)),
         };
         Self {
             dice,
@@ -162,6 +182,25 @@ impl Generator {
             label_dice: Dice::new(!seed),
             message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
         }
+    }
+
+    /// The same episode with streams, or without any.
+    #[must_use]
+    pub fn having_streams(mut self, streams: bool) -> Self {
+        self.habits.streams = streams;
+        self
+    }
+
+    /// The same episode with keys, or without any.
+    #[must_use]
+    pub fn having_keys(mut self, keys: bool) -> Self {
+        let habits = || {
+            self.habits
+                .keys
+                .unwrap_or_else(|| KeyHabits::new(&mut self.dice))
+        };
+        self.habits.keys = keys.then(habits);
+        self
     }
 
     /// Commands that make an episode; then everything starts anew with other habits.
@@ -181,6 +220,7 @@ impl Generator {
     /// The next entry.
     pub fn entry(&mut self, model: &Model) -> Entry {
         let stamps = self.stamps(model);
+        let stamps = self.near_a_cut(model, stamps);
         let mut commands = Vec::new();
         if self.asleep > 0 {
             self.asleep -= 1;
@@ -200,8 +240,12 @@ impl Generator {
         for _ in 0..self.dice.between(0, self.habits.commands) {
             let command = self.command(model);
             let command = self.with_reasons(command);
-            commands.extend(self.with_labels(model, command));
-            commands.extend(self.operator(model));
+            for command in self.with_streams(model, command) {
+                let command = self.with_keys(model, command);
+                commands.extend(self.with_labels(model, command));
+            }
+            let operator = self.operator(model);
+            commands.extend(operator.map(|command| self.with_keys(model, command)));
         }
         Entry { stamps, commands }
     }
@@ -324,12 +368,12 @@ impl Generator {
     }
 
     fn is_overfull(&mut self, model: &Model) -> bool {
-        let messages: usize = model.queues.values().map(|q| q.messages.len()).sum();
+        let messages: usize = model.queues.values().map(Queue::size).sum();
         messages > self.habits.backlog && !self.dice.one_in(20)
     }
 
     fn thin_out(&mut self, model: &Model) -> Command {
-        let longest = model.queues.values().max_by_key(|q| q.messages.len());
+        let longest = model.queues.values().max_by_key(|q| q.size());
         let longest = longest.expect("overfull");
         let (namespace, queue) = (longest.namespace.clone(), longest.name.clone());
         if self.dice.one_in(8) {

@@ -38,6 +38,11 @@ impl Model {
         if limit != 0 && message.deliveries >= limit {
             return self.give_up(id, offset, DeathReason::MaxDeliveries, fence);
         }
+        if self.drop_if_cut(id, offset) {
+            return;
+        }
+        self.forget_lease_of_follower(id, offset);
+        let message = self.queue_mut(id).message_mut(offset);
         // So many neighbours have one jitter.
         let draw = match is_careful {
             true => offset.0 / 256,
@@ -54,16 +59,21 @@ impl Model {
         }
     }
 
-    /// A message can be granted, and whether alone is decided.
+    /// A message is ready. Unless it waits for its key, it can be granted, and whether alone is decided.
     pub(super) fn make_ready(&mut self, id: QueueId, offset: Offset) {
         let is_careful = self.is_careful();
         let queue = self.queue_mut(id);
         queue.became_ready = true;
+        queue.join_line(offset);
         let deliveries = queue.message_mut(offset).deliveries;
         let alone = is_careful && is_next_alone(&queue.settings, deliveries);
         let message = queue.message_mut(offset);
         message.standing = Standing::Ready;
-        message.alone = alone;
+        let is_aside = message.is_aside();
+        message.alone = alone && !is_aside;
+        if is_aside {
+            self.reached("waits for its key");
+        }
     }
 
     /// The queue gives a message up: to its dead-letter queue, into parking, or away.
@@ -75,12 +85,20 @@ impl Model {
         fence: Option<Fence>,
     ) {
         let (now, at) = (self.lease_now, self.wall_now);
+        if self.drop_if_cut(id, offset) {
+            if let Some(fence) = fence {
+                remember(self.queue_mut(id), offset, fence, now);
+            }
+            return;
+        }
+        self.park(id, offset, reason, at);
+        self.forget_lease_of_follower(id, offset);
         let message = self.queue_mut(id).message_mut(offset);
-        message.standing = Standing::Parked { reason, at };
         message.is_failing = false;
-        let exit = match self.may_go(&self.queues[&id], reason) {
-            true => Exit::Drop,
-            false => self.way_out(id, offset),
+        let exit = match (message.holds_key(), self.may_go(&self.queues[&id], reason)) {
+            (true, _) => Exit::Wait,
+            (false, true) => Exit::Drop,
+            (false, false) => self.way_out(id, offset),
         };
         // What stays may be settled again; version 1 said that it was.
         let is_settled = !(self.is_careful() && matches!(exit, Exit::Wait));
@@ -163,6 +181,9 @@ impl Model {
     /// Puts a message at the end of a queue that never had it.
     pub(super) fn append(&mut self, id: QueueId, message: Message) {
         let queue = self.queue_mut(id);
+        if queue.stream.is_some() && message.is_ready() {
+            return self.add_to_stream(id, message);
+        }
         let offset = Offset(queue.next_offset);
         queue.next_offset += 1;
         let standing = message.standing;

@@ -10,25 +10,30 @@ use super::state::{Attempt, Message, Model, Queue, Standing};
 impl Model {
     pub(super) fn end_leases(&mut self, c: &EndLeases) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
+        queue.refuse_stream()?;
         let id = queue.id;
         let held = queue.messages.iter().filter(|m| {
             let is_held = matches!(m.standing, Standing::Leased { .. });
             is_held && (c.holder.is_none() || queue.who_holds(m) == c.holder)
         });
-        let mut held: Vec<Offset> = held.map(|m| m.offset).collect();
-        let more = held.len() > limits::LEASES_ENDED_MAX;
-        if more {
-            self.reached("more leases than an operator ends at once");
-            held.truncate(limits::LEASES_ENDED_MAX);
-        }
-        for offset in &held {
-            self.reached("lease ended by an operator");
-            let message = self.queues[&id].message(*offset).expect("just listed");
+        let held: Vec<Offset> = held.map(|m| m.offset).collect();
+        let (mut ended, mut more) = (0, false);
+        for offset in held {
+            let Some(message) = self.queues[&id].message(offset).filter(|m| m.is_leased()) else {
+                continue;
+            };
             let (holder, fence) = (message.holder(), message.fence);
-            if let Some(session) = holder {
-                self.tell_lost_one(session, *offset);
+            if ended >= limits::LEASES_ENDED_MAX {
+                self.reached("more leases than an operator ends at once");
+                more = true;
+                break;
             }
-            self.release(id, *offset, 0);
+            self.reached("lease ended by an operator");
+            ended += 1 + self.recall(id, offset);
+            if let Some(session) = holder {
+                self.tell_lost_one(session, offset);
+            }
+            self.release(id, offset, 0);
             self.end_lease(id, holder);
             self.line_up(holder);
             if let (Some(session), Some(fence), true) = (holder, fence, self.is_careful()) {
@@ -36,10 +41,8 @@ impl Model {
                 self.hand_over(id, session);
             }
         }
-        Ok(Outcome::LeasesEnded {
-            messages: held.len() as u64,
-            more,
-        })
+        let messages = ended as u64;
+        Ok(Outcome::LeasesEnded { messages, more })
     }
 
     /// Version 1 forgets an attempt after its time even while something is held that it got.

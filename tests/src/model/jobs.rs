@@ -8,7 +8,7 @@ use ticketrail_core::command::{
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
     DeadLetter, Happened, History, JobId, JobPlace, JobRow, JobState, JobTask, Offset, QueueId,
-    limits,
+    limits, split_group,
 };
 
 use super::settings::check_target;
@@ -36,6 +36,7 @@ impl Model {
             return Err(invalid("rate"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
+        queue.refuse_stream()?;
         let (id, next_offset) = (queue.id, queue.next_offset);
         let mut place = JobPlace {
             queue: id,
@@ -61,7 +62,12 @@ impl Model {
             self.cancel_undone(job);
         }
         let letters = self.queues[&id].messages.iter();
-        let mut letters = letters.filter(|m| m.is_parked() || !m.history.deaths.is_empty());
+        // What a message went through before it came into a stream does not count in its groups.
+        let has_history = |m: &Message| match self.queues[&id].group {
+            Some(_) => m.history.redriven_by.is_some(),
+            None => !m.history.deaths.is_empty(),
+        };
+        let mut letters = letters.filter(|m| m.is_parked() || has_history(m));
         let begin = letters.next().map_or(next_offset, |first| first.offset.0);
         self.last_job += 1;
         let job = JobRow {
@@ -213,7 +219,8 @@ impl Model {
 
     /// The message of that place, if it is there and nobody holds it.
     pub(super) fn letter(&self, at: MessageAt) -> Option<&Message> {
-        let message = self.queues.get(&at.queue)?.message(at.offset)?;
+        let queue = self.queues.get(&at.queue).filter(|q| q.stream.is_none())?;
+        let message = queue.message(at.offset)?;
         let is_held = matches!(message.standing, Standing::Leased { .. });
         (message.id == at.message && !is_held).then_some(message)
     }
@@ -228,7 +235,10 @@ impl Model {
     pub(super) fn need_taken(&self, namespace: &str, taken: Taken) -> Result<(), Rejection> {
         let (found, rejection) = match taken {
             Taken::Letter(at) => (self.dead_letter_at(at), Rejection::DeadLetterNotFound),
-            Taken::Message(at) => (self.letter(at), Rejection::MessageNotFound),
+            Taken::Message(at) => {
+                let is_own = |_: &&Message| self.queues[&at.queue].group.is_none();
+                (self.letter(at).filter(is_own), Rejection::MessageNotFound)
+            }
         };
         let is_here = found.is_some() && self.queues[&taken.at().queue].namespace == namespace;
         is_here.then_some(()).ok_or(rejection)
@@ -270,10 +280,16 @@ impl Model {
             return Moved::No;
         };
         if message.is_parked() && to.is_none() {
+            if self.is_stale(at.queue, message) {
+                return Moved::No;
+            }
             if !self.queues[&at.queue].takes_back(message) {
                 return Moved::Full(at.queue);
             }
-            self.reached("parked and ready again");
+            self.reached(match message.holds_key() {
+                true => "held and ready again",
+                false => "parked and ready again",
+            });
             self.revive(id, at);
             return Moved::Yes;
         }
@@ -282,6 +298,7 @@ impl Model {
             None => {
                 let last = message.history.deaths.last();
                 let last = last.and_then(|death| self.queue(&job.namespace, &death.queue));
+                let last = last.filter(|queue| self.has_place_for(queue.id, message));
                 last.map(|queue| queue.id).into_iter().collect()
             }
         };
@@ -322,9 +339,12 @@ impl Model {
         let expires_at = self.end_of(at.queue, None, None);
         let queue = self.queue_mut(at.queue);
         queue.settled.retain(|settled| settled.offset != at.offset);
+        let is_own = queue.group.is_none();
         let message = queue.message_mut(at.offset);
         message.history = history;
-        message.expires_at = expires_at;
+        if is_own {
+            message.expires_at = expires_at;
+        }
         (message.deliveries, message.fence) = (0, None);
         message.set_failures_aside();
         self.trace_stay(at.queue, at.offset);
@@ -336,9 +356,12 @@ impl Model {
         let is_untouched = |m: &&Message| m.deliveries == 0 && m.fence.is_none();
         let message = self.letter(at).filter(is_untouched);
         let message = message.filter(|m| m.history.redriven_by == Some(undone));
-        let (Some(_), true) = (message, self.queues.contains_key(&job.queue)) else {
+        let (Some(message), true) = (message, self.queues.contains_key(&job.queue)) else {
             return Moved::No;
         };
+        if at.queue != job.queue && !self.has_place_for(job.queue, message) {
+            return Moved::No;
+        }
         if !self.takes_letter(job.queue, at.queue) {
             return Moved::Full(job.queue);
         }
@@ -347,7 +370,7 @@ impl Model {
         if at.queue != job.queue {
             let message = self.queue_mut(at.queue).take(at.offset);
             self.queue_mut(at.queue).tally.moved += 1;
-            offset = Offset(self.queues[&job.queue].next_offset);
+            offset = self.next_place(job.queue, &message);
             self.trace_move(at.queue, &message, job.queue, None);
             self.arrive(
                 job.queue,
@@ -367,13 +390,24 @@ impl Model {
         let last = message.history.deaths.last_mut();
         if let Some(death) = last.filter(|death| death.queue == job.queue_name) {
             let (reason, at) = (death.reason, death.last_time);
-            message.standing = Standing::Parked { reason, at };
             death.count -= 1;
             if death.count == 0 {
                 message.history.deaths.pop();
             }
+            self.park(job.queue, offset, reason, at);
         }
         Moved::Yes
+    }
+
+    /// A group takes a letter only at its old place.
+    fn has_place_for(&self, id: QueueId, letter: &Message) -> bool {
+        self.queues[&id].group.is_none() || self.old_place(id, letter).is_some()
+    }
+
+    /// The offset that a letter gets in a queue.
+    pub(super) fn next_place(&self, id: QueueId, letter: &Message) -> Offset {
+        let old = self.old_place(id, letter).map(|place| place.offset);
+        old.unwrap_or(self.queues[&id].end())
     }
 
     /// The queues that a message gets to on its way to a target.
@@ -405,11 +439,11 @@ pub(super) fn unread(at: MessageAt) -> Letter {
 }
 
 impl Message {
-    /// Another queue gave it up last, or this one and nobody sent it back since; or it is parked.
+    /// Another queue gave it up last, or this one and nobody sent it back since; or it is parked. In a group only that counts.
     pub(super) fn is_dead_letter_in(&self, queue: &str) -> bool {
         let last = self.history.deaths.last();
         let died =
             last.is_some_and(|last| last.queue != queue || self.history.redriven_by.is_none());
-        died || self.is_parked()
+        died && split_group(queue).1.is_none() || self.is_parked()
     }
 }

@@ -2,12 +2,12 @@
 
 use ticketrail_core::{Fence, LeaseTime, SessionId, WallTime, limits};
 
-use super::state::{Message, Model, Session, Standing};
+use super::state::{Message, Model, Queue, Session, Standing};
 
 /// Changes the model where that can be told from the core; false where there is nothing to change.
 pub type Lie = fn(&mut Model) -> bool;
 
-/// All lies, by name.
+/// Lies about work queues and all else, by name.
 pub const LIES: [(&str, Lie); 34] = [
     ("an ack is counted twice", |m| {
         let queue = m.queues.values_mut().next();
@@ -197,6 +197,52 @@ pub const LIES: [(&str, Lie); 34] = [
     ("an id is skipped", |m| {
         m.last_message += 1;
         true
+    }),
+];
+
+/// Lies about streams and groups.
+pub const STREAM_LIES: [(&str, Lie); 4] = [
+    ("a stream keeps another message", |m| {
+        let mut streams = m.queues.values_mut().filter_map(|q| q.stream.as_mut());
+        let message = streams.find_map(|stream| stream.kept.last_mut());
+        message.map(|message| message.id.0 += 1).is_some()
+    }),
+    ("a stream never cut anything", |m| {
+        let mut streams = m.queues.values_mut().filter_map(|q| q.stream.as_mut());
+        streams.any(|stream| stream.last_cut.take().is_some())
+    }),
+    ("a group is one message further", |m| {
+        let group = m.queues.values_mut().find_map(|q| q.group.as_mut());
+        group.map(|group| group.position.0 += 1).is_some()
+    }),
+    ("what was cut counts as skipped", |m| {
+        let mut queues = m.queues.values_mut();
+        let group = queues.find(|q| q.group.is_some() && q.tally.cut > 0);
+        let recount = |q: &mut Queue| q.tally.skipped += std::mem::take(&mut q.tally.cut);
+        group.map(recount).is_some()
+    }),
+];
+
+/// Lies about keys, deduplication and transactions.
+pub const KEY_LIES: [(&str, Lie); 4] = [
+    ("a message that waits for its key has none", |m| {
+        change(m, Message::is_aside, |message| {
+            (message.key, message.place) = (None, None);
+        })
+    }),
+    ("a window has another message", |m| {
+        let ids = m.queues.values_mut().flat_map(|q| &mut q.window);
+        ids.map(|id| id.message.0 += 1).count() > 0
+    }),
+    ("a job that is not done has freed its id", |m| {
+        change(
+            m,
+            |message| message.until_done.is_some(),
+            |message| message.until_done = None,
+        )
+    }),
+    ("transactions are forgotten early", |m| {
+        !std::mem::take(&mut m.transactions).is_empty()
     }),
 ];
 

@@ -7,12 +7,18 @@
 //! Start reading at [`Model::apply`]; the commands are in the files named after what they do. The
 //! comparison is [`compare`], its commands come from [`generate`], and [`coverage`] knows whether
 //! a run has seen enough to count.
+//!
+//! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
+//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids and transactions. The core's own tests have lower ones, and do.
+//!
+//! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
 pub mod compare;
 pub mod coverage;
 pub mod dice;
 pub mod generate;
 pub mod headers;
+pub mod key_order;
 pub mod lies;
 pub mod normal;
 pub mod scenes;
@@ -22,12 +28,16 @@ mod capacity;
 mod consumers;
 mod copies;
 mod deal;
+mod deduplication;
 mod ending;
 mod exchanges;
 mod failures;
+mod followers;
 mod give_up;
+mod groups;
 mod holders;
 mod jobs;
+mod keys;
 mod labels;
 mod parked;
 mod producers;
@@ -43,9 +53,11 @@ mod settle;
 mod short_entries;
 mod single_active;
 mod state;
+mod streams;
 mod timers;
 mod times;
 mod trace;
+mod transactions;
 mod turns;
 
 use std::collections::BTreeMap;
@@ -55,7 +67,12 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Position, limits};
 
+pub use deduplication::Remembered;
+pub use groups::Group;
+pub use keys::Place;
 pub use state::{Exchange, Message, Model, Producer, Queue, Request, Session, Standing};
+pub use streams::Stream;
+pub use transactions::Transaction;
 
 /// What a command comes to; a rejection must be decided before anything is changed.
 type Answer = Result<Outcome, Rejection>;
@@ -75,7 +92,14 @@ impl Model {
         for (place, command) in entry.commands.iter().enumerate() {
             let place = u32::try_from(place).expect("entries of tests are small");
             let answer = self.command(Position { index, place }, command);
-            if let Ok(Outcome::Published { accepted, .. }) = &answer {
+            if let Ok(
+                Outcome::Published { accepted, .. }
+                | Outcome::Transacted {
+                    accepted,
+                    duplicate: false,
+                },
+            ) = &answer
+            {
                 let copies = accepted.iter().map(|a| (a.count * a.queues) as usize);
                 self.accepted += copies.sum::<usize>();
             }
@@ -102,6 +126,9 @@ impl Model {
         }
         self.forget_settled();
         self.forget_requests();
+        self.forget_transactions();
+        self.forget_ids();
+        self.cut_by_age();
     }
 
     fn command(&mut self, position: Position, command: &Command) -> Answer {
@@ -117,6 +144,8 @@ impl Model {
             Command::UpdateQueue(c) => self.update_queue(c),
             Command::DeleteQueue(c) => self.delete_queue(c),
             Command::PurgeQueue(c) => self.purge_queue(c),
+            Command::CreateGroup(c) => self.create_group(c),
+            Command::SeekGroup(c) => self.seek_group(c),
             Command::ForwardDeadLetters(c) => self.forward_dead_letters(c),
             Command::StartJob(c) => self.start_job(c),
             Command::AdvanceJob(c) => self.advance_job(c),
@@ -134,6 +163,7 @@ impl Model {
             Command::OpenProducer(c) => self.open_producer(c),
             Command::DeleteProducer(c) => self.delete_producer(c),
             Command::Publish(c) => self.publish(position, c),
+            Command::Transact(c) => self.transact(position, c),
             Command::Receive(c) => self.receive(position.place, c),
             Command::AttachConsumer(c) => self.attach(c),
             Command::SetPrefetch(c) => self.set_prefetch(c),
@@ -146,12 +176,12 @@ impl Model {
         }
     }
 
-    /// `Ready` for every queue where something became ready in this entry and is left over.
+    /// `Ready` for every queue where something became ready in this entry and is left over, and for every stream that got a message.
     fn announce_ready(&mut self) {
         for queue in self.queues.values() {
             let is_left = queue.messages.iter().any(Message::is_ready);
             let may_receive = queue.is_receivable() && !self.is_behind(queue);
-            if queue.became_ready && is_left && may_receive {
+            if queue.became_ready && (is_left && may_receive || queue.stream.is_some()) {
                 self.events.push(Event::Ready { queue: queue.id });
             }
         }

@@ -46,6 +46,17 @@ pub fn outcome(outcome: &Outcome) -> Outcome {
             accepted: accepted.iter().flat_map(accepted_items).collect(),
             refused: refused.iter().map(refused_item).collect(),
         },
+        Outcome::Transacted {
+            accepted,
+            duplicate,
+        } => Outcome::Transacted {
+            accepted: accepted.iter().flat_map(accepted_items).collect(),
+            duplicate: *duplicate,
+        },
+        Outcome::TransactionRefused { settlements, items } => Outcome::TransactionRefused {
+            settlements: settlements.clone(),
+            items: items.iter().map(refused_item).collect(),
+        },
         Outcome::Received { grants: many } => Outcome::Received {
             grants: many.iter().flat_map(grants).collect(),
         },

@@ -3,7 +3,9 @@
 use ticketrail_core::command::{ForwardDeadLetters, Letter, MessageAt};
 use ticketrail_core::event::{Event, GivenUp};
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{Death, DeathReason, History, JobId, Offset, QueueId, WallTime, limits};
+use ticketrail_core::{
+    Death, DeathReason, History, JobId, Offset, QueueId, WallTime, limits, split_group,
+};
 
 use super::give_up::Exit;
 use super::state::{Message, Model, Queue, Standing};
@@ -16,7 +18,7 @@ impl Model {
         let queues = self.queues.values();
         // Those behind the first one of a queue wait for it.
         let mut first = queues.filter_map(|queue| {
-            let first = queue.messages.iter().find(|m| m.is_parked())?;
+            let first = queue.messages.iter().find(|m| m.waits_for_target())?;
             Some((queue.id, first.offset))
         });
         first.find(|(id, offset)| !matches!(self.way_out(*id, *offset), Exit::Wait))
@@ -85,7 +87,7 @@ impl Model {
         let queues = self.queues.values().filter(|queue| {
             let target = queue.settings.dead_letter.as_ref();
             let is_exchange = target.is_some_and(|target| target.to_queue().is_none());
-            is_exchange && queue.messages.iter().any(Message::is_parked)
+            is_exchange && queue.messages.iter().any(Message::waits_for_target)
         });
         queues.map(|queue| queue.id).collect()
     }
@@ -104,8 +106,17 @@ impl Model {
     pub fn history(&self, id: QueueId, message: &Message) -> History {
         let mut history = message.history.clone();
         if let Standing::Parked { reason, at } = message.standing {
-            let name = &self.queues[&id].name;
-            add_death(&mut history.deaths, name, reason, at, self.is_careful());
+            let queue = &self.queues[&id];
+            add_death(
+                &mut history.deaths,
+                &queue.name,
+                reason,
+                at,
+                self.is_careful(),
+            );
+            if let (Some(death), Some(_)) = (history.deaths.last_mut(), queue.group) {
+                death.offset = Some(message.offset);
+            }
             match reason {
                 DeathReason::Rejected | DeathReason::MaxDeliveries => history.round.clear(),
                 DeathReason::Expired | DeathReason::MaxLength => history.round.push(id),
@@ -126,8 +137,11 @@ impl Model {
         }
     }
 
-    /// Puts a message of another queue at the end of one, where it lasts as long as others.
+    /// Puts a message of another queue at the end of one, where it lasts as long as others. Or back into its group.
     pub(super) fn arrive(&mut self, id: QueueId, message: Message) {
+        if let Some(place) = self.old_place(id, &message) {
+            return self.return_to_group(id, place, message);
+        }
         let expires_at = self.end_of(id, None, None);
         self.append(
             id,
@@ -155,7 +169,7 @@ impl Model {
     /// Sends a parked letter through its exchange; false if it stays.
     fn forward(&mut self, letter: &Letter) -> bool {
         let (id, offset) = (letter.at.queue, letter.at.offset);
-        let Some(message) = self.letter(letter.at).filter(|m| m.is_parked()) else {
+        let Some(message) = self.letter(letter.at).filter(|m| m.waits_for_target()) else {
             return false;
         };
         let queue = &self.queues[&id];
@@ -163,7 +177,8 @@ impl Model {
         let Some(target) = target.filter(|target| target.to_queue().is_none()) else {
             return false;
         };
-        let reached = self.reached_by(&queue.namespace, target, letter);
+        let mut reached = self.reached_by(&queue.namespace, target, letter);
+        reached.retain(|target| queue.group.is_none_or(|group| group.stream != *target));
         if reached.is_empty() {
             return false;
         }
@@ -241,12 +256,13 @@ fn add_death(
         return;
     }
     deaths.push(Death {
-        routing_key: queue.to_owned(),
+        routing_key: split_group(queue).0.to_owned(),
         queue: queue.to_owned(),
         reason,
         count: 1,
         first_time: now,
         last_time: now,
+        offset: None,
     });
     let too_many = deaths.len().saturating_sub(limits::DEATHS_MAX);
     deaths.drain(..too_many);

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use ticketrail_core::command::{Publish, PublishRun, Taken, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
 use ticketrail_core::{
-    BodyRef, Happened, History, MessageId, Offset, Position, QueueId, WallTime, limits,
+    BodyRef, DeduplicationHash, Happened, History, KeyHash, MessageId, Offset, Position, QueueId,
+    WallTime, limits,
 };
 
 use super::capacity::Load;
@@ -19,7 +20,10 @@ use super::{Answer, normal::invalid};
 enum Verdict {
     /// It is put in these queues, or in none.
     Accepted(MessageId, Vec<QueueId>),
+    /// Its producer has sent it before.
     Duplicate(MessageId),
+    /// All its queues remember its deduplication id.
+    Deduplicated(MessageId),
     Refused(Rejection),
 }
 
@@ -28,8 +32,14 @@ struct Trial {
     producer: Option<Producer>,
     last_message: u64,
     copies: Copies,
+    /// To so many queues the messages that are judged one by one may still be routed.
+    routes_left: usize,
     /// What is accepted already and comes to each queue.
     coming: BTreeMap<QueueId, Load>,
+    /// The deduplication ids of that.
+    ids: BTreeMap<(QueueId, DeduplicationHash), MessageId>,
+    /// Accepted messages, by their place in the publish, and the queues that remember their ids.
+    left_out: Vec<(usize, QueueId)>,
     /// The message that an operator replaces, and its queue.
     replaced: Option<(QueueId, Message)>,
 }
@@ -40,10 +50,70 @@ struct Stored {
     priority: u8,
     ready_at: Option<WallTime>,
     ttl_ms: Option<u64>,
+    key: Option<KeyHash>,
+    deduplication_id: Option<DeduplicationHash>,
+    /// A message of its run has a key or an id.
+    is_judged_alone: bool,
+}
+
+/// A publish of which nothing is stored yet.
+pub(super) struct Judged {
+    verdicts: Vec<Verdict>,
+    stored: Vec<Stored>,
+    trial: Trial,
+}
+
+impl Judged {
+    /// The messages that are wrong in themselves.
+    pub(super) fn refused(&self) -> Vec<RefusedItem> {
+        let refused = (0..).zip(&self.verdicts).filter_map(|(item, verdict)| {
+            let Verdict::Refused(rejection) = verdict else {
+                return None;
+            };
+            let rejection = rejection.clone();
+            Some(RefusedItem { item, rejection })
+        });
+        refused.collect()
+    }
 }
 
 impl Model {
     pub(super) fn publish(&mut self, position: Position, c: &Publish) -> Answer {
+        self.check_publish(c)?;
+        self.need_namespace(&c.namespace)?;
+        let request = c.request.filter(|_| self.serves_programs());
+        if let Some(answer) = request.and_then(|request| self.asked_before(&c.namespace, request)) {
+            return answer;
+        }
+        let takes = c.takes.filter(|_| self.is_careful());
+        if let Some(taken) = takes {
+            self.need_taken(&c.namespace, taken)?;
+        }
+        let replaces = matches!(takes, Some(Taken::Message(_)));
+        // Judged as if it was gone.
+        let takes = takes.map(Taken::at);
+        let taken = takes.map(|at| (at.queue, self.queue_mut(at.queue).lift(at.offset)));
+        let judged = self.judge_all(position, c, taken.clone().filter(|_| replaces));
+        if c.atomic && !judged.refused().is_empty() {
+            self.reached("atomic publish refused whole");
+            if let Some((id, message)) = taken {
+                self.queue_mut(id).put_back(message);
+            }
+            return Ok(refuse_all(judged.verdicts));
+        }
+        let vacant = taken.and_then(|(id, message)| self.delete_taken(id, message, replaces));
+        let (accepted, refused) = self.store(position, c, judged);
+        if let Some((id, held, from)) = vacant {
+            self.fill_place(id, &held, from);
+        }
+        let answer = Outcome::Published { accepted, refused };
+        if let Some(request) = request {
+            self.remember_request(request, &answer);
+        }
+        Ok(answer)
+    }
+
+    pub(super) fn check_publish(&self, c: &Publish) -> Result<(), Rejection> {
         let messages: u64 = c.runs.iter().map(|run| u64::from(run.count)).sum();
         if messages == 0 || messages > limits::PUBLISH_MESSAGES_MAX as u64 {
             return Err(invalid("runs"));
@@ -55,7 +125,6 @@ impl Model {
             return Err(invalid("runs.priority"));
         }
         check_timings(&c.runs)?;
-        let takes = c.takes.filter(|_| self.is_careful());
         if c.takes.is_some() && (!c.atomic || c.producer.is_some()) {
             return Err(invalid("takes"));
         }
@@ -63,27 +132,54 @@ impl Model {
         if let Some(claim) = &c.producer {
             check_digests(claim, messages)?;
         }
-        self.need_namespace(&c.namespace)?;
-        let request = c.request.filter(|_| self.serves_programs());
-        if let Some(answer) = request.and_then(|request| self.asked_before(&c.namespace, request)) {
-            return answer;
+        let lists = [
+            ("keys", c.keys.len()),
+            ("deduplication_ids", c.deduplication_ids.len()),
+        ];
+        let is_wrong = |(_, length): &(_, usize)| ![0, messages].contains(&(*length as u64));
+        match lists.into_iter().find(is_wrong) {
+            Some((field, _)) => Err(invalid(field)),
+            None => Ok(()),
         }
-        if let Some(taken) = takes {
-            self.need_taken(&c.namespace, taken)?;
+    }
+
+    /// What a publish takes is gone. If it held its key in a work queue, its place stays vacant for the messages from an offset on.
+    fn delete_taken(
+        &mut self,
+        id: QueueId,
+        message: Message,
+        replaces: bool,
+    ) -> Option<(QueueId, Message, Offset)> {
+        self.reached(match replaces {
+            true => "replaced by an operator",
+            false => "published in place of a dead letter",
+        });
+        self.traced.push(message.traced(id, Happened::Deleted));
+        let queue = self.queue_mut(id);
+        queue.tally.moved += 1;
+        if message.holds_key() && queue.group.is_none() {
+            return Some((id, message, queue.end()));
         }
-        let replaces = matches!(takes, Some(Taken::Message(_)));
-        let takes = takes.map(Taken::at);
-        // Judged as if it was gone.
-        let taken = takes.map(|letter| self.queue_mut(letter.queue).take(letter.offset));
+        queue.move_up(message.key?);
+        None
+    }
+
+    /// Judges one message after the other, and changes nothing.
+    pub(super) fn judge_all(
+        &mut self,
+        position: Position,
+        c: &Publish,
+        replaced: Option<(QueueId, Message)>,
+    ) -> Judged {
         let mut trial = Trial {
             producer: self.claimed_producer(c),
             last_message: self.last_message,
             copies: Copies::new(position.place),
+            routes_left: limits::ROUTE_HOPS_MAX,
             coming: BTreeMap::new(),
-            replaced: takes
-                .map(|at| at.queue)
-                .zip(taken.clone())
-                .filter(|_| replaces),
+            ids: BTreeMap::new(),
+            left_out: Vec::new(),
+            replaced,
         };
         let stored = self.stored(c);
         let mut verdicts = Vec::new();
@@ -94,14 +190,25 @@ impl Model {
                 verdicts.push(self.judge(c, run, k, &stored[k], &mut trial));
             }
         }
-        let refused = verdicts.iter().any(|v| matches!(v, Verdict::Refused(_)));
-        if c.atomic && refused {
-            self.reached("atomic publish refused whole");
-            if let (Some(letter), Some(message)) = (takes, taken) {
-                self.queue_mut(letter.queue).put_back(message);
-            }
-            return Ok(refuse_all(verdicts));
+        Judged {
+            verdicts,
+            stored,
+            trial,
         }
+    }
+
+    /// Does what was judged.
+    pub(super) fn store(
+        &mut self,
+        position: Position,
+        c: &Publish,
+        judged: Judged,
+    ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
+        let Judged {
+            verdicts,
+            stored,
+            trial,
+        } = judged;
         self.last_message = trial.last_message;
         if let (Some(claim), Some(mut producer)) = (&c.producer, trial.producer) {
             let accepted = |v: &Verdict| !matches!(v, Verdict::Refused(_));
@@ -110,33 +217,29 @@ impl Model {
             }
             self.producers.insert(claim.id, producer);
         }
-        if let (Some(letter), Some(message)) = (takes, taken) {
-            self.reached(match replaces {
-                true => "replaced by an operator",
-                false => "published in place of a dead letter",
-            });
-            self.traced
-                .push(message.traced(letter.queue, Happened::Deleted));
-            self.queue_mut(letter.queue).tally.moved += 1;
+        for (_, queue) in &trial.left_out {
+            self.queue_mut(*queue).tally.deduplicated += 1;
         }
-        self.use_queues(c, &verdicts);
+        self.use_queues(c, &verdicts, &trial.left_out);
         self.count_unroutable(c, &verdicts);
-        let answer = self.keep(position, verdicts, &stored);
-        if let Some(request) = request {
-            self.remember_request(request, &answer);
-        }
-        Ok(answer)
+        self.keep(position, verdicts, &stored)
     }
 
     /// Only what is published to a queue by its name is a use of it.
-    fn use_queues(&mut self, c: &Publish, verdicts: &[Verdict]) {
+    fn use_queues(&mut self, c: &Publish, verdicts: &[Verdict], left_out: &[(usize, QueueId)]) {
         let runs = c.runs.iter();
-        let runs = runs.flat_map(|run| (0..run.count).map(move |_| run));
-        for (run, verdict) in runs.zip(verdicts) {
-            if let (true, Verdict::Accepted(_, queues)) = (run.exchange.is_empty(), verdict) {
-                for queue in queues {
-                    self.use_queue(*queue);
-                }
+        let runs: Vec<&PublishRun> = runs
+            .flat_map(|run| (0..run.count).map(move |_| run))
+            .collect();
+        let mut used = left_out.to_vec();
+        for (k, verdict) in verdicts.iter().enumerate() {
+            if let Verdict::Accepted(_, queues) = verdict {
+                used.extend(queues.iter().map(|queue| (k, *queue)));
+            }
+        }
+        for (k, queue) in used {
+            if runs[k].exchange.is_empty() {
+                self.use_queue(queue);
             }
         }
     }
@@ -178,11 +281,12 @@ impl Model {
         }
         let queues = self.queues_for(&c.namespace, run, k, &mut trial.copies);
         let queues = queues.and_then(|queues| {
+            let (queues, known) = self.leave_out(queues, stored, trial)?;
             let is_known = c.atomic || run.count == 1;
             self.check_capacity(&queues, stored, (c.atomic, is_known), trial)?;
-            Ok(queues)
+            Ok((queues, known))
         });
-        let queues = match queues {
+        let (queues, known) = match queues {
             Ok(queues) => queues,
             Err(rejection) => {
                 if let (true, Some(producer)) = (c.atomic, &mut trial.producer) {
@@ -193,12 +297,48 @@ impl Model {
                 return Verdict::Refused(rejection);
             }
         };
-        trial.last_message += 1;
-        let id = MessageId(trial.last_message);
+        trial.left_out.extend(known.keys().map(|queue| (k, *queue)));
+        let first = known.values().min().filter(|_| queues.is_empty());
+        trial.last_message += u64::from(first.is_none());
+        let id = first.copied().unwrap_or(MessageId(trial.last_message));
         if let (Some(claim), Some(producer)) = (&c.producer, &mut trial.producer) {
             self.remember_sequence(producer, claim.digests[k], id);
         }
+        if first.is_some() {
+            return Verdict::Deduplicated(id);
+        }
+        if !known.is_empty() {
+            self.reached("deduplicated in some of its queues");
+        }
+        if let Some(hash) = stored.deduplication_id {
+            trial
+                .ids
+                .extend(queues.iter().map(|queue| ((*queue, hash), id)));
+        }
         Verdict::Accepted(id, queues)
+    }
+
+    /// The queues that are to store a message, and those that remember its id, each with the message that it was stored for.
+    fn leave_out(
+        &self,
+        mut queues: Vec<QueueId>,
+        stored: &Stored,
+        trial: &mut Trial,
+    ) -> Result<(Vec<QueueId>, BTreeMap<QueueId, MessageId>), Rejection> {
+        if stored.is_judged_alone {
+            let limit = limits::ROUTE_HOPS_MAX as u64;
+            let left = trial.routes_left.checked_sub(queues.len());
+            trial.routes_left = left.ok_or(Rejection::TooManyCopies { limit })?;
+        }
+        let first = |queue: &QueueId| {
+            let hash = stored.deduplication_id?;
+            let mut before = self.queues[queue].deduplication_ids();
+            let before = before.find_map(|(id, message)| (id == hash).then_some(message));
+            Some((*queue, before.or(trial.ids.get(&(*queue, hash)).copied())?))
+        };
+        let known: BTreeMap<QueueId, MessageId> = queues.iter().filter_map(first).collect();
+        queues.retain(|queue| !known.contains_key(queue));
+        Ok((queues, known))
     }
 
     /// Refuses a message where one of its queues has no capacity left behind what is accepted already.
@@ -239,18 +379,32 @@ impl Model {
             true => run.priority,
             false => limits::PRIORITY_DEFAULT,
         };
-        let stored = c.runs.iter().flat_map(|run| {
-            sizes(run).map(move |bytes| Stored {
+        let has_ids = self.has_keys() && c.takes.is_none();
+        let key = |k: usize| *c.keys.get(k).filter(|_| self.has_keys())?;
+        let id = |k: usize| *c.deduplication_ids.get(k).filter(|_| has_ids)?;
+        let mut stored = Vec::new();
+        for run in &c.runs {
+            let items = stored.len()..stored.len() + run.count as usize;
+            let is_judged_alone = items.clone().any(|k| key(k).is_some() || id(k).is_some());
+            stored.extend(items.zip(sizes(run)).map(|(k, bytes)| Stored {
                 bytes,
                 priority: priority(run),
                 ready_at: self.ready_at(&run.timing),
                 ttl_ms: run.timing.ttl_ms,
-            })
-        });
-        stored.collect()
+                key: key(k),
+                deduplication_id: id(k),
+                is_judged_alone,
+            }));
+        }
+        stored
     }
 
-    fn keep(&mut self, position: Position, verdicts: Vec<Verdict>, stored: &[Stored]) -> Outcome {
+    fn keep(
+        &mut self,
+        position: Position,
+        verdicts: Vec<Verdict>,
+        stored: &[Stored],
+    ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
         let (mut accepted, mut refused) = (Vec::new(), Vec::new());
         for ((item, verdict), stored) in (0..).zip(verdicts).zip(stored) {
             let (id, queues, duplicate) = match verdict {
@@ -261,6 +415,9 @@ impl Model {
                         body: BodyRef { position, item },
                         bytes: stored.bytes,
                         priority: stored.priority,
+                        key: stored.key,
+                        place: None,
+                        until_done: None,
                         published_at: self.wall_now,
                         deliveries: 0,
                         history: History::default(),
@@ -278,7 +435,7 @@ impl Model {
                     };
                     for queue in &queues {
                         let expires_at = self.end_of(*queue, stored.ready_at, stored.ttl_ms);
-                        let message = message.clone();
+                        let (message, offset) = (message.clone(), self.queues[queue].end());
                         self.append(
                             *queue,
                             Message {
@@ -287,6 +444,9 @@ impl Model {
                             },
                         );
                         self.queue_mut(*queue).tally.published += 1;
+                        if let Some(hash) = stored.deduplication_id {
+                            self.remember_id(*queue, offset, hash, id);
+                        }
                     }
                     if queues.is_empty() {
                         self.unroutable += 1;
@@ -303,6 +463,10 @@ impl Model {
                     self.reached("duplicate publish");
                     (id, 0, true)
                 }
+                Verdict::Deduplicated(id) => {
+                    self.reached("deduplicated");
+                    (id, 0, true)
+                }
                 Verdict::Refused(rejection) => {
                     refused.push(RefusedItem { item, rejection });
                     continue;
@@ -316,7 +480,7 @@ impl Model {
                 duplicate,
             });
         }
-        Outcome::Published { accepted, refused }
+        (accepted, refused)
     }
 }
 

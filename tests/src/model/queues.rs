@@ -9,10 +9,13 @@ use ticketrail_core::command::{
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::row::Counters;
-use ticketrail_core::{Offset, QueueId, QueueSettings, limits};
+use ticketrail_core::{Offset, QueueId, QueueKind, QueueSettings, limits, split_group};
 
-use super::settings::{check_settings, differences, filled_in};
+use super::settings::{
+    check_group_settings, check_queue_settings, differences, filled_in, is_next_alone,
+};
 use super::state::{Message, Model, Queue, Standing};
+use super::streams::Stream;
 use super::{Answer, normal::invalid};
 
 /// Refuses a name that breaks the rules.
@@ -71,8 +74,22 @@ impl Model {
     }
 
     pub(super) fn need_queue(&self, namespace: &str, name: &str) -> Result<&Queue, Rejection> {
-        self.need_namespace(namespace)?;
+        let ((stream, Some(group)), 3..) = (split_group(name), self.version) else {
+            return self.need_target(namespace, name);
+        };
+        self.need_stream(namespace, stream)?;
         let found = self.queue(namespace, name);
+        found.ok_or_else(|| Rejection::GroupNotFound {
+            namespace: namespace.to_owned(),
+            stream: stream.to_owned(),
+            group: group.to_owned(),
+        })
+    }
+
+    /// The same where it cannot be a group.
+    pub(super) fn need_target(&self, namespace: &str, name: &str) -> Result<&Queue, Rejection> {
+        self.need_namespace(namespace)?;
+        let found = self.target(namespace, name);
         found.ok_or_else(|| Rejection::QueueNotFound {
             namespace: namespace.to_owned(),
             queue: name.to_owned(),
@@ -103,7 +120,8 @@ impl Model {
         }
         self.need_namespace(&c.namespace)?;
         let queues = self.queues.values();
-        let queues = queues.filter(|q| q.namespace == c.namespace).count() as u64;
+        let queues = queues.filter(|q| q.namespace == c.namespace && q.group.is_none());
+        let queues = queues.count() as u64;
         let exchanges = self.exchanges.iter();
         let exchanges = exchanges.filter(|e| e.namespace == c.namespace).count() as u64;
         if queues > 0 || exchanges > 0 {
@@ -125,25 +143,31 @@ impl Model {
 
     pub(super) fn create_queue(&mut self, c: &CreateQueue) -> Answer {
         check_name("queue", &c.queue)?;
-        check_settings(&c.settings)?;
+        if c.settings.kind == QueueKind::Stream && self.version < 3 {
+            return Err(invalid("settings.kind"));
+        }
+        check_queue_settings(&c.settings, self.has_keys())?;
         self.need_namespace(&c.namespace)?;
         let settings = match self.is_careful() {
             true => c.settings.clone(),
             false => filled_in(c.settings.clone()),
         };
         if let Some(queue) = self.queue(&c.namespace, &c.queue) {
-            let mut differs = differences(&queue.settings, &settings);
-            differs.extend(queue.exclusive.map(|_| "exclusive"));
-            if !differs.is_empty() {
-                return Err(Rejection::QueueExists { differs });
-            }
-            let answer = queue_answer(queue, false);
-            let id = queue.id;
-            self.use_queue(id);
-            return Ok(answer);
+            return self.declare_again(queue.id, &settings);
         }
         let id = self.add_queue(&c.namespace, &c.queue, settings);
         Ok(queue_answer(&self.queues[&id], true))
+    }
+
+    pub(super) fn declare_again(&mut self, id: QueueId, settings: &QueueSettings) -> Answer {
+        let queue = &self.queues[&id];
+        let mut differs = differences(&queue.settings, settings);
+        differs.extend(queue.exclusive.map(|_| "exclusive"));
+        if !differs.is_empty() {
+            return Err(Rejection::QueueExists { differs });
+        }
+        self.use_queue(id);
+        Ok(queue_answer(&self.queues[&id], false))
     }
 
     /// Makes a queue that is not there yet.
@@ -158,6 +182,8 @@ impl Model {
             id: QueueId(self.last_queue),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
+            stream: (settings.kind == QueueKind::Stream).then(Stream::default),
+            group: None,
             settings,
             revision: 1,
             created_at: (self.version >= 2).then_some(self.wall_now),
@@ -169,6 +195,7 @@ impl Model {
             last_fence: 0,
             settled: Vec::new(),
             attempts: Vec::new(),
+            window: Vec::new(),
             line: Vec::new(),
             active: None,
             alone_next: false,
@@ -189,6 +216,8 @@ impl Model {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
         let (there, changes) = (queue.settings.clone(), c.changes.clone());
         let mut settings = QueueSettings {
+            kind: there.kind,
+            max_age_ms: changes.max_age_ms.unwrap_or(there.max_age_ms),
             lease_ms: changes.lease_ms.unwrap_or(there.lease_ms),
             max_deliveries: changes.max_deliveries.unwrap_or(there.max_deliveries),
             retry_backoff: changes.retry_backoff.unwrap_or(there.retry_backoff),
@@ -204,6 +233,11 @@ impl Model {
                 .unwrap_or(there.single_active_consumer),
             idle_expiry_ms: changes.idle_expiry_ms.unwrap_or(there.idle_expiry_ms),
             paused: changes.paused.unwrap_or(there.paused),
+            on_key_failure: changes.on_key_failure.unwrap_or(there.on_key_failure),
+            deduplication: changes.deduplication.unwrap_or(there.deduplication),
+            deduplication_window_ms: changes
+                .deduplication_window_ms
+                .unwrap_or(there.deduplication_window_ms),
         };
         if !self.is_careful() {
             settings = filled_in(settings);
@@ -212,8 +246,16 @@ impl Model {
             let current = queue.revision;
             return Err(Rejection::RevisionMismatch { current });
         }
-        check_settings(&settings)?;
-        queue.check_limits(settings.max_messages, settings.max_bytes)?;
+        if settings.paused {
+            queue.refuse_stream()?;
+        }
+        match split_group(&queue.name) {
+            (stream, Some(_)) => check_group_settings(stream, &settings)?,
+            (_, None) => check_queue_settings(&settings, self.has_keys())?,
+        }
+        if queue.stream.is_none() {
+            queue.check_limits(settings.max_messages, settings.max_bytes)?;
+        }
         let id = queue.id;
         if self.queues[&id].settings.idle_expiry_ms != settings.idle_expiry_ms {
             self.use_queue(id);
@@ -222,9 +264,8 @@ impl Model {
             self.came_at_last(id);
         }
         let queue = self.queue_mut(id);
-        if queue.settings != settings {
-            queue.revision += 1;
-        }
+        let is_changed = queue.settings != settings;
+        queue.revision += u64::from(is_changed);
         let has_new_rate = queue.settings.rate != settings.rate;
         let may_receive = (queue.settings.paused && !settings.paused)
             || (queue.settings.single_active_consumer && !settings.single_active_consumer)
@@ -235,14 +276,25 @@ impl Model {
             queue.allowed = queue.allowed_at_most();
             queue.slowed_until = None;
         }
-        Ok(queue_answer(queue, false))
+        if is_changed {
+            self.cut(id);
+        }
+        Ok(queue_answer(&self.queues[&id], false))
     }
 
     pub(super) fn delete_queue(&mut self, c: &DeleteQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        let (id, messages) = (queue.id, queue.messages.len() as u64);
+        let (id, messages) = (queue.id, queue.size() as u64);
         if c.if_empty && messages > 0 {
             return Err(Rejection::QueueNotEmpty { messages });
+        }
+        for group in self.groups_of(id) {
+            if self.delete_part_of_queue(group).is_some() {
+                let (messages, bindings) = (0, 0);
+                return Ok(Outcome::PartlyDeleted { messages, bindings });
+            }
+            self.reached("group gone with its stream");
+            self.remove_queue(group);
         }
         if let Some(part) = self.delete_part_of_queue(id) {
             return Ok(part);
@@ -274,7 +326,15 @@ impl Model {
 
     pub(super) fn purge_queue(&mut self, c: &PurgeQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
+        if queue.group.is_some() {
+            return Err(invalid("queue"));
+        }
         let id = queue.id;
+        let kept = match c.rest {
+            None => self.purge_kept(id),
+            Some(_) => 0,
+        };
+        let queue = &self.queues[&id];
         let now = PurgeRest {
             queue: id,
             below: Offset(queue.next_offset),
@@ -286,16 +346,15 @@ impl Model {
             wanted = queue.to_purge(c.include_delayed, include_parked);
             wanted.retain(|m| m.offset < rest.below);
         }
-        let first = first_to_purge(&wanted);
+        let first = queue.first_to_purge(&wanted);
         let all = first.len() == wanted.len();
         if !all {
             self.reached("purges that leave a rest");
         }
         let queue = self.queue_mut(id);
-        queue.messages.retain(|m| !first.contains(&m.offset));
-        let messages = first.len() as u64;
-        queue.tally.purged += messages;
-        let rest = (!all).then_some(rest);
+        queue.take_all(&first);
+        queue.tally.purged += first.len() as u64;
+        let (messages, rest) = (kept + first.len() as u64, (!all).then_some(rest));
         Ok(Outcome::Purged { messages, rest })
     }
 }
@@ -317,31 +376,42 @@ impl Queue {
         }
         wanted
     }
-}
 
-/// Those that one command removes: so many at most, in so many neighbourhoods of one kind. Each parked one is alone.
-pub(super) fn first_to_purge(wanted: &[&Message]) -> BTreeSet<Offset> {
-    let mut first = BTreeSet::new();
-    let mut neighbourhoods = 0;
-    let mut before = None;
-    for message in wanted {
-        let ready = message.is_ready();
-        let ready = ready.then_some((message.priority, message.alone));
-        let kind = |offset: u64| Some((offset, message.standing, ready));
-        if before != kind(message.offset.0) || message.is_parked() {
-            neighbourhoods += 1;
+    /// Those that one command removes, in their order: so many at most, in so many neighbourhoods of one kind. Each parked one is alone.
+    /// A neighbourhood ends with its first key, and a message that has become the head meanwhile counts as one.
+    pub(super) fn first_to_purge(&self, wanted: &[&Message]) -> Vec<Offset> {
+        let (mut first, mut gone) = (Vec::new(), BTreeSet::new());
+        let mut neighbourhoods = 0;
+        let (mut before, mut key_before) = (None, None);
+        for message in wanted {
+            let line = message.key.filter(|_| message.is_aside());
+            let line = line.map_or_else(Vec::new, |key| self.line_of(key));
+            let mut ahead = line.iter().take_while(|m| m.offset != message.offset);
+            let is_aside = ahead.any(|m| !gone.contains(&m.offset));
+            let moved_up = message.is_aside() && !is_aside;
+            let alone =
+                message.alone || moved_up && is_next_alone(&self.settings, message.deliveries);
+            let ready = message
+                .is_ready()
+                .then_some((message.priority, alone, is_aside));
+            let kind = |offset: u64| Some((offset, message.standing, ready));
+            let has_ended = key_before.is_some() && (key_before != message.key || moved_up);
+            if before != kind(message.offset.0) || message.is_parked() || has_ended {
+                neighbourhoods += 1;
+            }
+            let enough = first.len() as u64 == limits::PURGE_MESSAGES_MAX;
+            if enough || neighbourhoods > limits::PURGE_SPANS_MAX {
+                break;
+            }
+            first.push(message.offset);
+            gone.extend(message.key.map(|_| message.offset));
+            (before, key_before) = (kind(message.offset.0 + 1), message.key);
         }
-        let enough = first.len() as u64 == limits::PURGE_MESSAGES_MAX;
-        if enough || neighbourhoods > limits::PURGE_SPANS_MAX {
-            break;
-        }
-        first.insert(message.offset);
-        before = kind(message.offset.0 + 1);
+        first
     }
-    first
 }
 
-fn queue_answer(queue: &Queue, created: bool) -> Outcome {
+pub(super) fn queue_answer(queue: &Queue, created: bool) -> Outcome {
     Outcome::Queue {
         id: queue.id,
         revision: queue.revision,

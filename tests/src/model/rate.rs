@@ -23,7 +23,7 @@ impl Model {
         let now = self.lease_now;
         let queue = self.queue_mut(id);
         let is_ready = queue.messages.iter().any(super::Message::is_ready);
-        if is_ready && queue.slowed_until.is_none() {
+        if (is_ready || queue.group.is_some()) && queue.slowed_until.is_none() {
             queue.slowed_until = queue.next_allowed(now);
         }
     }

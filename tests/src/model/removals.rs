@@ -11,9 +11,13 @@ impl Model {
         if c.messages.is_empty() || c.messages.len() > limits::MOVED_PER_COMMAND_MAX {
             return Err(invalid("messages"));
         }
-        let queue = self.need_queue(&c.namespace, &c.queue)?.id;
+        let queue = self.need_queue(&c.namespace, &c.queue)?;
+        if queue.stream.is_some() || queue.group.is_some() {
+            return Err(invalid("queue"));
+        }
+        let queue = queue.id;
         let target = match &c.to_queue {
-            Some(name) => Some(self.need_queue(&c.namespace, name)?.id),
+            Some(name) => Some(self.need_target(&c.namespace, name)?.id),
             None => None,
         };
         if target == Some(queue) {

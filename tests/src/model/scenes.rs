@@ -6,7 +6,8 @@ mod fanout;
 mod letters;
 mod parts;
 mod programs;
-mod stage;
+pub(super) mod stage;
+mod streams;
 mod times;
 
 use ticketrail_core::command::{
@@ -27,7 +28,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 25] = [
+pub const SCENES: [(&str, Scene); 29] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -77,6 +78,19 @@ pub const SCENES: [(&str, Scene); 25] = [
     ),
     ("a few expire beside very many", parts::expiry_beside),
     ("a session that ends in parts", parts::large_session),
+    ("letters go back to their group", streams::letters_go_back),
+    (
+        "what a group has parked goes round",
+        streams::parked_go_round,
+    ),
+    (
+        "a group that is deleted in parts",
+        streams::deleted_in_parts,
+    ),
+    (
+        "more streams come of age than one entry cuts",
+        streams::many_come_of_age,
+    ),
 ];
 
 fn all_namespaces() -> Played {

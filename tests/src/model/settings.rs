@@ -3,13 +3,19 @@
 use std::sync::LazyLock;
 
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{DeadLetter, Overflow, QueueSettings, RetryBackoff, limits};
+use ticketrail_core::{
+    DeadLetter, Deduplication, OnKeyFailure, Overflow, QueueKind, QueueSettings, RetryBackoff,
+    limits,
+};
 
 use super::normal::invalid;
 use super::queues::check_name;
 
 /// The backoff of those who want none.
 const NO_WAIT: RetryBackoff = RetryBackoff::NO_WAIT;
+
+/// The settings of those who choose none, for [`fields`].
+static DEFAULT: LazyLock<String> = LazyLock::new(|| format!("{:#?}", QueueSettings::default()));
 
 /// After how many deliveries a message is given up; 0: never.
 pub(super) fn deliveries_max(settings: &QueueSettings) -> u32 {
@@ -41,6 +47,16 @@ pub(super) fn backoff(settings: &QueueSettings) -> RetryBackoff {
     })
 }
 
+/// For how long a deduplication id is remembered; none if that is until its message is done.
+pub(super) fn window_ms(settings: &QueueSettings) -> Option<u64> {
+    let is_window = settings.deduplication == Deduplication::Window;
+    is_window.then(|| chosen_window_ms(settings))
+}
+
+fn chosen_window_ms(settings: &QueueSettings) -> u64 {
+    settings.deduplication_window_ms.unwrap_or(300_000)
+}
+
 /// Settings as version 1 kept them: it left nothing open, and did not know all of them.
 pub(super) fn filled_in(settings: QueueSettings) -> QueueSettings {
     let to_queue = |target: &DeadLetter| target.to_queue().is_some();
@@ -55,7 +71,86 @@ pub(super) fn filled_in(settings: QueueSettings) -> QueueSettings {
     }
 }
 
-pub(super) fn check_settings(settings: &QueueSettings) -> Result<(), Rejection> {
+/// The settings of a work queue or a stream.
+pub(super) fn check_queue_settings(
+    settings: &QueueSettings,
+    has_keys: bool,
+) -> Result<(), Rejection> {
+    let not_its = match settings.kind {
+        QueueKind::Work => &["settings.max_age_ms"][..],
+        QueueKind::Stream => &[
+            "settings.lease_ms",
+            "settings.max_deliveries",
+            "settings.retry_backoff",
+            "settings.dead_letter",
+            "settings.on_reject",
+            "settings.message_ttl_ms",
+            "settings.overflow",
+            "settings.rate",
+            "settings.single_active_consumer",
+            "settings.idle_expiry_ms",
+            "settings.paused",
+        ],
+    };
+    check_unset(settings, not_its)?;
+    check_bounds(settings)?;
+    let is_work = has_keys && settings.kind == QueueKind::Work;
+    check_last_three(settings, [is_work, is_work, has_keys])
+}
+
+pub(super) fn check_group_settings(
+    stream: &str,
+    settings: &QueueSettings,
+) -> Result<(), Rejection> {
+    let not_its = [
+        "settings.kind",
+        "settings.max_age_ms",
+        "settings.message_ttl_ms",
+        "settings.max_messages",
+        "settings.max_bytes",
+        "settings.overflow",
+    ];
+    check_unset(settings, &not_its)?;
+    check_bounds(settings)?;
+    match settings.dead_letter.as_ref().and_then(DeadLetter::to_queue) == Some(stream) {
+        true => Err(invalid("settings.dead_letter")),
+        false => check_last_three(settings, [true, false, false]),
+    }
+}
+
+/// The settings for keys and deduplication, of something that may have them or not.
+fn check_last_three(
+    settings: &QueueSettings,
+    [may_hold, may_be_until_done, may_have_window]: [bool; 3],
+) -> Result<(), Rejection> {
+    if settings.on_key_failure == OnKeyFailure::Hold && !may_hold {
+        return Err(invalid("settings.on_key_failure"));
+    }
+    let is_until_done = settings.deduplication == Deduplication::UntilDone;
+    if is_until_done && !may_be_until_done {
+        return Err(invalid("settings.deduplication"));
+    }
+    let windows = limits::DEDUPLICATION_WINDOW_MS_MIN..=limits::DEDUPLICATION_WINDOW_MS_MAX;
+    let is_good = |ms| may_have_window && !is_until_done && windows.contains(&ms);
+    match settings.deduplication_window_ms.is_none_or(is_good) {
+        true => Ok(()),
+        false => Err(invalid("settings.deduplication_window_ms")),
+    }
+}
+
+/// Refuses the first of these settings that has another value than its default.
+fn check_unset(settings: &QueueSettings, names: &[&'static str]) -> Result<(), Rejection> {
+    let printed = format!("{settings:#?}");
+    let all = fields(&DEFAULT).zip(fields(&printed));
+    let set = all.filter(|(default, field)| default != field);
+    let mut set = set.map(|((name, _), _)| format!("settings.{name}"));
+    match set.find_map(|set| names.iter().find(|name| **name == set)) {
+        Some(name) => Err(invalid(name)),
+        None => Ok(()),
+    }
+}
+
+fn check_bounds(settings: &QueueSettings) -> Result<(), Rejection> {
     if !(1..=limits::LEASE_MS_MAX).contains(&settings.lease_ms) {
         return Err(invalid("settings.lease_ms"));
     }
@@ -104,6 +199,10 @@ pub(super) fn check_settings(settings: &QueueSettings) -> Result<(), Rejection> 
     {
         return Err(invalid("settings.idle_expiry_ms"));
     }
+    let ages = limits::AGE_MS_MIN..=limits::AGE_MS_MAX;
+    if settings.max_age_ms.is_some_and(|ms| !ages.contains(&ms)) {
+        return Err(invalid("settings.max_age_ms"));
+    }
     Ok(())
 }
 
@@ -142,12 +241,13 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         Some(wanted) => backoff(there) == wanted,
         None => [None, Some(NO_WAIT)].contains(&there.retry_backoff),
     };
-    static DEFAULT: LazyLock<String> = LazyLock::new(|| format!("{:#?}", QueueSettings::default()));
+    let same_window = chosen_window_ms(there) == chosen_window_ms(wanted);
     let (there, wanted) = (format!("{there:#?}"), format!("{wanted:#?}"));
     let all = fields(&DEFAULT).zip(fields(&there).zip(fields(&wanted)));
     let differ = all.filter(|((name, _), (there, wanted))| match *name {
         "max_deliveries" => !same_deliveries,
         "retry_backoff" => !same_backoff,
+        "deduplication_window_ms" => !same_window,
         _ => there != wanted,
     });
     differ.map(|((name, _), _)| name).collect()

@@ -76,7 +76,7 @@ impl Model {
         }
     }
 
-    fn was_used(&self, queue: QueueId, offset: Offset) -> bool {
+    pub(super) fn was_used(&self, queue: QueueId, offset: Offset) -> bool {
         let queue = self.queues.get(&queue);
         queue.is_some_and(|queue| offset.0 < queue.next_offset)
     }
@@ -105,6 +105,9 @@ impl Model {
             }
             return Err(status_of_stale(&self.queues[&id], offset, fence, now));
         };
+        if !matches!(kind, SettleKind::Ack | SettleKind::Extend { .. }) {
+            self.recall(id, offset);
+        }
         match kind {
             SettleKind::Ack => self.acknowledge(id, offset, fence),
             SettleKind::Nack { delay_ms } => {
@@ -156,6 +159,10 @@ impl Model {
         let Some(last) = message.fence else {
             return false;
         };
+        let group = self.queues[&id].group;
+        if group.is_some_and(|group| fence < group.first_fence) {
+            return false;
+        }
         let holder = message.holder();
         let is_held = matches!(message.standing, Standing::Leased { .. });
         let had_it_last = match message.standing {
@@ -163,7 +170,8 @@ impl Model {
             _ => self.who_let_end(id, last),
         };
         let had_it_before = (Fence(1)..last).contains(&fence);
-        let is_same = had_it_before && settler.is_some() && settler == had_it_last;
+        let keeps_order = |one| message.key.is_none() || self.sessions[&one].key_prefetch == 1;
+        let is_same = had_it_before && settler.is_some_and(keeps_order) && settler == had_it_last;
         match kind {
             SettleKind::Extend { .. } => return false,
             SettleKind::Nack { .. } | SettleKind::Release { .. } => return fence == last,
@@ -207,6 +215,9 @@ impl Model {
 
     fn acknowledge(&mut self, id: QueueId, offset: Offset, fence: Fence) {
         self.trace(id, offset, Happened::Acknowledged);
+        if self.is_cut(id, offset) {
+            self.reached("cut, and acknowledged");
+        }
         let now = self.lease_now;
         let queue = self.queue_mut(id);
         queue.take(offset);
@@ -217,6 +228,10 @@ impl Model {
     /// Back as if it had never been granted, perhaps for later.
     pub(super) fn release(&mut self, id: QueueId, offset: Offset, delay_ms: u64) {
         self.trace(id, offset, Happened::Released);
+        if self.drop_if_cut(id, offset) {
+            return;
+        }
+        self.forget_lease_of_follower(id, offset);
         let due = self.lease_now.plus_ms(delay_ms);
         let message = self.queue_mut(id).message_mut(offset);
         message.deliveries -= 1;
@@ -229,7 +244,7 @@ impl Model {
     }
 }
 
-fn is_invalid(range: &SettleRange) -> bool {
+pub(super) fn is_invalid(range: &SettleRange) -> bool {
     let runs_over = |first: u64| first.checked_add(u64::from(range.count)).is_none();
     let bad_kind = match range.kind {
         SettleKind::Nack { delay_ms } => delay_ms.is_some_and(|ms| ms > limits::DELAY_MS_MAX),
@@ -244,7 +259,11 @@ fn is_invalid(range: &SettleRange) -> bool {
 }
 
 /// Who holds this lease (nobody's session after a receive), if it is current.
-fn current_lease(queue: &Queue, offset: Offset, wanted: Fence) -> Option<Option<SessionId>> {
+pub(super) fn current_lease(
+    queue: &Queue,
+    offset: Offset,
+    wanted: Fence,
+) -> Option<Option<SessionId>> {
     let message = queue.message(offset)?;
     match message.standing {
         Standing::Leased { holder, .. } if message.fence == Some(wanted) => Some(holder),
@@ -252,10 +271,20 @@ fn current_lease(queue: &Queue, offset: Offset, wanted: Fence) -> Option<Option<
     }
 }
 
-fn status_of_stale(queue: &Queue, offset: Offset, fence: Fence, now: LeaseTime) -> SettleStatus {
+pub(super) fn status_of_stale(
+    queue: &Queue,
+    offset: Offset,
+    fence: Fence,
+    now: LeaseTime,
+) -> SettleStatus {
     let remembered = |s: &&Settled| s.offset == offset && is_remembered(s.at, now);
     let mut memory = queue.settled.iter().filter(remembered);
-    if memory.clone().any(|s| s.fence == fence) {
+    if queue.group.is_some() {
+        match memory.next_back().is_some_and(|last| last.fence == fence) {
+            true => SettleStatus::AlreadySettled,
+            false => SettleStatus::LeaseLost,
+        }
+    } else if memory.clone().any(|s| s.fence == fence) {
         SettleStatus::AlreadySettled
     } else if queue.message(offset).is_some() || memory.next().is_some() {
         SettleStatus::LeaseLost

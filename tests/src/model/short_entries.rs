@@ -48,14 +48,20 @@ impl Model {
             .iter()
             .filter(|m| matches!(m.standing, Standing::Leased { .. }));
         let held: Vec<_> = held.map(|m| (m.offset, m.holder())).collect();
+        if self.is_too_many(held.len().max(self.sessions_on(id).len())) {
+            let queue = self.queue_mut(id);
+            if queue.group.is_some() && !queue.settings.paused {
+                queue.settings.paused = true;
+                queue.revision += 1;
+            }
+        }
         if self.is_too_many(held.len()) {
             for &(offset, holder) in &held[..PART] {
                 if let Some(session) = holder {
                     self.tell_lost_one(session, offset);
                 }
                 let queue = self.queue_mut(id);
-                let place = queue.messages.iter().position(|m| m.offset == offset);
-                queue.messages.remove(place.expect("just listed"));
+                queue.take(offset);
                 queue.tally.purged += 1;
                 self.end_lease(id, holder);
                 self.line_up(holder);
@@ -65,7 +71,6 @@ impl Model {
         let sessions = self.sessions_on(id);
         if self.is_too_many(sessions.len()) {
             for session in &sessions[..PART] {
-                self.tell_lost(*session);
                 self.give_back(*session);
                 self.forget_session(*session, SessionEnd::QueueDeleted);
             }
@@ -83,10 +88,11 @@ impl Model {
         }
         self.sessions.get_mut(&session).expect("just seen").prefetch = 0;
         self.leave_line(session);
-        for offset in held.into_iter().filter(|at| Some(*at) != kept).take(PART) {
-            self.tell_lost_one(session, offset);
-            self.release(id, offset, 0);
-            self.end_lease(id, Some(session));
+        let mut ended = 0;
+        for offset in held.into_iter().filter(|at| Some(*at) != kept) {
+            if ended < PART {
+                ended += self.give_back_one(session, offset);
+            }
         }
         true
     }

@@ -51,10 +51,12 @@ impl Model {
 impl Queue {
     /// Whether a `Receive` gets messages, if any are ready.
     pub(super) fn is_receivable(&self) -> bool {
+        let mut ready = self.messages.iter().filter(|m| m.is_ready()).peekable();
+        let all_wait = ready.peek().is_some() && ready.all(super::Message::is_aside);
         let in_flight = self.count(|s| matches!(s, Standing::Leased { .. }));
         let is_taken = self.active.is_some() || in_flight > 0;
         let is_taken = self.settings.single_active_consumer && is_taken;
-        self.deliveries_allowed() > 0 && !self.settings.paused && !is_taken
+        self.deliveries_allowed() > 0 && !self.settings.paused && !is_taken && !all_wait
     }
 
     /// Somebody else holds messages than the only one that may.

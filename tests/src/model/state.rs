@@ -8,10 +8,16 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::AcceptedRange;
 use ticketrail_core::row::Counters;
 use ticketrail_core::{
-    Binding, BodyRef, DeathReason, DiskId, ExchangeId, ExchangeSettings, Failures, Fence, Grant,
-    History, JobId, JobRow, LeaseTime, MessageId, NodeId, Offset, Owner, ProducerId, QueueId,
-    QueueSettings, SessionId, Traced, WallTime,
+    Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, ExchangeId, ExchangeSettings,
+    Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime, MessageId, NodeId, Offset,
+    Owner, ProducerId, QueueId, QueueSettings, SessionId, Traced, WallTime,
 };
+
+use super::deduplication::Remembered;
+use super::groups::Group;
+use super::keys::Place;
+use super::streams::Stream;
+use super::transactions::Transaction;
 
 /// The whole broker.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +48,8 @@ pub struct Model {
     pub producers: BTreeMap<ProducerId, Producer>,
     /// Requests to publish that are known again, oldest first.
     pub requests: Vec<Request>,
+    /// Transactions that are known again, oldest first.
+    pub transactions: Vec<Transaction>,
     /// Node ids that were ever taken: the disk, or none once it was removed.
     pub nodes: BTreeMap<NodeId, Option<DiskId>>,
     /// Work on dead letters.
@@ -106,7 +114,11 @@ pub struct Queue {
     pub ended_at: Option<LeaseTime>,
     /// When it was last used.
     pub used_at: LeaseTime,
-    /// What is in it, by offset.
+    /// What it keeps, if it is a stream.
+    pub stream: Option<Stream>,
+    /// Where it reads, if it is a consumer group.
+    pub group: Option<Group>,
+    /// What is in it, by offset. In a stream: what is delayed, and has no offset yet but a number.
     pub messages: Vec<Message>,
     /// Offset of the next message.
     pub next_offset: u64,
@@ -116,6 +128,8 @@ pub struct Queue {
     pub settled: Vec<Settled>,
     /// Answered receive attempts, oldest first.
     pub attempts: Vec<Attempt>,
+    /// The deduplication ids that it remembers for a window.
+    pub window: Vec<Remembered>,
     /// Sessions that can take messages, in the order of their turns.
     pub line: Vec<SessionId>,
     /// The only one that gets messages, where there may be only one.
@@ -148,6 +162,12 @@ pub struct Message {
     pub bytes: u64,
     /// Who has a higher one is granted first.
     pub priority: u8,
+    /// Its key.
+    pub key: Option<KeyHash>,
+    /// Its place in the line of that key, while it is in it.
+    pub place: Option<Place>,
+    /// Its deduplication id, while its queue remembers that until it is done.
+    pub until_done: Option<DeduplicationHash>,
     /// When it was published.
     pub published_at: WallTime,
     /// How often it was granted in this queue, releases not counted.
@@ -242,6 +262,8 @@ pub struct Session {
     pub prefetch: u32,
     /// Most bytes of these.
     pub prefetch_bytes: Option<u64>,
+    /// Most of these that have one key.
+    pub key_prefetch: u32,
     /// The next message was too large for that: none comes until something that it holds ends.
     pub is_full: bool,
     /// Who has a higher one comes first.
@@ -300,6 +322,11 @@ impl Message {
         self.standing == Standing::Ready
     }
 
+    /// Is in flight.
+    pub fn is_leased(&self) -> bool {
+        matches!(self.standing, Standing::Leased { .. })
+    }
+
     /// The session that holds it.
     pub fn holder(&self) -> Option<SessionId> {
         match self.standing {
@@ -345,7 +372,18 @@ impl Queue {
         &mut self.messages[place.expect("the caller saw it here")]
     }
 
+    /// A message leaves the queue, and so its line. Its deduplication id is free.
     pub(super) fn take(&mut self, offset: Offset) -> Message {
+        let mut message = self.lift(offset);
+        message.until_done = None;
+        if let (Some(key), Some(Place::Head)) = (message.key, message.place.take()) {
+            self.move_up(key);
+        }
+        message
+    }
+
+    /// Takes a message out with no effect on the others, so that it can be put back.
+    pub(super) fn lift(&mut self, offset: Offset) -> Message {
         let place = self.messages.binary_search_by_key(&offset, |m| m.offset);
         self.messages.remove(place.expect("the caller saw it here"))
     }
@@ -355,10 +393,11 @@ impl Queue {
         self.messages.sort_by_key(|m| m.offset);
     }
 
-    /// What is ready and granted alone, or what is not: as it is granted, by priority and then in queue order.
+    /// What is ready and granted alone, or what is not: as it is granted, by priority and then in queue order. Not what waits for its key.
     pub(super) fn ready(&self, alone: bool) -> Vec<&Message> {
         let ready = self.messages.iter();
-        let mut ready: Vec<&Message> = ready.filter(|m| m.is_ready() && m.alone == alone).collect();
+        let ready = ready.filter(|m| m.is_ready() && !m.is_aside() && m.alone == alone);
+        let mut ready: Vec<&Message> = ready.collect();
         ready.sort_by_key(|m| (Reverse(m.priority), m.offset));
         ready
     }
@@ -382,8 +421,10 @@ impl Queue {
         let t = &self.tally;
         let arrived = t.published + t.dead_lettered_in + t.redriven_in;
         let left = t.acknowledged + t.dead_lettered_out + t.expired + t.dropped;
-        let left = left + t.purged + t.moved;
-        arrived == left + self.messages.len() as u64 && arrived == self.next_offset
+        let left = left + t.purged + t.moved + t.cut + t.skipped;
+        let is_work_queue = self.stream.is_none() && self.group.is_none();
+        arrived + t.replayed == left + self.size() as u64
+            && (arrived == self.next_offset || !is_work_queue)
     }
 }
 
@@ -396,10 +437,15 @@ impl Model {
         }
     }
 
-    /// The queue of that name.
+    /// The queue, stream or group of that name.
     pub fn queue(&self, namespace: &str, name: &str) -> Option<&Queue> {
         let mut all = self.queues.values();
         all.find(|q| q.namespace == namespace && q.name == name)
+    }
+
+    /// What a key, a binding or a target of that name leads to: never a group.
+    pub(super) fn target(&self, namespace: &str, name: &str) -> Option<&Queue> {
+        self.queue(namespace, name).filter(|q| q.group.is_none())
     }
 
     /// The exchange of that name.
@@ -432,6 +478,11 @@ impl Model {
     /// Whether there are times, limits and rates yet: since version 2.
     pub(super) fn has_limits(&self) -> bool {
         self.version >= 2
+    }
+
+    /// Whether there are keys, deduplication ids and transactions yet: since version 3.
+    pub(super) fn has_keys(&self) -> bool {
+        self.version >= 3
     }
 
     pub(super) fn queue_mut(&mut self, id: QueueId) -> &mut Queue {

@@ -24,7 +24,7 @@ impl Model {
     pub(super) fn fire_timers(&mut self) {
         let mut fired = 0;
         while let Some(timer) = self.next_due() {
-            if fired == limits::EXPIRIES_PER_ENTRY_MAX {
+            if fired >= limits::EXPIRIES_PER_ENTRY_MAX {
                 self.reached("more was due than one entry may fire");
                 break;
             }
@@ -33,18 +33,18 @@ impl Model {
             self.deal_everywhere();
         }
         while let Some((_, queue, offset)) = self.next_scheduled() {
-            if fired == limits::EXPIRIES_PER_ENTRY_MAX {
+            if fired >= limits::EXPIRIES_PER_ENTRY_MAX {
                 self.reached("more had waited for its time than one entry may let go");
                 break;
             }
             self.reached("time has come");
-            self.make_ready(queue, offset);
+            self.end_wait(queue, offset);
             self.came_at_last(queue);
             self.deal_everywhere();
             fired += 1;
         }
         while let Some((queue, offset)) = self.next_parked() {
-            if fired == limits::EXPIRIES_PER_ENTRY_MAX {
+            if fired >= limits::EXPIRIES_PER_ENTRY_MAX {
                 self.reached("more was parked than one entry may move");
                 break;
             }
@@ -88,7 +88,8 @@ impl Model {
             .map(|at| self.lease_now.plus_ms(left_ms(at)));
         let timers = self.timers().map(|(due, _)| due);
         let unused = self.queues.values().filter_map(Queue::unused_at);
-        let next = timers.chain(unused).chain(on_the_wall).min();
+        let others = on_the_wall.into_iter().chain(self.next_window_end());
+        let next = timers.chain(unused).chain(others).min();
         next.map(|due| due.max(self.lease_now))
     }
 
@@ -116,6 +117,7 @@ impl Model {
         match timer {
             Timer::Lease(queue, offset) => {
                 self.reached("lease expired");
+                let recalled = self.recall(queue, offset);
                 let message = self.queues[&queue].message(offset).expect("just listed");
                 let (holder, fence) = (message.holder(), message.fence);
                 if let Some(session) = holder {
@@ -130,6 +132,7 @@ impl Model {
                     self.lapse(session, fence);
                     self.hand_over(queue, session);
                 }
+                return 1 + recalled;
             }
             Timer::Delay(queue, offset) => {
                 self.reached("delay ended");

@@ -50,7 +50,7 @@ impl Model {
         let queues = self
             .queues
             .values()
-            .filter(|queue| self.may_expire(queue.id));
+            .filter(|queue| queue.group.is_none() && self.may_expire(queue.id));
         let over = queues.flat_map(|queue| {
             let over = queue.messages.iter().filter(|m| self.is_over(m));
             over.filter_map(|m| Some((m.expires_at?, queue.id, m.offset)))
@@ -64,7 +64,7 @@ impl Model {
 
     /// Whether messages have to go before anybody is granted anything.
     pub(super) fn is_behind(&self, queue: &Queue) -> bool {
-        queue.messages.iter().any(|m| self.is_over(m))
+        queue.group.is_none() && queue.messages.iter().any(|m| self.is_over(m))
     }
 
     /// The next message whose time has come.
@@ -78,18 +78,25 @@ impl Model {
 
     /// Whether any message has a time on the wall.
     pub(super) fn has_times(&self) -> bool {
-        let mut messages = self.queues.values().flat_map(|queue| &queue.messages);
+        let mut messages = self.timed_messages();
         messages.any(|m| m.expires_at.is_some() || m.scheduled_at().is_some())
+    }
+
+    /// No time of a group's message makes anything happen by itself.
+    fn timed_messages(&self) -> impl Iterator<Item = &Message> {
+        let queues = self.queues.values().filter(|queue| queue.group.is_none());
+        queues.flat_map(|queue| &queue.messages)
     }
 
     /// The next time on the wall at which something happens by itself.
     pub(super) fn next_time(&self) -> Option<WallTime> {
-        let messages = self.queues.values().flat_map(|queue| &queue.messages);
-        let times = messages.filter_map(|m| match m.standing {
+        let times = self.timed_messages().filter_map(|m| match m.standing {
             Standing::Ready => m.expires_at,
             _ => m.scheduled_at(),
         });
-        times.min()
+        let queues = self.queues.values();
+        let ticks = queues.filter_map(|queue| queue.next_tick(self.wall_now));
+        times.chain(ticks).min()
     }
 
     pub(super) fn cancel_delayed(&mut self, c: &CancelDelayed) -> Answer {

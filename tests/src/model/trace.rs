@@ -17,7 +17,7 @@ impl Model {
         self.traced.push(traced);
     }
 
-    /// A message that was taken out of a queue is about to come to the end of `target`: as a dead letter, or because somebody moves it.
+    /// A message that was taken out of a queue is about to come to the end of `target`, or to its old place in a group: as a dead letter, or because somebody moves it.
     pub(super) fn trace_move(
         &mut self,
         from: QueueId,
@@ -27,7 +27,7 @@ impl Model {
     ) {
         let to = MovedTo {
             queue: target,
-            offset: Offset(self.queues[&target].next_offset),
+            offset: self.next_place(target, message),
         };
         let what = match death {
             Some(reason) => Happened::DeadLettered(reason, to),

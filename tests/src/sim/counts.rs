@@ -134,6 +134,38 @@ pub struct Counts {
     pub prioritized: u64,
     /// Times that a queue got a single active consumer.
     pub single_active: u64,
+    /// Messages that came to a client of a group.
+    pub delivered_in_groups: u64,
+    /// Messages of a stream that were read without a group.
+    pub read_from_stream: u64,
+    /// Messages that a stream cut for their age.
+    pub cut_by_age: u64,
+    /// Messages that it cut because it had too many, or too many bytes.
+    pub cut_by_size: u64,
+    /// Messages that a group lost to a cut before it had granted them.
+    pub cut_unread: u64,
+    /// Messages that were cut while a group had leased them.
+    pub cut_leased: u64,
+    /// Seeks that gave a group messages again.
+    pub replays: u64,
+    /// Seeks that took messages from a group.
+    pub skips: u64,
+    /// Dead letters that went back to their group.
+    pub back_in_group: u64,
+    /// Transactions that a client knows to have taken effect at once.
+    pub transactions: u64,
+    /// Transactions that were answered as the first time.
+    pub transactions_repeated: u64,
+    /// Transactions that were refused, since a lease was lost.
+    pub transactions_refused: u64,
+    /// Messages that were not stored because of their deduplication id.
+    pub deduplicated: u64,
+    /// Times that a message began to wait for an earlier one of its key.
+    pub waited_for_key: u64,
+    /// Leases that ended with an earlier one of their key.
+    pub recalled: u64,
+    /// Times that a parked message held its key.
+    pub held_keys: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
     /// Faults, by name.
@@ -173,7 +205,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 67] {
+    fn numbers(&mut self) -> [&mut u64; 83] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -237,6 +269,22 @@ impl Counts {
             &mut self.unbound,
             &mut self.prioritized,
             &mut self.single_active,
+            &mut self.delivered_in_groups,
+            &mut self.read_from_stream,
+            &mut self.cut_by_age,
+            &mut self.cut_by_size,
+            &mut self.cut_unread,
+            &mut self.cut_leased,
+            &mut self.replays,
+            &mut self.skips,
+            &mut self.back_in_group,
+            &mut self.transactions,
+            &mut self.transactions_repeated,
+            &mut self.transactions_refused,
+            &mut self.deduplicated,
+            &mut self.waited_for_key,
+            &mut self.recalled,
+            &mut self.held_keys,
             &mut self.carried.sent,
             &mut self.carried.lost,
             &mut self.carried.duplicated,

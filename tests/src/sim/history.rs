@@ -7,10 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use bytes::Bytes;
 use ticketrail_broker::{Delivery, NewMessage};
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
-use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0};
+use ticketrail_core::version::{KEYS, RELEASE_0_1_0, RELEASE_0_2_0, STREAMS};
 use ticketrail_core::{
-    BodyRef, Command, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State,
-    WallTime,
+    BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
 };
 use ticketrail_proto::stored::decode_bodies;
 use ticketrail_raft::{AppliedEntry, Replaced};
@@ -24,6 +23,8 @@ use super::invariants::{
     ReplicatedTime, Violation, Writes, conserved, not_dropped,
 };
 use super::network::Reachable;
+use super::streams::StreamRecord;
+use crate::model::key_order::KeyOrder;
 
 /// The version of the state machine that brought exchanges and priorities, times and limits, and work on dead letters.
 const ROUTING: u32 = RELEASE_0_2_0;
@@ -63,6 +64,8 @@ struct Record {
     last_fences: BTreeMap<QueueId, Fence>,
     memberships: Memberships,
     payloads: Payloads,
+    stream: StreamRecord,
+    key_order: KeyOrder,
 }
 
 impl History {
@@ -86,6 +89,8 @@ impl History {
             last_fences: BTreeMap::new(),
             memberships: Memberships::default(),
             payloads: Payloads::default(),
+            stream: StreamRecord::new(),
+            key_order: KeyOrder::default(),
         };
         Arc::new(Self {
             start: Instant::now(),
@@ -157,6 +162,43 @@ impl History {
     /// Whether the log lets the state machine know exchanges, priorities, times and limits. Some nodes may not have heard of it yet.
     pub(crate) fn has_routing(&self) -> bool {
         self.lock().version >= ROUTING
+    }
+
+    /// The same for streams.
+    pub(crate) fn has_streams(&self) -> bool {
+        self.lock().version >= STREAMS
+    }
+
+    /// The same for keys, deduplication ids and transactions.
+    pub(crate) fn has_keys(&self) -> bool {
+        self.lock().version >= KEYS
+    }
+
+    /// The bytes of a message, if the log has it.
+    pub(crate) fn bytes_of(&self, id: MessageId) -> Option<Bytes> {
+        self.lock().writes.bytes_of(id).cloned()
+    }
+
+    /// Tells the invariants of the stream something, or asks them.
+    pub(crate) fn stream<T>(&self, tell: impl FnOnce(&mut StreamRecord) -> T) -> T {
+        tell(&mut self.lock().stream)
+    }
+
+    /// A client got these bytes as those of a message.
+    pub(crate) fn check_bytes(&self, id: MessageId, message: &Bytes) {
+        if self.lock().writes.bytes_of(id) != Some(message) {
+            self.violation(format!("message {id} came with other bytes"));
+        }
+    }
+
+    /// A message came to a client of a group.
+    pub(crate) fn delivered_in_group(&self, got: &Delivery) {
+        self.check_bytes(got.message_id, &got.message);
+        self.count(|counts| counts.delivered_in_groups += 1);
+        self.must(self.stream(|stream| {
+            stream.groups.delivered(got.queue, got.offset, got.fence);
+            stream.offsets.seen(got.offset, got.message_id)
+        }));
     }
 
     /// Whether a request was rightly stored twice, since time leapt before it was repeated.
@@ -325,6 +367,17 @@ impl History {
             leases_ended: replay.reached("lease ended by an operator"),
             fanouts: replay.reached("published to many queues"),
             unbound: replay.reached("bindings gone with their queue"),
+            cut_by_age: replay.reached("cut by age"),
+            cut_by_size: replay.reached("cut by count") + replay.reached("cut by bytes"),
+            cut_unread: replay.reached("cut before a group read it"),
+            cut_leased: replay.reached("cut while it is leased"),
+            replays: replay.reached("replayed by a seek"),
+            skips: replay.reached("skipped by a seek"),
+            back_in_group: replay.reached("sent back to its group"),
+            deduplicated: replay.reached("deduplicated"),
+            waited_for_key: replay.reached("waits for its key"),
+            recalled: replay.reached("lease recalled"),
+            held_keys: replay.reached("key held by its head"),
             ..record.counts.clone()
         };
         (
@@ -383,11 +436,14 @@ impl Record {
             .filter(|(_, job)| job.state == JobState::Running);
         self.counts.jobs_at_once += u64::from(running.count() > 1);
         self.stored(applied, state.wall_now())?;
+        self.key_order
+            .after(state, applied.entry, applied.outcomes, applied.events)?;
         self.replay
             .next(index, applied.entry, applied.outcomes, applied.events)?;
         not_dropped(index, applied.events)?;
         self.counts.see(applied, &mut self.job_terms);
         self.gone(applied.events);
+        self.stream.committed(state, applied, &self.last_fences)?;
         self.granted(applied);
         self.time
             .after(index, state.lease_now(), state.wall_now())?;
@@ -460,8 +516,14 @@ impl Record {
     fn stored(&mut self, applied: &AppliedEntry<'_>, now: WallTime) -> Result<(), Violation> {
         let mut bodies = None;
         for (place, outcome) in applied.outcomes.iter().enumerate() {
-            let (Command::Publish(publish), Outcome::Published { accepted, .. }) =
-                (&applied.entry.commands[place], outcome)
+            let (
+                Some(publish),
+                Outcome::Published { accepted, .. }
+                | Outcome::Transacted {
+                    accepted,
+                    duplicate: false,
+                },
+            ) = (applied.entry.commands[place].publish(), outcome)
             else {
                 continue;
             };

@@ -22,5 +22,6 @@ mod rollback;
 pub mod run;
 mod runtime;
 mod snapshots;
+mod streams;
 mod unreachable;
 mod world;

@@ -15,7 +15,9 @@ use ticketrail_core::{
 use ticketrail_raft::PeerAddress;
 use tokio::task::JoinHandle;
 
-use super::clients::{COPIES, Client, DEAD, Told, WORK, neighbour, plain_settings};
+use super::clients::{
+    COPIES, Client, DEAD, Told, WORK, neighbour, orders, plain_settings, streams,
+};
 use super::counts::Counts;
 use super::dice::Dice;
 use super::faults::Fault;
@@ -37,6 +39,9 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 /// Longest virtual time to empty the queues, leases of clients that are gone included.
 const DRAIN: Duration = Duration::from_secs(60);
 
+/// Namespaces that have invariants of their own, and keep their messages.
+const APART: [&str; 2] = [streams::NAMESPACE, orders::NAMESPACE];
+
 /// What is simulated.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -44,7 +49,8 @@ pub struct Options {
     pub seed: u64,
     /// How many replicas at first.
     pub nodes: u64,
-    /// How many clients in the default namespace. One more works in a second one.
+    /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, and some
+    /// with keys and transactions in a fourth one.
     pub clients: u64,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
@@ -141,6 +147,17 @@ async fn simulate(options: Options) -> Arc<History> {
     let client = |id| tokio::spawn(world.client(id, &stop).run());
     let clients: Vec<_> = (0..options.clients).map(client).collect();
     let neighbour = tokio::spawn(neighbour::run(world.client(options.clients, &stop)));
+    let mut ids = options.clients + 1..;
+    let mut next_client = || world.client(ids.next().expect("there is no last one"), &stop);
+    // No planted bug is one of streams or keys, and the search for each takes many seeds.
+    let on_stream = options.planted.is_none();
+    let on_stream = on_stream.then(|| {
+        let (on_stream, in_shop) = (
+            streams::run(&mut next_client),
+            orders::run(&mut next_client),
+        );
+        (tokio::spawn(on_stream), tokio::spawn(in_shop))
+    });
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);
     if !history.is_violated() {
@@ -150,7 +167,9 @@ async fn simulate(options: Options) -> Arc<History> {
                 history.violation(format!("a client panicked: {error}"));
             }
         }
-        world.check_recovery(&mut operator, neighbour).await;
+        world
+            .check_recovery(&mut operator, neighbour, on_stream)
+            .await;
     }
     let (carried, virtual_ms) = (network.carried(), history.now_ms());
     history.count(|counts| {
@@ -202,7 +221,12 @@ impl World {
     }
 
     /// Liveness and agreement, once nothing is wrong any more.
-    async fn check_recovery(&mut self, operator: &mut Client, neighbour: JoinHandle<()>) {
+    async fn check_recovery(
+        &mut self,
+        operator: &mut Client,
+        neighbour: JoinHandle<()>,
+        on_stream: Option<(JoinHandle<()>, JoinHandle<()>)>,
+    ) {
         for write in 0..10 {
             let name = format!("after-{write}");
             let written = insist(operator, &name, &plain_settings()).await;
@@ -224,6 +248,19 @@ impl World {
             let told = format!("work in the second namespace does not come to its end: {ended:?}");
             self.history.violation(told);
         }
+        let has_stream = on_stream.is_some();
+        if let Some((clients, in_shop)) = on_stream {
+            let ended = tokio::time::timeout(DRAIN, clients).await;
+            if !matches!(ended, Ok(Ok(()))) {
+                let told = format!("the groups of the stream do not catch up: {ended:?}");
+                self.history.violation(told);
+            }
+            let ended = tokio::time::timeout(DRAIN, in_shop).await;
+            if !matches!(ended, Ok(Ok(()))) {
+                let told = format!("not all orders get their invoice: {ended:?}");
+                self.history.violation(told);
+            }
+        }
         if self.history.is_violated() {
             return;
         }
@@ -233,6 +270,10 @@ impl World {
         self.history.check_present(&present(&nodes[0]));
         for node in &nodes {
             check_bodies(&self.history, node);
+            if has_stream {
+                let check = |state: &State| self.history.stream(|stream| stream.check_kept(state));
+                self.history.must(node.broker.replica().with_state(check));
+            }
         }
         self.drain(operator).await;
         self.jobs_end(operator).await;
@@ -338,13 +379,14 @@ impl World {
         }
     }
 
-    /// Names of the queues that hold messages, as far as a node knows.
+    /// Names of the queues that are to be emptied and hold messages, as far as a node knows.
     fn filled(&self) -> Vec<String> {
         let names = |state: &State| -> Vec<String> {
             let has_any = |queue: &QueueView<'_>| {
                 queue.ready + queue.delayed + queue.in_flight + queue.parked > 0
             };
             let queues = state.queues_in_order(None).filter(has_any);
+            let queues = queues.filter(|queue| !APART.contains(&queue.namespace));
             queues.map(|queue| queue.name.to_owned()).collect()
         };
         let running = self.network.running();
@@ -400,7 +442,7 @@ async fn insist(client: &mut Client, queue: &str, settings: &QueueSettings) -> O
 
 /// A node has the bytes of all that its queues hold.
 pub(crate) fn check_bodies(history: &History, node: &Reachable) {
-    for (_, message) in peeked(node) {
+    for (_, message) in peeked(node, |_| true) {
         history.check_body(node, message.message_id, message.body);
     }
 }
@@ -425,20 +467,21 @@ fn unfinished(node: &Reachable) -> Vec<(JobId, JobState)> {
     })
 }
 
-/// The messages in the queues, in any state.
-fn peeked(node: &Reachable) -> Vec<(QueueId, Peeked)> {
+/// The messages in some queues, in any state.
+fn peeked(node: &Reachable, wanted: fn(&QueueView<'_>) -> bool) -> Vec<(QueueId, Peeked)> {
     node.broker.replica().with_state(|state| {
         let of = |id| {
             let messages = state.peek(id, None, Offset(0), usize::MAX).into_iter();
             messages.map(move |message| (id, message))
         };
-        let queues = state.queues_in_order(None);
+        let queues = state.queues_in_order(None).filter(wanted);
         queues.flat_map(|queue| of(queue.id)).collect()
     })
 }
 
+/// What is still to be worked on. Not in the namespaces that are apart.
 fn present(node: &Reachable) -> BTreeSet<(MessageId, QueueId)> {
-    let messages = peeked(node).into_iter();
+    let messages = peeked(node, |queue| !APART.contains(&queue.namespace)).into_iter();
     messages
         .map(|(queue, message)| (message.message_id, queue))
         .collect()

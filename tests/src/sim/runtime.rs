@@ -98,6 +98,11 @@ impl Life {
         Box::pin(task.map(drop))
     }
 
+    /// Looks at the node by its own clock. By the true one, what a slow node has just noted would seem long ago.
+    pub(crate) fn look<T>(self: &Arc<Self>, look: impl FnOnce() -> T) -> T {
+        LIFE.sync_scope(self.clone(), look)
+    }
+
     fn inside<T: Future>(self: &Arc<Self>, future: T) -> Inside<T> {
         Inside {
             life: self.clone(),

@@ -51,7 +51,7 @@ impl World {
     fn unwell(&self) -> Vec<(u64, Unwell)> {
         let running = self.network.running().into_iter();
         running
-            .filter_map(|node| Some((node.id, node.broker.health().unwell?)))
+            .filter_map(|node| Some((node.id, node.life.look(|| node.broker.health()).unwell?)))
             .collect()
     }
 }

@@ -25,10 +25,8 @@ const ROWS_EVERY: usize = 50;
 const ADVICE: &str = "give the change a version in crates/core/src/data/version.rs, and decide as before until the state has it";
 
 fn messages(command: &Command) -> usize {
-    match command {
-        Command::Publish(publish) => publish.runs.iter().map(|run| run.count as usize).sum(),
-        _ => 0,
-    }
+    let runs = command.publish().into_iter().flat_map(|c| &c.runs);
+    runs.map(|run| run.count as usize).sum()
 }
 
 /// The command as the log holds it, with empty bodies; none where it claims more messages than a log would hold.

@@ -37,7 +37,11 @@ const OVERLOOKED: &[&str] = &[
     "QueueSettings.retry_backoff_open",
     "RetryBackoffChange.open",
     // A change to the default changes nothing. Any other value needs what it needs in `QueueSettings`.
+    "QueueChanges.deduplicate_until_done",
+    "QueueChanges.deduplication_window_ms",
+    "QueueChanges.hold_keys",
     "QueueChanges.idle_expiry_ms",
+    "QueueChanges.max_age_ms",
     "QueueChanges.max_bytes",
     "QueueChanges.max_messages",
     "QueueChanges.message_ttl_ms",

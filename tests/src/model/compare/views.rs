@@ -1,5 +1,7 @@
 //! Everything that the core shows, held against the model.
 
+use std::collections::BTreeMap;
+
 use ticketrail_core::row::{Counters, Row};
 use ticketrail_core::state::State;
 use ticketrail_core::view::{MessageState, Peeked, SessionView};
@@ -56,17 +58,20 @@ impl Pair {
             return Err(format!("the core has no queue {}", queue.id));
         };
         let c = view.counters;
-        let arrived = c.published + c.dead_lettered_in + c.redriven_in;
+        let arrived = c.published + c.dead_lettered_in + c.redriven_in + c.replayed;
         let there = view.ready + view.delayed + view.in_flight + view.parked;
+        let there = there + view.stream.map_or(0, |stream| stream.kept());
         let left = c.acknowledged + c.dead_lettered_out + c.expired + c.dropped;
-        let left = left + c.purged + c.moved;
+        let left = left + c.purged + c.moved + c.cut + c.skipped;
         equal("conservation in the core", &arrived, &(left + there))?;
         let counters = Counters {
             published_bytes: c.published_bytes,
             ..queue.tally
         };
         let of = |what: &str| format!("{what} of queue `{}` ({})", queue.name, queue.id);
-        equal_in(|| of("counters"), &counters, c)?;
+        equal_in(|| of("counters"), &counters, &c)?;
+        self.compare_ends(queue, &view)?;
+        Self::compare_key_counts(queue, &view)?;
         let ready = queue.count(|s| *s == Standing::Ready);
         equal_in(|| of("ready"), &ready, &view.ready)?;
         let waits =
@@ -91,12 +96,9 @@ impl Pair {
         let consumers = self.model.sessions.values();
         let consumers = consumers.filter(|s| s.queue == queue.id).count() as u64;
         equal_in(|| of("consumers"), &consumers, &view.consumers)?;
-        equal_in(
-            || of("next offset"),
-            &Offset(queue.next_offset),
-            &view.next_offset,
-        )?;
-        let bytes: u128 = queue.messages.iter().map(|m| u128::from(m.bytes)).sum();
+        equal_in(|| of("next offset"), &queue.end(), &view.next_offset)?;
+        let own = queue.messages.iter().filter(|_| queue.group.is_none());
+        let bytes: u128 = own.chain(queue.kept()).map(|m| u128::from(m.bytes)).sum();
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         equal_in(|| of("bytes"), &bytes, &view.bytes)?;
         let oldest = queue.messages.iter().find(|m| m.is_ready());
@@ -124,6 +126,7 @@ impl Pair {
 
     fn compare_sessions(&self) -> Result<(), Difference> {
         let model = self.model.sessions.iter().map(|(id, session)| SessionView {
+            key_prefetch: session.key_prefetch,
             session: *id,
             queue: session.queue,
             owner: session.owner,
@@ -144,18 +147,25 @@ impl Pair {
         self.compare_exchanges()?;
         self.compare_routes()?;
         self.compare_labels()?;
+        self.compare_deduplication_ids()?;
         for queue in self.model.queues.values() {
             let all: Vec<Peeked> = {
                 let messages = queue.messages.iter();
                 messages
+                    .filter(|m| queue.group.is_none() || !self.model.is_past_age(queue, m))
                     .map(|message| peeked(&self.model, queue, message))
                     .collect()
             };
-            let core = self.core.peek(queue.id, None, Offset(0), usize::MAX);
-            equal_in(|| format!("messages of `{}`", queue.name), &all, &core)?;
-            self.compare_page(queue, &all)?;
+            if queue.stream.is_some() {
+                self.compare_stream(queue, &all)?;
+            } else {
+                let core = self.core.peek(queue.id, None, Offset(0), usize::MAX);
+                equal_in(|| format!("messages of `{}`", queue.name), &all, &core)?;
+                self.compare_page(queue, &all)?;
+            }
             self.compare_letters(queue, &all)?;
             self.compare_holders(queue)?;
+            self.compare_keys(queue)?;
             for attempt in queue.attempts.iter().take(50) {
                 let recalled = self.model.recalls(attempt, &attempt.id);
                 let core = self.core.remembers_attempt(queue.id, &attempt.id);
@@ -170,14 +180,7 @@ impl Pair {
         }
         self.coverage.add("check", "peeked", 1);
         for session in self.model.sessions.keys() {
-            let held = &self.model.queues[&self.model.sessions[session].queue];
-            let held = held
-                .messages
-                .iter()
-                .filter(|m| m.holder() == Some(*session));
-            let held: Vec<_> = held
-                .filter_map(|m| m.grant(self.model.sessions[session].queue))
-                .collect();
+            let held = self.model.grants_held(*session);
             let core = self.core.held(*session);
             let core: Vec<_> = core.iter().flat_map(normal::grants).collect();
             equal_in(|| format!("held by {session}"), &held, &core)?;
@@ -231,7 +234,7 @@ impl Pair {
         equal("namespaces", &namespaces, &core)?;
         for namespace in &namespaces {
             let queues = self.model.queues.values();
-            let queues = queues.filter(|q| q.namespace == *namespace);
+            let queues = queues.filter(|q| q.namespace == *namespace && q.group.is_none());
             let mut model: Vec<_> = queues.map(|q| (q.name.clone(), q.id)).collect();
             model.sort();
             let core = self.core.queues(namespace, None);
@@ -251,8 +254,7 @@ impl Pair {
     /// A body that a message refers to is live, exactly, to within a bucket.
     fn compare_bodies(&self) -> Result<(), Difference> {
         use ticketrail_core::limits::BODY_BUCKET_INDEXES as WIDTH;
-        let queues = self.model.queues.values();
-        let messages = queues.flat_map(|queue| queue.messages.iter());
+        let messages = stored(&self.model).into_iter();
         let live: std::collections::BTreeSet<u64> =
             messages.map(|m| m.body.position.index / WIDTH).collect();
         let last = self.core.applied_index() / WIDTH;
@@ -269,8 +271,7 @@ impl Pair {
 
     /// A survey tells exactly the bodies that messages refer to.
     fn compare_survey(&self) -> Result<(), Difference> {
-        let queues = self.model.queues.values();
-        let messages = queues.flat_map(|queue| queue.messages.iter());
+        let messages = stored(&self.model).into_iter();
         let mut model: Vec<_> = messages.map(|message| message.body).collect();
         model.sort_unstable();
         let mut core = Vec::new();
@@ -288,16 +289,37 @@ impl Pair {
         equal("bodies that a survey tells", &model, &core)?;
         // Many queues may have a message in common, and its body is there once.
         model.dedup();
+        // A group's dead letter is a copy that may be counted beside the stream's message.
+        let is_copy = |m: &&Message| m.history.deaths.iter().any(|death| death.offset.is_some());
+        let copies = stored(&self.model).into_iter().filter(is_copy).count();
+        let (least, most) = (model.len() as u64, (model.len() + copies) as u64);
         for core in [&self.core, &self.restored] {
             let (live, rest) = core.live_in(0, u64::MAX, usize::MAX);
-            let all = (model.len() as u64, None);
+            let all = (live.messages.clamp(least, most), None);
             equal("live bodies", &all, &(live.messages, rest))?;
         }
         Ok(())
     }
 }
 
-fn peeked(model: &Model, queue: &Queue, message: &Message) -> Peeked {
+/// The messages that refer to a body. Groups share those of their stream, also one that is cut and still leased.
+fn stored(model: &Model) -> Vec<&Message> {
+    let (mut stored, mut leased) = (Vec::new(), BTreeMap::new());
+    for queue in model.queues.values() {
+        let messages = queue.messages.iter();
+        match queue.group {
+            None => stored.extend(messages.chain(queue.kept())),
+            Some(group) => {
+                let cut = messages.filter(|m| model.is_cut(queue.id, m.offset));
+                leased.extend(cut.map(|m| ((group.stream, m.offset), m)));
+            }
+        }
+    }
+    stored.extend(leased.into_values());
+    stored
+}
+
+pub(super) fn peeked(model: &Model, queue: &Queue, message: &Message) -> Peeked {
     let history = model.history(queue.id, message);
     let (state, due): (MessageState, Option<LeaseTime>) = match message.standing {
         Standing::Ready => (MessageState::Ready, None),

@@ -61,11 +61,13 @@ impl Generator {
             runs,
             takes,
             request,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         })
     }
 
     /// A new request, or one that comes again, perhaps with other messages.
-    fn request(&mut self, model: &Model) -> PublishRequest {
+    pub(super) fn request(&mut self, model: &Model) -> PublishRequest {
         if model.requests.is_empty() || self.dice.one_in(2) {
             return PublishRequest {
                 id: self.dice.bits().into(),
@@ -79,7 +81,13 @@ impl Generator {
         }
     }
 
-    fn run(&mut self, model: &Model, namespace: &str, count: u32, each: u64) -> PublishRun {
+    pub(super) fn run(
+        &mut self,
+        model: &Model,
+        namespace: &str,
+        count: u32,
+        each: u64,
+    ) -> PublishRun {
         let routing = match self.dice.one_in(2) {
             true => self.routing(model, namespace),
             false => None,

@@ -44,6 +44,7 @@ impl Generator {
             },
             client: self.client(),
             consumer_name: String::new(),
+            key_prefetch: 1,
         })
     }
 
@@ -136,6 +137,7 @@ impl Generator {
             client: self.client(),
             exclusive,
             consumer_name: String::new(),
+            key_prefetch: 1,
         })
     }
 
@@ -229,7 +231,7 @@ impl Generator {
         grants.map(ack).collect()
     }
 
-    fn settle_range(&mut self, model: &Model) -> SettleRange {
+    pub(super) fn settle_range(&mut self, model: &Model) -> SettleRange {
         let kind = self.settle_kind();
         let current = match self.wrong() {
             true => None,
@@ -304,7 +306,7 @@ impl Generator {
         }
     }
 
-    fn settle_kind(&mut self) -> SettleKind {
+    pub(super) fn settle_kind(&mut self) -> SettleKind {
         match self.dice.below(12) {
             0..=3 => SettleKind::Ack,
             4..=6 => SettleKind::Nack {

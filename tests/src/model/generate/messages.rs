@@ -1,7 +1,7 @@
 //! Reasons of failures, and what an operator does to single messages.
 
 use ticketrail_core::command::{
-    Command, MessageAt, MessageRef, Publish, PublishRun, RemoveMessages, Taken, Timing,
+    Command, MessageAt, MessageRef, Publish, PublishRun, RemoveMessages, Taken, Timing, Transact,
 };
 use ticketrail_core::version::SINGLE_MESSAGES;
 use ticketrail_core::{MessageId, Offset, limits};
@@ -11,10 +11,10 @@ use super::super::state::{Model, Queue};
 use super::Generator;
 
 impl Generator {
-    /// The command, with reasons if it is a settle. Those are sent in every version.
+    /// The command, with reasons if it settles. Those are sent in every version.
     pub(super) fn with_reasons(&mut self, mut command: Command) -> Command {
         let dice = &mut self.message_dice;
-        if let Command::Settle(settle) = &mut command {
+        if let Command::Settle(settle) | Command::Transact(Transact { settle, .. }) = &mut command {
             settle.reasons = (0..dice.below(4)).map(|_| reason(dice)).collect();
             for range in &mut settle.ranges {
                 range.reason = *dice.pick(&[None, Some(0), Some(0), Some(1), Some(2)]);
@@ -106,5 +106,7 @@ fn replacement(dice: &mut Dice, queue: &Queue) -> Command {
             message,
         })),
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }

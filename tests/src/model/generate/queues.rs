@@ -2,7 +2,8 @@
 
 use ticketrail_core::command::{Command, CreateQueue, UpdateQueue};
 use ticketrail_core::{
-    DeadLetter, OnReject, Overflow, QueueChanges, QueueSettings, Rate, RetryBackoff, limits,
+    DeadLetter, OnReject, Overflow, QueueChanges, QueueKind, QueueSettings, Rate, RetryBackoff,
+    limits,
 };
 
 use super::super::state::Model;
@@ -43,6 +44,7 @@ impl Generator {
         let settings = self.settings();
         let dice = &mut self.dice;
         let changes = QueueChanges {
+            max_age_ms: None,
             lease_ms: dice.maybe(4, |_| settings.lease_ms),
             max_deliveries: dice.maybe(4, |_| settings.max_deliveries),
             retry_backoff: dice.maybe(4, |_| settings.retry_backoff),
@@ -56,6 +58,7 @@ impl Generator {
             single_active_consumer: dice.maybe(6, |_| settings.single_active_consumer),
             idle_expiry_ms: dice.maybe(4, |_| settings.idle_expiry_ms),
             paused: dice.maybe(3, |dice| dice.one_in(3)),
+            ..QueueChanges::default()
         };
         let revision = model.queue(&namespace, &queue).map_or(1, |q| q.revision);
         let revision = match self.dice.below(4) {
@@ -71,9 +74,11 @@ impl Generator {
         })
     }
 
-    fn settings(&mut self) -> QueueSettings {
+    pub(super) fn settings(&mut self) -> QueueSettings {
         let leases = [1, 20, 500, 1_000, 3_000, 7_000, 30_000];
         QueueSettings {
+            kind: QueueKind::Work,
+            max_age_ms: None,
             lease_ms: if self.wrong() {
                 *self
                     .dice
@@ -103,11 +108,12 @@ impl Generator {
             single_active_consumer: self.dice.one_in(self.habits.single),
             idle_expiry_ms: self.idle_expiry(),
             paused: self.dice.one_in(8),
+            ..QueueSettings::default()
         }
     }
 
     /// Mostly a queue, which may not be there.
-    fn dead_letter(&mut self) -> DeadLetter {
+    pub(super) fn dead_letter(&mut self) -> DeadLetter {
         if !self.dice.one_in(self.habits.through) {
             return DeadLetter::queue(&self.queue_name());
         }

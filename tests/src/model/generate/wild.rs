@@ -9,11 +9,12 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
-    QueueId, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, WallTime, limits,
+    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, WallTime,
+    join_group, limits,
 };
 
 use super::super::dice::Dice;
-use super::{wild_labels, wild_letters, wild_routing};
+use super::{wild_keys, wild_labels, wild_letters, wild_routing, wild_streams};
 
 /// An entry in which every field is drawn for itself.
 pub fn entry(dice: &mut Dice, version: u32) -> Entry {
@@ -52,7 +53,7 @@ pub(super) fn coin(dice: &mut Dice) -> bool {
 }
 
 pub(super) fn name(dice: &mut Dice) -> String {
-    match dice.below(12) {
+    match dice.below(15) {
         0 => String::new(),
         1 => "\u{0}".to_owned(),
         2 => dice.pick(&["tr.", limits::EXCLUSIVE_PREFIX]).to_string(),
@@ -61,6 +62,11 @@ pub(super) fn name(dice: &mut Dice) -> String {
         5 => char::from_u32(small(dice)).map_or_else(String::new, String::from),
         6 | 7 => "a".to_owned(),
         8 | 9 => "b".to_owned(),
+        10 => join_group("a", "b"),
+        11 => {
+            let names = ["", "a", "b", "a\u{1f}b"];
+            join_group(dice.pick::<&str>(&names), dice.pick::<&str>(&names))
+        }
         _ => "default".to_owned(),
     }
 }
@@ -90,8 +96,13 @@ fn on_reject(dice: &mut Dice) -> OnReject {
     }
 }
 
-fn settings(dice: &mut Dice) -> QueueSettings {
+pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
     QueueSettings {
+        kind: match dice.one_in(12) {
+            true => QueueKind::Stream,
+            false => QueueKind::Work,
+        },
+        max_age_ms: dice.maybe(12, wild_streams::age),
         lease_ms: number(dice),
         max_deliveries: dice.maybe(2, small),
         retry_backoff: dice.maybe(3, backoff),
@@ -105,6 +116,9 @@ fn settings(dice: &mut Dice) -> QueueSettings {
         single_active_consumer: dice.one_in(3),
         idle_expiry_ms: dice.maybe(5, idle_expiry),
         paused: dice.one_in(8),
+        on_key_failure: dice.maybe(4, wild_keys::on_key_failure).unwrap_or_default(),
+        deduplication: dice.maybe(6, wild_keys::deduplication).unwrap_or_default(),
+        deduplication_window_ms: dice.maybe(10, wild_keys::window),
     }
 }
 
@@ -118,6 +132,7 @@ fn idle_expiry(dice: &mut Dice) -> u64 {
 
 fn changes(dice: &mut Dice) -> QueueChanges {
     QueueChanges {
+        max_age_ms: dice.maybe(8, |dice| dice.maybe(2, wild_streams::age)),
         lease_ms: dice.maybe(4, number),
         max_deliveries: dice.maybe(4, |dice| dice.maybe(2, small)),
         retry_backoff: dice.maybe(4, |dice| dice.maybe(2, backoff)),
@@ -131,10 +146,13 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         single_active_consumer: dice.maybe(4, coin),
         idle_expiry_ms: dice.maybe(4, |dice| dice.maybe(2, idle_expiry)),
         paused: dice.maybe(4, coin),
+        on_key_failure: dice.maybe(6, wild_keys::on_key_failure),
+        deduplication: dice.maybe(6, wild_keys::deduplication),
+        deduplication_window_ms: dice.maybe(8, |dice| dice.maybe(2, wild_keys::window)),
     }
 }
 
-fn publish(dice: &mut Dice) -> Publish {
+pub(super) fn publish(dice: &mut Dice) -> Publish {
     // Equal, since neighbours of one publish share their bytes where the core keeps them as one run.
     let each = number(dice);
     let runs: Vec<PublishRun> = (0..dice.below(4))
@@ -158,7 +176,7 @@ fn publish(dice: &mut Dice) -> Publish {
     let fits = runs.iter().map(|run| u64::from(run.count)).sum::<u64>();
     let digests = if dice.one_in(8) { number(dice) } else { fits };
     let digests = 0..digests.min(2_000);
-    Publish {
+    let mut publish = Publish {
         namespace: name(dice),
         producer: dice.maybe(2, |dice| ProducerSequence {
             id: ProducerId(u128::from(number(dice))),
@@ -177,10 +195,14 @@ fn publish(dice: &mut Dice) -> Publish {
             id: number(dice).into(),
             digest: dice.below(2),
         }),
-    }
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
+    };
+    wild_keys::add_lists(dice, &mut publish);
+    publish
 }
 
-fn settle(dice: &mut Dice) -> Settle {
+pub(super) fn settle(dice: &mut Dice) -> Settle {
     let ranges = (0..dice.below(4)).map(|_| SettleRange {
         queue: QueueId(number(dice)),
         first_offset: Offset(number(dice)),
@@ -212,7 +234,7 @@ fn settle(dice: &mut Dice) -> Settle {
 }
 
 fn command(dice: &mut Dice) -> Command {
-    match dice.below(33) {
+    match dice.below(38) {
         0 => Command::Bootstrap(Bootstrap {
             cluster_id: u128::from(dice.below(2)),
             hash_seed: dice.below(2),
@@ -270,6 +292,7 @@ fn command(dice: &mut Dice) -> Command {
             attempt: vec![0; usize::try_from(dice.below(200)).expect("small")],
             client: wild_letters::client(dice),
             consumer_name: name(dice),
+            key_prefetch: wild_keys::key_prefetch(dice),
         }),
         13 => Command::AttachConsumer(AttachConsumer {
             namespace: name(dice),
@@ -283,6 +306,7 @@ fn command(dice: &mut Dice) -> Command {
             client: wild_letters::client(dice),
             exclusive: dice.one_in(3),
             consumer_name: name(dice),
+            key_prefetch: wild_keys::key_prefetch(dice),
         }),
         14 => Command::SetPrefetch(SetPrefetch {
             session: SessionId(u128::from(number(dice))),
@@ -317,6 +341,8 @@ fn command(dice: &mut Dice) -> Command {
             name: name(dice),
         }),
         27..=31 => wild_routing::command(dice),
+        32..=34 => wild_streams::command(dice),
+        35 | 36 => wild_keys::transaction(dice),
         _ => Command::Settle(settle(dice)),
     }
 }

@@ -98,6 +98,8 @@ fn publish(exchange: &str, counts: Vec<u32>) -> Command {
         runs: runs.collect(),
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 

@@ -152,7 +152,7 @@ pub(super) fn expiry_beside() -> Played {
 }
 
 /// How many commands a deletion takes.
-fn parts(stage: &mut Stage, delete: &Command) -> Result<usize, Difference> {
+pub(super) fn parts(stage: &mut Stage, delete: &Command) -> Result<usize, Difference> {
     let mut parts = 1;
     while matches!(stage.one(delete.clone())?, Outcome::PartlyDeleted { .. }) {
         parts += 1;

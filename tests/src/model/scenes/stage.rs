@@ -177,7 +177,7 @@ impl Stage {
     }
 }
 
-pub(super) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence>) -> Command {
+pub(crate) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence>) -> Command {
     Command::Publish(Publish {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),
         producer,
@@ -193,6 +193,8 @@ pub(super) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence
         }],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 
@@ -210,6 +212,7 @@ pub(super) fn attach(queue: &str, session: u128, connection: u64, prefetch: u32)
         client: None,
         exclusive: false,
         consumer_name: String::new(),
+        key_prefetch: 1,
     }
 }
 
@@ -220,7 +223,7 @@ pub(super) fn owner(connection: u64) -> Owner {
     }
 }
 
-pub(super) fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
+pub(crate) fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
     Command::Receive(Receive {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),
         queue: queue.to_owned(),
@@ -229,6 +232,7 @@ pub(super) fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
         attempt: attempt.to_be_bytes().to_vec(),
         client: None,
         consumer_name: String::new(),
+        key_prefetch: 1,
     })
 }
 

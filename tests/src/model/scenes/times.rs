@@ -49,6 +49,8 @@ fn delayed(queue: &str, count: u32, timing: Timing) -> Command {
         }],
         takes: None,
         request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
     })
 }
 

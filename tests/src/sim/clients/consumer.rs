@@ -12,12 +12,12 @@ use super::settling::Held;
 use super::{Client, Told, WORK};
 
 /// Events on their way to the client.
-const ON_THE_WAY_MAX: usize = 64;
+pub(super) const ON_THE_WAY_MAX: usize = 64;
 /// One in so many messages breaks whoever begins to work on it.
 const BREAKS_EVERY: u64 = 50;
 
 /// What comes over the connection.
-enum News {
+pub(super) enum News {
     Deliveries(Vec<Delivery>),
     Ended,
 }
@@ -79,6 +79,7 @@ impl Client {
             client: None,
             consumer_name: format!("consumer {}", self.id),
             program: String::new(),
+            key_prefetch: 1,
             exclusive: false,
         };
         let told = self
@@ -183,7 +184,7 @@ fn breaks(delivery: &Delivery) -> bool {
 }
 
 /// The node's end of the connection.
-async fn pump(mut consumer: Consumer, news: mpsc::Sender<News>) {
+pub(super) async fn pump(mut consumer: Consumer, news: mpsc::Sender<News>) {
     loop {
         let next = tokio::select! {
             biased;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::NewMessage;
+use ticketrail_broker::{NewMessage, Trace};
 use ticketrail_core::WallTime;
 use ticketrail_core::command::Timing;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
@@ -65,6 +65,8 @@ impl Client {
             priority,
             timing,
             message: encode_message(&message),
+            key: None,
+            deduplication_id: None,
             given: None,
             essence: None,
         }
@@ -90,7 +92,14 @@ impl Client {
     }
 }
 
-fn span(ms: u64) -> prost_types::Duration {
+/// A message for a queue, made as a node does it.
+pub(super) fn to_queue(queue: &str, message: &v1::Message) -> NewMessage {
+    let (exchange, key) = (String::new(), queue.to_owned());
+    let new = NewMessage::new(exchange, key, true, message, &Trace::default(), usize::MAX);
+    new.expect("the simulator's messages are in their bounds")
+}
+
+pub(super) fn span(ms: u64) -> prost_types::Duration {
     let span = prost_types::Duration::try_from(Duration::from_millis(ms));
     span.expect("seconds fit")
 }

@@ -6,11 +6,13 @@ mod letters;
 mod limits;
 mod messages;
 pub(crate) mod neighbour;
+pub(crate) mod orders;
 mod owner;
 mod publisher;
 mod receiver;
 mod routing;
 mod settling;
+pub(crate) mod streams;
 
 use std::future::Future;
 use std::sync::Arc;

@@ -216,6 +216,7 @@ impl Neighbour {
                 client: None,
                 consumer_name: String::new(),
                 program: String::new(),
+                key_prefetch: 1,
             };
             let received = self.insist(|broker, by| {
                 let request = request.clone();
@@ -346,6 +347,8 @@ fn message(body: String) -> NewMessage {
             body: body.into(),
             ..v1::Message::default()
         }),
+        key: None,
+        deduplication_id: None,
         given: None,
         essence: None,
     }

@@ -40,6 +40,7 @@ impl Client {
             client: None,
             consumer_name: format!("receiver {}", self.id),
             program: String::new(),
+            key_prefetch: 1,
         };
         for _ in 0..3 {
             let again = request.clone();

@@ -318,6 +318,8 @@ mod tests {
             }],
             takes: None,
             request: None,
+            keys: Vec::new(),
+            deduplication_ids: Vec::new(),
         });
         let delete = Command::DeleteQueue(DeleteQueue {
             namespace: DEFAULT_NAMESPACE.to_owned(),

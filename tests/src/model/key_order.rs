@@ -1,0 +1,269 @@
+//! What keys promise, checked on the core alone and without the exact rules.
+//!
+//! No key has two holders. No message is granted while an earlier one of its key is unfinished, unless its holder has that, too, and
+//! asked for so many. It looks after each entry, at the queues that granted a message with a key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ticketrail_core::command::{Command, Entry, Holder};
+use ticketrail_core::{
+    Event, Fence, Grant, KeyHash, MessageId, MessageState, Offset, Outcome, Peeked, QueueId,
+    SessionId, State,
+};
+
+use super::normal;
+
+/// What entries have told about keys.
+#[derive(Debug, Default)]
+pub struct KeyOrder {
+    /// The version before the entry.
+    version: u32,
+    messages: BTreeMap<MessageId, Keyed>,
+    /// The last lease of each message with a key.
+    leases: BTreeMap<(QueueId, Offset), Lease>,
+    /// The highest `key_prefetch` that each session ever asked for.
+    sessions: BTreeMap<SessionId, u32>,
+}
+
+/// A message with a key, as it was published.
+#[derive(Clone, Copy, Debug)]
+struct Keyed {
+    key: KeyHash,
+    /// It takes its place when it is due, so nothing waits for it before.
+    is_delayed: bool,
+    /// It replaces another one, and may have got that one's place.
+    replaces: bool,
+}
+
+#[derive(Debug)]
+struct Lease {
+    fence: Fence,
+    holder: Holder,
+    key_prefetch: u32,
+}
+
+impl KeyOrder {
+    /// The core has applied an entry. Answers how many keys were checked that have more than one message.
+    ///
+    /// # Errors
+    /// A promise is broken.
+    pub fn after(
+        &mut self,
+        state: &State,
+        entry: &Entry,
+        outcomes: &[Outcome],
+        events: &[Event],
+    ) -> Result<u64, String> {
+        let mut queues = BTreeSet::new();
+        for (command, outcome) in entry.commands.iter().zip(outcomes) {
+            self.see_published(command, outcome);
+            match (command, outcome) {
+                (Command::AttachConsumer(c), Outcome::Attached { .. }) => {
+                    let most = self.sessions.entry(c.session).or_default();
+                    *most = c.key_prefetch.max(*most);
+                }
+                (Command::Receive(c), Outcome::Received { grants }) => {
+                    let holder = Holder::Attempt(c.attempt.clone());
+                    for grant in grants {
+                        queues.extend(self.see_grant(grant, &holder, c.key_prefetch));
+                    }
+                }
+                _ => {}
+            }
+        }
+        for event in events {
+            if let Event::Delivered { session, grant, .. } = event {
+                let most = self.sessions.get(session).copied().unwrap_or(1);
+                queues.extend(self.see_grant(grant, &Holder::Session(*session), most));
+            }
+        }
+        self.version = state.version();
+        queues.into_iter().map(|id| self.check(state, id)).sum()
+    }
+
+    fn see_published(&mut self, command: &Command, outcome: &Outcome) {
+        let (Outcome::Published { accepted, .. } | Outcome::Transacted { accepted, .. }) = outcome
+        else {
+            return;
+        };
+        let Some(publish) = command.publish().filter(|_| self.version >= 3) else {
+            return;
+        };
+        let is_repeated = matches!(
+            outcome,
+            Outcome::Transacted {
+                duplicate: true,
+                ..
+            }
+        );
+        if publish.keys.is_empty() || is_repeated {
+            return;
+        }
+        let runs = publish.runs.iter();
+        let timings: Vec<_> = runs
+            .flat_map(|run| vec![run.timing; run.count as usize])
+            .collect();
+        for range in accepted.iter().filter(|range| !range.duplicate) {
+            let items = range.first_item..range.first_item + range.count;
+            for (item, id) in items.zip(range.first_message_id.0..) {
+                let timing = timings[item as usize];
+                let keyed = publish.key(item).map(|key| Keyed {
+                    key,
+                    is_delayed: timing.delay_ms > 0 || timing.deliver_at.is_some(),
+                    replaces: publish.takes.is_some(),
+                });
+                self.messages
+                    .extend(keyed.map(|keyed| (MessageId(id), keyed)));
+            }
+        }
+    }
+
+    /// The queue, if the grant has a new lease of a message with a key.
+    fn see_grant(&mut self, grant: &Grant, holder: &Holder, key_prefetch: u32) -> Option<QueueId> {
+        let mut queue = None;
+        for one in normal::grants(grant) {
+            let (at, fence) = ((one.queue, one.first_offset), one.first_fence);
+            let is_new = fence > self.leases.get(&at).map_or(Fence(0), |last| last.fence);
+            if is_new && self.messages.contains_key(&one.first_message_id) {
+                let holder = holder.clone();
+                let lease = Lease {
+                    fence,
+                    holder,
+                    key_prefetch,
+                };
+                self.leases.insert(at, lease);
+                queue = Some(one.queue);
+            }
+        }
+        queue
+    }
+
+    fn check(&self, state: &State, id: QueueId) -> Result<u64, String> {
+        let mut keys: BTreeMap<KeyHash, Vec<Peeked>> = BTreeMap::new();
+        for message in state.peek(id, None, Offset(0), usize::MAX) {
+            if let Some(keyed) = self.messages.get(&message.message_id) {
+                keys.entry(keyed.key).or_default().push(message);
+            }
+        }
+        keys.retain(|_, messages| messages.len() > 1);
+        for (key, messages) in &keys {
+            let checked = self.check_key(id, messages);
+            checked.map_err(|what| format!("{key:?} of queue {id} {what}"))?;
+        }
+        Ok(keys.len() as u64)
+    }
+
+    /// `messages` are those of one key, by offset.
+    fn check_key(&self, id: QueueId, messages: &[Peeked]) -> Result<(), String> {
+        let in_flight = messages
+            .iter()
+            .filter(|m| m.state == MessageState::InFlight);
+        let leases = in_flight.clone().map(|m| self.leases.get(&(id, m.offset)));
+        let leases: Option<Vec<&Lease>> = leases.collect();
+        let leases = leases.ok_or("has a message in flight that nobody got")?;
+        if leases.iter().any(|lease| lease.holder != leases[0].holder) {
+            return Err(format!("has two holders: {leases:?}"));
+        }
+        if leases
+            .iter()
+            .any(|l| leases.len() > l.key_prefetch as usize)
+        {
+            return Err(format!("has more in flight than was asked for: {leases:?}"));
+        }
+        // What was given up once has lost its place, unless it held its key.
+        let is_unfinished = |m: &&Peeked| {
+            matches!(m.state, MessageState::Ready | MessageState::Delayed)
+                && m.deaths.is_empty()
+                && m.redriven_by.is_none()
+                && !self.messages[&m.message_id].is_delayed
+        };
+        let Some(first) = messages.iter().find(is_unfinished) else {
+            return Ok(());
+        };
+        let mut later = in_flight.filter(|m| m.offset > first.offset);
+        match later.find(|m| !self.messages[&m.message_id].replaces) {
+            Some(later) => Err(format!("has {later:?} in flight before {first:?}")),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use ticketrail_core::command::{
+        Bootstrap, CreateQueue, Receive, SetVersion, Settle, SettleKind, SettleRange, Stamps,
+    };
+    use ticketrail_core::{QueueSettings, STATE_VERSION};
+
+    use super::super::scenes::stage::{publish, receive};
+    use super::*;
+
+    /// Two messages of one key and then these commands, given to a core that is told of the key or not.
+    fn checked(commands: &[Command], knows_key: bool) -> Result<u64, String> {
+        let (cluster_id, hash_seed, version) = (1, 2, STATE_VERSION);
+        let begin = vec![
+            Command::Bootstrap(Bootstrap {
+                cluster_id,
+                hash_seed,
+            }),
+            Command::SetVersion(SetVersion { version }),
+            Command::CreateQueue(CreateQueue {
+                namespace: "default".to_owned(),
+                queue: "jobs".to_owned(),
+                settings: QueueSettings::default(),
+            }),
+        ];
+        let plain = [&[publish("jobs", 2, None)], commands].concat();
+        let mut keyed = plain.clone();
+        if let Command::Publish(publish) = &mut keyed[0] {
+            publish.keys = vec![Some(KeyHash::new(7)); 2];
+        }
+        let real = if knows_key { keyed.clone() } else { plain };
+        let (mut state, mut order, mut last) = (State::new(), KeyOrder::default(), 0);
+        for (index, (real, told)) in (1..).zip([(begin.clone(), begin), (real, keyed)]) {
+            let stamps = Stamps::default();
+            let [real, told] = [real, told].map(|commands| Entry { stamps, commands });
+            let applied = state.apply(index, &real, &()).unwrap();
+            last = order.after(&state, &told, &applied.outcomes, &applied.events)?;
+        }
+        Ok(last)
+    }
+
+    #[test]
+    fn a_core_that_overlooks_keys_is_told() {
+        let Command::Receive(both) = receive("jobs", 2, 1) else {
+            unreachable!("it receives");
+        };
+        let key_prefetch = 2;
+        let first_back = Command::Settle(Settle {
+            session: None,
+            ranges: vec![SettleRange {
+                queue: QueueId(1),
+                first_offset: Offset(0),
+                count: 1,
+                first_fence: Fence(1),
+                kind: SettleKind::Release { delay_ms: 0 },
+                reason: None,
+            }],
+            reasons: Vec::new(),
+        });
+        let both = Command::Receive(Receive {
+            key_prefetch,
+            ..both
+        });
+        let histories = [
+            (
+                vec![receive("jobs", 1, 1), receive("jobs", 1, 2)],
+                "two holders",
+            ),
+            (vec![receive("jobs", 2, 1)], "more in flight"),
+            (vec![both, first_back], "in flight before"),
+        ];
+        for (commands, sign) in histories {
+            assert_eq!(checked(&commands, true), Ok(1));
+            let told = checked(&commands, false).unwrap_err();
+            assert!(told.contains(sign), "{told}");
+        }
+    }
+}

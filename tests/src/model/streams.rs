@@ -1,0 +1,235 @@
+//! Streams: what they keep, and what they cut. Each of their groups gets a copy of every message at once.
+
+use ticketrail_core::outcome::Rejection;
+use ticketrail_core::{History, Offset, QueueId, StreamPosition, WallTime, limits};
+
+use super::state::{Message, Model, Queue, Standing};
+
+/// What a stream has beside its delayed messages, which wait as in a work queue.
+#[derive(Clone, Debug, Default)]
+pub struct Stream {
+    /// What it keeps, by offset.
+    pub kept: Vec<Message>,
+    /// Offset of the next message.
+    pub end: Offset,
+    /// The time of the last message that was cut.
+    pub last_cut: Option<WallTime>,
+}
+
+impl Stream {
+    /// Its oldest message, or its end.
+    pub fn first(&self) -> Offset {
+        self.kept.first().map_or(self.end, |oldest| oldest.offset)
+    }
+
+    pub(super) fn bytes(&self) -> u128 {
+        self.kept.iter().map(|m| u128::from(m.bytes)).sum()
+    }
+
+    pub(super) fn message(&self, offset: Offset) -> Option<&Message> {
+        self.kept.iter().find(|m| m.offset == offset)
+    }
+
+    pub(super) fn offset(&self, position: StreamPosition) -> Result<Offset, Rejection> {
+        match position {
+            StreamPosition::Earliest => Ok(self.first()),
+            StreamPosition::Latest => Ok(self.end),
+            StreamPosition::Offset(at) if (self.first()..=self.end).contains(&at) => Ok(at),
+            StreamPosition::Offset(_) => Err(self.out_of_range()),
+        }
+    }
+
+    /// The first message of that time or a later one, or the end.
+    pub(super) fn offset_at(&self, time: WallTime) -> Result<Offset, Rejection> {
+        if self.last_cut >= Some(time) {
+            return Err(self.out_of_range());
+        }
+        let first = self.kept.iter().find(|m| m.published_at >= time);
+        Ok(first.map_or(self.end, |m| m.offset))
+    }
+
+    fn out_of_range(&self) -> Rejection {
+        Rejection::PositionOutOfRange {
+            first_offset: self.first(),
+            end_offset: self.end,
+        }
+    }
+}
+
+impl Queue {
+    /// What it keeps, which is nothing unless it is a stream.
+    pub fn kept(&self) -> &[Message] {
+        self.stream.as_ref().map_or(&[], |stream| &stream.kept)
+    }
+
+    /// How many messages it has, kept or in any other state.
+    pub(super) fn size(&self) -> usize {
+        self.messages.len() + self.kept().len()
+    }
+
+    /// The offset of the next message that comes, unless that is delayed in a stream.
+    pub(super) fn end(&self) -> Offset {
+        let stream = self.stream.as_ref();
+        stream.map_or(Offset(self.next_offset), |stream| stream.end)
+    }
+
+    /// When its oldest message is past its age.
+    pub(super) fn next_cut(&self) -> Option<WallTime> {
+        let oldest = self.kept().first()?;
+        Some(oldest.published_at.plus_ms(self.settings.max_age_ms?))
+    }
+
+    /// When it wants an entry for that: at once if an entry has left it over.
+    pub(super) fn next_tick(&self, now: WallTime) -> Option<WallTime> {
+        let due = self.next_cut()?;
+        if due <= now {
+            return Some(now);
+        }
+        let tick = due.0.div_ceil(limits::AGE_TICK_MS);
+        Some(WallTime(tick.saturating_mul(limits::AGE_TICK_MS)))
+    }
+
+    /// Refuses a stream what only its groups can do.
+    pub(super) fn refuse_stream(&self) -> Result<(), Rejection> {
+        match self.stream {
+            None => Ok(()),
+            Some(_) => Err(Rejection::GroupRequired {
+                namespace: self.namespace.clone(),
+                stream: self.name.clone(),
+            }),
+        }
+    }
+
+    /// Which limit its oldest message has to go for.
+    fn passed_limit(&self, now: WallTime) -> Option<&'static str> {
+        let (stream, settings) = (self.stream.as_ref()?, &self.settings);
+        let count = stream.kept.len() as u64;
+        let is_too_large = |max| count > 1 && stream.bytes() > u128::from(max);
+        if self.next_cut().is_some_and(|at| at <= now) {
+            Some("cut by age")
+        } else if settings.max_messages.is_some_and(|max| count > max) {
+            Some("cut by count")
+        } else {
+            let is_passed = settings.max_bytes.is_some_and(is_too_large);
+            is_passed.then_some("cut by bytes")
+        }
+    }
+}
+
+impl Model {
+    pub(super) fn stream(&self, id: QueueId) -> &Stream {
+        let stream = self.queues[&id].stream.as_ref();
+        stream.expect("the caller saw a stream")
+    }
+
+    fn stream_mut(&mut self, id: QueueId) -> &mut Stream {
+        let stream = self.queue_mut(id).stream.as_mut();
+        stream.expect("the caller saw a stream")
+    }
+
+    /// A message gets its offset.
+    pub(super) fn add_to_stream(&mut self, id: QueueId, message: Message) {
+        if !message.history.deaths.is_empty() {
+            self.reached("dead letter into a stream");
+        }
+        let message = Message {
+            offset: self.stream(id).end,
+            priority: limits::PRIORITY_DEFAULT,
+            published_at: self.wall_now,
+            deliveries: 0,
+            history: History {
+                deaths: message.history.deaths,
+                ..History::default()
+            },
+            failures: None,
+            set_aside: None,
+            is_failing: false,
+            fence: None,
+            granted_at: None,
+            alone: false,
+            standing: Standing::Ready,
+            ..message
+        };
+        for group in self.groups_of(id) {
+            self.queue_mut(group).get_new(message.clone());
+        }
+        self.queue_mut(id).became_ready = true;
+        let stream = self.stream_mut(id);
+        stream.end = stream.end.plus(1);
+        stream.kept.push(message);
+        self.cut(id);
+    }
+
+    /// The time of a message has come that was published with a delay.
+    pub(super) fn end_wait(&mut self, id: QueueId, offset: Offset) {
+        if self.queues[&id].stream.is_none() {
+            return self.make_ready(id, offset);
+        }
+        self.reached("delayed message gets its offset");
+        let message = self.queue_mut(id).take(offset);
+        self.add_to_stream(id, message);
+    }
+
+    /// So many streams cut by age when an entry begins, those first that are due for the longest.
+    pub(super) fn cut_by_age(&mut self) {
+        let all = self.queues.values();
+        let all = all.filter_map(|queue| Some((queue.next_cut()?, queue.id)));
+        let mut due: Vec<_> = all.filter(|(at, _)| *at <= self.wall_now).collect();
+        due.sort_unstable();
+        if due.len() > limits::AGED_STREAMS_PER_ENTRY_MAX {
+            self.reached("more streams came of age than one entry may cut");
+        }
+        for (_, id) in due.into_iter().take(limits::AGED_STREAMS_PER_ENTRY_MAX) {
+            self.cut(id);
+        }
+    }
+
+    /// A group is about to grant. Whether its stream was left over, and is cut now.
+    pub(super) fn cut_for_group(&mut self, id: QueueId) -> bool {
+        let stream = self.queues[&id].group.map(|group| group.stream);
+        let is_due = |id: &QueueId| self.queues[id].passed_limit(self.wall_now).is_some();
+        let Some(stream) = stream.filter(is_due) else {
+            return false;
+        };
+        self.reached("cut by age out of turn");
+        self.cut(stream);
+        true
+    }
+
+    /// Whether a stream or a group has a message only because its cut by age waits for a later entry. Nobody is shown it.
+    pub(super) fn is_past_age(&self, queue: &Queue, message: &Message) -> bool {
+        let stream = queue.group.map_or(queue.id, |group| group.stream);
+        let age = self.queues[&stream].settings.max_age_ms;
+        let is_leased = matches!(message.standing, Standing::Leased { .. });
+        !is_leased && age.is_some_and(|age| message.published_at.plus_ms(age) <= self.wall_now)
+    }
+
+    /// A stream cuts what is beyond its limits.
+    pub(super) fn cut(&mut self, id: QueueId) {
+        while let Some(limit) = self.queues[&id].passed_limit(self.wall_now) {
+            self.reached(limit);
+            self.cut_oldest(id);
+            self.queue_mut(id).tally.cut += 1;
+        }
+    }
+
+    /// Cuts all that a queue keeps; how many messages that were.
+    pub(super) fn purge_kept(&mut self, id: QueueId) -> u64 {
+        let count = self.queues[&id].kept().len() as u64;
+        for _ in 0..count {
+            self.reached("cut by a purge");
+            self.cut_oldest(id);
+        }
+        self.queue_mut(id).tally.purged += count;
+        count
+    }
+
+    fn cut_oldest(&mut self, id: QueueId) {
+        let stream = self.stream_mut(id);
+        let oldest = stream.kept.remove(0);
+        stream.last_cut = Some(oldest.published_at);
+        for group in self.groups_of(id) {
+            self.lose_to_cut(group, oldest.offset);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Follows the stream without a group, on any node, and now and then begins elsewhere.
+
+use std::time::Duration;
+
+use ticketrail_broker::{Place, ReadStream, StreamPage};
+use ticketrail_core::{Offset, StreamPosition};
+use ticketrail_proto::error::Reason;
+
+use super::{Client, NAMESPACE, STREAM};
+
+pub(super) async fn run(mut client: Client) {
+    let mut next = None;
+    while !client.stopped() {
+        client.pause(50, 500).await;
+        let from = next.filter(|_| client.dice.percent(80));
+        let request = ReadStream {
+            namespace: NAMESPACE,
+            stream: STREAM,
+            incarnation: None,
+            start: match from {
+                Some(offset) => Place::At(StreamPosition::Offset(offset)),
+                None => client.some_place(),
+            },
+            max_messages: client.dice.between(1, 30) as usize,
+            wait: Duration::from_millis(client.dice.below(300)),
+        };
+        let must_see = client
+            .history
+            .stream(|stream| stream.offsets.confirmed_end());
+        let page = client.ask(
+            |broker, by| async move { broker.read_stream(request, by).await },
+            &[Reason::PositionOutOfRange],
+        );
+        next = page
+            .await
+            .map(|page| client.check_page(from, must_see, &page));
+    }
+}
+
+impl Client {
+    /// A page that was asked for at an offset, or elsewhere, when all before `must_see` was confirmed. Where to go on.
+    fn check_page(&self, from: Option<Offset>, must_see: Offset, page: &StreamPage) -> Offset {
+        let history = &self.history;
+        if page.end_offset < must_see {
+            history.violation(format!(
+                "a read sees a stream end at {}, but all before {must_see} was confirmed",
+                page.end_offset
+            ));
+        }
+        let mut read = Vec::new();
+        for kept in &page.messages {
+            history.check_bytes(kept.peeked.message_id, &kept.message);
+            read.push((kept.peeked.offset, kept.peeked.message_id));
+        }
+        let first = read.first().map(|(offset, _)| *offset);
+        let from = from.or(first).unwrap_or(page.next_offset);
+        history.must(history.stream(|stream| stream.offsets.read(from, &read, page.next_offset)));
+        history.count(|counts| counts.read_from_stream += read.len() as u64);
+        page.next_offset
+    }
+}
