@@ -32,6 +32,10 @@ count() {
 mkdir "$scratch/source"
 git archive "$commit" | tar -xm -C "$scratch/source"
 cp crates/core/tests/work.rs "$scratch/source/crates/core/tests/"
+for field in $(sed -n 's|^ *\([a-z_]*\): .*// newer$|\1|p' crates/core/tests/work.rs | sort -u); do
+    grep -rq "pub $field:" "$scratch"/source/crates/core/src/command* ||
+        sed -i "\|^ *$field: .*// newer\$|d" "$scratch/source/crates/core/tests/work.rs"
+done
 before=$(build "$scratch/source" "$scratch/target")
 now=$(build . "$target")
 

@@ -32,12 +32,13 @@ if [ ! -x "$program" ]; then
     sed -i '/^\[profile\.dev\]/,$d' "$source/Cargo.toml"
     sed -n '/^\[profile\.dev\]/,$p' Cargo.toml >>"$source/Cargo.toml"
     target="${CARGO_TARGET_DIR:-$PWD/target}"
-    (cd "$source" && CARGO_TARGET_DIR="$target" cargo build --locked --workspace --bin ticketrail >&2)
+    # Beside an example, the dependencies have the features that `cargo test` gives them.
+    (cd "$source" && CARGO_TARGET_DIR="$target" cargo build --locked --workspace --bin ticketrail --example survey >&2)
     mkdir -p "$(dirname "$program")"
     # Renamed into place, so that half a program is never found.
     cp "$target/debug/ticketrail" "$program.new"
     mv "$program.new" "$program"
     # What lies there belongs to the release, and not to this checkout.
-    rm -f "$target/debug/ticketrail"
+    rm -f "$target/debug/ticketrail" "$target/debug/examples/survey"
 fi
 echo "$program"

@@ -1,5 +1,6 @@
-"""Checks of the module `ticketrail` for tests/tests/processes/copied/python.rs: `copied.py GROUP`."""
+"""Checks of the package `ticketrail` for tests/tests/processes/copied/python.rs: `copied.py GROUP`."""
 
+import asyncio
 import json
 import multiprocessing
 import os
@@ -19,8 +20,8 @@ from unittest.mock import patch
 import batches
 import grpc
 import ticketrail as tr
-from ticketrail.cluster import OPTIONS, SERVICE_CONFIG
-from ticketrail.nodes import parse
+from ticketrail.addresses import parse
+from ticketrail.channel import OPTIONS, SERVICE_CONFIG
 
 ROOT = Path(__file__).parents[2]
 
@@ -74,18 +75,13 @@ def calls(cluster: tr.Cluster) -> None:
 def pages_and_programs_have_the_same_options() -> None:
     config = (ROOT / "proto/retry-service-config.json").read_text()
     assert json.loads(config) == SERVICE_CONFIG
-    assert f"`{config}`" in (ROOT / "examples/go/connect/config.go").read_text()
 
     section = (ROOT / "proto/README.md").read_text().split("## The channel")[1].split("\n## ")[0]
     rows = [line.split(" | ") for line in section.splitlines() if line.startswith("| ")][2:]
-    in_python, in_go = (" ".join(row[column] for row in rows) for column in (1, 2))
+    in_python = " ".join(row[1] for row in rows)
     assert set(re.findall(r"`(grpc\.[\w.]+)`", in_python)) == {name for name, _ in OPTIONS}
     for name, value in OPTIONS:
         assert isinstance(value, str) or f"`{name}` {value}" in in_python, name
-    dial = (ROOT / "examples/go/connect/connect.go").read_text().split("grpc.Dial(")[1].split("Must(")[0]
-    options = r"grpc\.(?:With|Max)\w+"
-    interceptors = {"grpc.WithUnaryInterceptor", "grpc.WithStreamInterceptor"}
-    assert set(re.findall(options, in_go)) == set(re.findall(options, dial)) - interceptors
 
 
 def names(cluster: tr.Cluster) -> None:
@@ -118,7 +114,39 @@ def names(cluster: tr.Cluster) -> None:
                 os.kill(os.getpid(), signal.SIGTERM)
 
         tr.work(queue, handle, cluster=moved)
+        asyncio.run(a_worker_follows_its_node(created(cluster, "follows"), known, ip, port))
     assert (stats(cluster, queue).granted, stats(cluster, queue).acknowledged) == (2, 2)
+
+
+async def a_worker_follows_its_node(queue: str, known: dict[str, list[str]], ip: str, port: int) -> None:
+    """The node goes from one address with the worker's stream open, and is at another one."""
+    connections: list[asyncio.StreamWriter] = []
+    bodies: asyncio.Queue[str] = asyncio.Queue()
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while data := await reader.read(1 << 16):
+            writer.write(data)
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        answers, node = await asyncio.open_connection(ip, port)
+        connections.extend((writer, node))
+        await asyncio.gather(copy(reader, node), copy(answers, writer), return_exceptions=True)
+
+    async def handle(message: tr.ReceivedMessage) -> None:
+        await bodies.put(message.text())
+
+    first_address = await asyncio.start_server(relay, "127.38.0.2", port)
+    known["moves"] = ["127.38.0.2"]
+    async with tr.AsyncCluster(f"moves:{port}") as cluster, cluster.work(queue, handle) as worker:
+        await cluster.publish(queue, "before")
+        await worker.wait_until_idle(timeout=40)
+        first_address.close()
+        for connection in connections:
+            connection.close()
+        known["moves"] = [ip]
+        await cluster.publish(queue, "after", timeout=40)
+        await worker.wait_until_idle(timeout=40)
+    assert [bodies.get_nowait() for _ in range(bodies.qsize())] == ["before", "after"]
 
 
 def handlers(cluster: tr.Cluster) -> None:
@@ -189,11 +217,13 @@ def tables(cluster: tr.Cluster) -> None:
     keeps = created(cluster, "keeps", dead_letter=tr.DeadLetterTarget(routing_key=dead))
     for queue, good in ((keeps, [b"a", b"b"]), (created(cluster, "drops"), [b"c", b"d"])):
         cluster.publish(queue, good[0], b"", b"old", b"late", b"whole", good[1])
-        deliveries = taken(cluster, queue, 6)
+        batch: list[tr.ReceivedMessage] = []
+        while len(batch) < 6:
+            batch += cluster.receive(queue, max_messages=6, wait=5)
         # As after a crash between the commit and the acknowledgement.
-        with patch.object(cluster, "settle"):
-            batches.store(cluster, database, queue, deliveries)
-        batches.store(cluster, database, queue, deliveries)
+        with patch.object(cluster, "acknowledge"), patch.object(cluster, "set_aside"):
+            batches.store(cluster, database, batch)
+        batches.store(cluster, database, batch)
         counts = stats(cluster, queue)
         left = counts.dead_lettered_out if queue == keeps else counts.ready + counts.delayed
         assert (counts.acknowledged, left, counts.dropped) == (2, 4, 0), counts

@@ -41,7 +41,8 @@ def publish_each_request_twice(queue: str) -> None:
 
 
 def publish_while_time_flies(queue: str) -> None:
-    with patch("ticketrail.cluster.time", Clock()):
+    clock = Clock()
+    with patch("time.monotonic", clock.monotonic), patch("time.sleep", clock.sleep):
         try:
             tr.Cluster().publish(queue, b"once")
             print("stored")
@@ -50,7 +51,7 @@ def publish_while_time_flies(queue: str) -> None:
 
 
 def publish_impatiently(queue: str) -> None:
-    with patch("ticketrail.cluster.ANSWERED_WITHIN_S", 0.3):
+    with patch("ticketrail.retry.ANSWERED_WITHIN_S", 0.3):
         tr.Cluster().publish(queue, b"once")
 
 

@@ -1,4 +1,4 @@
-"""A worker for tests/tests/processes/odd_ends/python.rs: `odd_ends.py QUEUE HANDLER`."""
+"""A worker for tests/tests/processes/odd_ends/python.rs: `odd_ends.py WAY QUEUE HANDLER`."""
 
 import asyncio
 import os
@@ -48,4 +48,8 @@ def stopping() -> None:
 
 
 if __name__ == "__main__":
-    tr.work(sys.argv[1], globals()[sys.argv[2]], threads=4)
+    way, queue, handler = sys.argv[1], sys.argv[2], globals()[sys.argv[3]]
+    if way == "function":
+        tr.work(queue, handler, threads=4)
+    else:
+        tr.Cluster().work(queue, lambda message: handler(message.delivery), threads=4).run()

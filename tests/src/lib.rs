@@ -5,9 +5,9 @@
 //! at [`sim`] for the simulation of a whole cluster.
 
 pub mod cluster;
-pub mod model;
 pub mod release;
 mod seed;
 pub mod sim;
 
 pub use seed::fresh_seed;
+pub use ticketrail_model as model;

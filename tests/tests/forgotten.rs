@@ -109,7 +109,7 @@ mod forgotten {
             "{fixtures}/schema_of_release_{}.txt",
             Release::NEWEST.name
         ));
-        let asking = text("tests/tests/processes/upgrade/features.rs").replace('_', "");
+        let asking = text("tests/tests/processes/upgrade/features*").replace('_', "");
         let new = today.lines().filter(|line| !released.contains(line));
         let calls = new.filter_map(|line| {
             let (path, _) = line.strip_prefix("rpc ticketrail.v1.")?.split_once(':')?;

@@ -9,7 +9,7 @@ use super::{Cluster, secs, until};
 /// # Panics
 /// When one is not.
 pub fn conserved(queue: &str, stats: &QueueStats) {
-    let arrived = stats.published + stats.dead_lettered_in + stats.redriven_in;
+    let arrived = stats.published + stats.dead_lettered_in + stats.redriven_in + stats.replayed;
     let accounted = [
         stats.acknowledged,
         stats.ready,
@@ -21,6 +21,9 @@ pub fn conserved(queue: &str, stats: &QueueStats) {
         stats.dropped,
         stats.purged,
         stats.moved,
+        stats.kept,
+        stats.cut,
+        stats.skipped,
     ];
     assert_eq!(
         arrived,

@@ -10,7 +10,9 @@ use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
+use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
+use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, IntoRequest, Request, Status};
 use tonic_types::StatusExt as _;
@@ -37,6 +39,10 @@ pub struct Clients {
     pub dead_letters: DeadLetterServiceClient<Channel>,
     /// What they do with single messages.
     pub messages: MessageServiceClient<Channel>,
+    /// Groups of streams, and looks at streams.
+    pub streams: StreamServiceClient<Channel>,
+    /// Transactions.
+    pub transactions: TransactionServiceClient<Channel>,
     /// The cluster.
     pub cluster: ClusterServiceClient<Channel>,
 }
@@ -69,6 +75,8 @@ impl Clients {
             admin: client!(QueueAdminServiceClient),
             dead_letters: client!(DeadLetterServiceClient),
             messages: client!(MessageServiceClient),
+            streams: client!(StreamServiceClient),
+            transactions: client!(TransactionServiceClient),
             cluster: client!(ClusterServiceClient),
             channel,
         }

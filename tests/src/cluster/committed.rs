@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tempfile::TempDir;
-use ticketrail_core::{Command, Outcome, State};
+use ticketrail_core::{Command, Outcome, State, Traced};
 use ticketrail_proto::stored::{StoredEntry, decode_entry, decode_message};
 use ticketrail_storage::{Log, LogConfig, OsDisk};
 
@@ -44,6 +44,8 @@ pub struct Replay {
     pub sequences: BTreeMap<(u128, u64), Told>,
     /// How many messages were put into queues by publishes.
     pub stored: u64,
+    /// What happened to messages, in its order, with the index of its entry.
+    pub trace: Vec<(u64, Traced)>,
 }
 
 impl CommittedLog {
@@ -126,6 +128,7 @@ impl CommittedLog {
             state,
             sequences,
             stored: 0,
+            trace: Vec::new(),
         };
         for (index, entry) in &self.entries {
             let applied = replay
@@ -135,6 +138,8 @@ impl CommittedLog {
             for (command, outcome) in entry.entry.commands.iter().zip(&applied.outcomes) {
                 replay.count(command, outcome);
             }
+            let trace = applied.trace.iter().map(|traced| (*index, *traced));
+            replay.trace.extend(trace);
         }
         replay.state.skip(self.last);
         replay

@@ -27,6 +27,7 @@ pub mod members;
 pub mod ports;
 pub mod producer;
 pub mod program;
+pub mod streams;
 pub mod traffic;
 pub mod users;
 

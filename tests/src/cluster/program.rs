@@ -22,6 +22,9 @@ pub enum Program {
 
 /// Names a `ticketrail` program to test instead of the one that is built here.
 const PRODUCT_OVERRIDE: &str = "TICKETRAIL_BIN";
+/// Beside any example, dependencies have the features that `cargo test` gives them. So cargo finds the programs that it has built for
+/// the tests, and does not compile the workspace a second time. This one needs only the core.
+const SMALL_EXAMPLE: &str = "survey";
 
 impl Program {
     /// Where the program is; builds it first, once per process.
@@ -87,6 +90,8 @@ fn build(kind: &str, name: &str) -> PathBuf {
         .stdin(Stdio::null());
     if folder.ends_with("release") {
         cargo.arg("--release");
+    } else {
+        cargo.args(["--example", SMALL_EXAMPLE]);
     }
     eprintln!(
         "building `{name}` from these sources, as it is started next; the first time that takes minutes"

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ticketrail_proto::v1::{
     CreateQueueRequest, DeadLetterTarget, GetQueueStatsRequest, OverflowPolicy, PeekRequest,
-    PeekedMessage, Queue, QueueSettings, QueueStats, RetryBackoff, UpdateQueueRequest,
+    PeekedMessage, Queue, QueueKind, QueueSettings, QueueStats, RetryBackoff, UpdateQueueRequest,
 };
 
 use super::{Cluster, Refused, duration, secs, until, within};
@@ -103,6 +103,22 @@ impl<'a> QueueSpec<'a> {
         self
     }
 
+    /// A stream that keeps all its messages.
+    #[must_use]
+    pub fn stream(mut self) -> Self {
+        self.settings.kind = QueueKind::Stream.into();
+        self.settings.keep_forever = true;
+        self
+    }
+
+    /// A stream that keeps each message for so long.
+    #[must_use]
+    pub fn keeps_for(mut self, age: Duration) -> Self {
+        self.settings.kind = QueueKind::Stream.into();
+        self.settings.max_age = Some(duration(age));
+        self
+    }
+
     /// Creates it, through whichever node answers.
     pub async fn create(self) -> Queue {
         let request = CreateQueueRequest {
@@ -155,6 +171,7 @@ impl Cluster {
         let request = GetQueueStatsRequest {
             namespace: String::new(),
             queue,
+            group: String::new(),
         };
         until("counts of a queue", secs(20), async || {
             let mut last = None;

@@ -3,6 +3,7 @@
 //! The trouble is real, and so is what the nodes tell of it. Prometheus' own program then evaluates the rules on a timeline of hours: see
 //! `timeline`.
 
+mod streams;
 mod timeline;
 mod troubles;
 
@@ -33,6 +34,9 @@ const CONFIG: &str = "\
 [snapshots]\nevery_bytes = 1048576\nlog_bytes_kept = 1048576\n\
 [storage]\ndead_bytes_max = 134217728\n\
 [metrics]\nqueues_max = 10";
+
+/// Its trouble takes a million messages. `alerts.test.yml` makes it fire, and `troubles` checks that nodes have the series that it reads.
+const OF_A_MILLION_IDS: &str = "TicketrailDeduplicationIds";
 
 const TIDY_EVERY: Duration = secs(2);
 /// How often a moment is looked at before what it shows counts.
@@ -92,7 +96,9 @@ impl Watch {
     async fn lasts(&mut self, minutes: u32, fires: &[&'static str], meanwhile: impl AsyncFn()) {
         for tries_left in (0..TRIES_MAX).rev() {
             let first = self.look().await;
-            while first.at.elapsed() < BETWEEN {
+            // From the end of the look: on a busy machine that alone takes longer, and nothing would happen in between.
+            let looked_at = Instant::now();
+            while looked_at.elapsed() < BETWEEN {
                 meanwhile().await;
                 sleep(BETWEEN / 20).await;
             }
@@ -169,6 +175,7 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
     }
     let mut watch = Watch::start().await;
     troubles::create_queues(&watch.cluster).await;
+    streams::create_a_healthy_one(&watch.cluster).await;
     watch.well().await;
     troubles::of_queues(&mut watch).await;
     troubles::of_clients(&mut watch).await;
@@ -187,9 +194,11 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         .rules
         .lines()
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
+    let alerts = alerts.filter(|alert| *alert != OF_A_MILLION_IDS);
     let quiet: Vec<&str> = alerts.filter(|alert| !fired.contains(alert)).collect();
     let of_disks = [
         "TicketrailPublishesBlocked",
+        "TicketrailStreamFillsDisk",
         "TicketrailDiskLow",
         "TicketrailDiskFull",
         "TicketrailDiskWasFull",

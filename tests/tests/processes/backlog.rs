@@ -6,7 +6,7 @@
 
 #[cfg(target_os = "linux")]
 pub(crate) mod cold;
-mod load;
+pub(crate) mod load;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

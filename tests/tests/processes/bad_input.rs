@@ -7,6 +7,7 @@ mod frames;
 mod messages;
 mod publishing;
 mod topology;
+mod transactions;
 mod watched;
 
 use std::fs;
@@ -50,6 +51,7 @@ async fn whatever_is_sent_is_refused_by_name_and_changes_nothing() {
     consuming::settling(&cluster).await;
     dead_letters::dead_letters(&cluster).await;
     messages::messages(&cluster).await;
+    transactions::transactions(&cluster).await;
     consuming::frames_of_a_stream(&cluster).await;
     receipts_of_an_earlier_incarnation(&cluster).await;
     a_queue_named_like_a_path_touches_no_file(&cluster).await;

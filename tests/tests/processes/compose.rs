@@ -38,10 +38,11 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
         (Ok(compose), Ok(base)) => (compose, base),
         (Err(why), _) | (_, Err(why)) => return skipped(TEST, &why),
     };
+    // Building the images, too, would disturb a test that measures.
+    let _alone = turn(true).await;
     let name = format!("ticketrail-test-{:08x}", rand::random::<u32>());
     let images = Images::build(&base, &name, &["before", "after"]).await;
     let images = images.unwrap();
-    let _alone = turn(true).await;
     let mut project = Project::new(compose, &name, images.tag(0));
     let mut stopwatch = Stopwatch::begin();
     project.up().await;

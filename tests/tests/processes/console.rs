@@ -12,6 +12,7 @@ mod needs_and_workers;
 mod playground;
 mod reaching;
 mod reading;
+mod streams;
 mod tabs;
 mod texts;
 
@@ -53,6 +54,7 @@ async fn people_see_and_do_in_a_browser_what_the_cluster_does() {
     )
     .await;
     story("editing", editing::all(&browser, &client)).await;
+    story("streams", streams::all(&browser, &client)).await;
     story("cluster", cluster::all(&browser, &mut dev)).await;
     story("playground", playground::all(&browser, &client, &dev)).await;
     story("tabs", tabs::all(&browser, &dev)).await;

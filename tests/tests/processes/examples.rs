@@ -22,9 +22,6 @@ const MESSAGES: usize = 3_000;
 /// The same where many are under way at a time.
 const MESSAGES_PIPELINED: usize = 15_000;
 
-/// What the twelve lines of the README connect to.
-const README_NODES: &str = "127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402";
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_python_examples_survive_a_leader_kill() {
     let Some(python) = prepared("the examples in python", python::prepare).await else {
@@ -34,7 +31,6 @@ async fn the_python_examples_survive_a_leader_kill() {
     let program = |name: &str| python::example(&python, name);
     survive(&cluster, &WORK, &program).await;
     survive(&cluster, &CONSUME, &program).await;
-    the_readme_works(&cluster, &python).await;
     agreed(&cluster).await;
 }
 
@@ -246,36 +242,6 @@ async fn survive(
     assert_eq!((stats.published, stats.ready), (messages as u64, 0));
     conserved(&queue, &stats);
     consumer
-}
-
-/// The first lines of Python in the README, as they stand but for where the nodes are.
-async fn the_readme_works(cluster: &Cluster, python: &Path) {
-    let readme = fs::read_to_string(root().join("README.md")).unwrap();
-    let (_, code) = readme.split_once("```python\n").unwrap();
-    let (code, _) = code.split_once("```").unwrap();
-    assert_eq!(code.lines().count(), 12, "{code}");
-    assert!(code.contains(README_NODES), "{code}");
-    let nodes = addresses(cluster, cluster.leader().await);
-    cluster.queue("orders").create().await;
-    let start = |code: &str| {
-        let mut program = AsyncCommand::new(python);
-        program
-            .args(["-c", &code.replace(README_NODES, &nodes)])
-            .env("PYTHONPATH", python::generated())
-            .current_dir(root().join("examples/python"));
-        Example::start(program, true)
-    };
-    let mut program = start(code);
-    program.succeeded().await;
-    assert_eq!(program.said(""), ["two coffees".to_owned()].into());
-    let stats = cluster.stats("orders").await;
-    assert_eq!((stats.published, stats.acknowledged), (1, 1));
-
-    // Nothing comes, as when another worker was quicker.
-    cluster.ok(&["queue", "pause", "orders"]).await;
-    let mut program = start(&code.replace("seconds=20", "seconds=0"));
-    program.succeeded().await;
-    assert_eq!(program.lines(""), [""; 0]);
 }
 
 /// The addresses of all nodes, one of them first: that is where a client of Rust connects.

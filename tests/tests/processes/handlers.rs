@@ -1,5 +1,10 @@
 //! Handlers of the Rust client on real nodes: leases that last as long as the work, failures that come back, a drain that
-//! counts nothing that was not begun.
+//! counts nothing as failed.
+
+mod log;
+mod prefetch;
+mod service;
+mod shop;
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -71,6 +76,7 @@ fn complete(summary: &WorkSummary) {
         summary.acknowledged,
         summary.nacked,
         summary.rejected,
+        summary.interrupted,
         summary.lost,
         summary.unanswered,
     ];
@@ -267,12 +273,12 @@ async fn a_drain_does_not_wait_for_ever(cluster: &Cluster, client: &Client) {
     begun.acquire_many(2).await.unwrap().forget();
     let summary = drained(&mut worker).await;
     complete(&summary);
-    assert_eq!((summary.begun, summary.nacked), (2, 2));
+    assert_eq!((summary.interrupted, summary.nacked), (2, 0));
     let left = cluster.peek_all("stuck").await;
     assert_eq!(left.len(), 2);
     assert!(
-        left.iter().all(|message| message.delivery_count == 1),
-        "begun counts"
+        left.iter().all(|message| message.delivery_count == 0),
+        "what a drain interrupts has not failed"
     );
 }
 

@@ -5,12 +5,18 @@
 //! | variable | default | long form | what |
 //! | --- | --- | --- | --- |
 //! | `TICKETRAIL_REAL_INPUT` | `small` (3,000 stanzas) | `full` (all, about 60,000) | `real_input` |
-//! | `TICKETRAIL_LEADER_KILLS` | `3` | `10` | leader kills of `dedup` and `failover` |
+//! | `TICKETRAIL_LEADER_KILLS` | `3` | `10` | kills of `dedup`, `failover`, `keys` and `transactions` |
+//! | `TICKETRAIL_KEYS`, `TICKETRAIL_KEY_WORKERS` | `80`, `6` | `1000`, `50` | the keys of `keys`, and the workers of each of its queues and groups |
+//! | `TICKETRAIL_TRANSFORM_ORDERS` | `2000` | `100000` | orders of `transactions::pipeline` |
+//! | `TICKETRAIL_OFF_SECONDS` | `0` | `360` | how long all nodes are really off in `transactions::outage`; their clocks skip the rest of six minutes |
 //! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `away` |
 //! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000 of one shape | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
-//! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | does not run | `3072`, `21` (`--ignored`; release) | the backlog that `backlog::cold` reads from the disk |
+//! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | does not run | `3072`, `21` (`--ignored`; release) | what `backlog::cold` and the replay of `streams::figures` read from the disk |
+//! | `TICKETRAIL_BACKLOG_MIB_PER_SECOND` | the nodes' default | `32` | the pace of that replay |
 //! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | does not run | `1000000`, `21` (release) | the messages that `search::long_form` reads from the disk |
+//! | `TICKETRAIL_STREAM_MIB` | `72` | `3072` (release) | the stream beside which a node joins in `streams::joining` |
+//! | `TICKETRAIL_KEPT_MESSAGES` | does not run | `1000000` (`--ignored`; release) | the messages whose memory `streams::figures` measures |
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |
@@ -19,6 +25,7 @@
 //! | `TICKETRAIL_ROLLING_RATE` | `1000` | `10000` (release) | messages per second of `rolling` |
 //! | `TICKETRAIL_OVERLOAD_SECONDS` | does not run | `300` (1,000 stuck consumers, 10,000 idle connections) | `overload` |
 //! | `TICKETRAIL_SOAK_SECONDS` | 10, with short leases | `600` (a queue with default settings) | `soak` of `ordinary_use` |
+//! | `TICKETRAIL_SHOP_AWAY_SECONDS`, `TICKETRAIL_SHOP_ORDERS` | `2`, `60` | `120`, `3510` | the outage and the orders of `handlers::shop` |
 //! | `TICKETRAIL_POWER_CUTS` | `15` | `200` | runs of the test `faults` in package `ticketrail-jepsen-like` |
 //! | `TICKETRAIL_POWER_CUTS_SEED` | random, printed | a number | where the dice of `power_cuts` begin |
 //! | `TICKETRAIL_KEEP_DATA` | | `1` | keeps the nodes' folders and prints where they are |
@@ -26,25 +33,21 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod alerts;
-mod away;
-mod backlog;
-mod backup;
 mod bad_input;
 mod bench;
-mod compose;
 mod console;
 mod copied;
-mod cut_off;
 mod dead_letters;
 mod dedup;
 mod divergence;
 mod docs;
 mod examples;
 mod exchanges;
-mod failover;
 mod full_disk;
+mod go;
 mod handlers;
 mod holds;
+mod keys;
 mod kubernetes;
 mod leases;
 mod limits;
@@ -58,26 +61,42 @@ mod ordinary_use;
 mod overload;
 mod package;
 mod partitions;
-mod programs;
 mod python;
 mod real_input;
 mod redrive;
 mod released_data;
-mod rolling;
 mod search;
 mod set_up_wrongly;
 mod settings;
-mod single_active_consumer;
 mod standard_error;
-mod stops;
+mod streams;
 mod systemd;
-mod times;
 mod top;
-mod upgrade;
+mod transactions;
 mod well;
+
+/// The files with a test that runs `alone`. Such a test waits for the one beside it to end, and meanwhile nothing else begins. Tests
+/// begin in the order of their names, so these come last and together, and no long test keeps them waiting.
+#[path = "."]
+mod without_neighbours {
+    mod away;
+    pub(crate) mod backlog;
+    pub(crate) mod backup;
+    mod compose;
+    mod cut_off;
+    mod failover;
+    mod programs;
+    pub(crate) mod rolling;
+    mod single_active_consumer;
+    mod stops;
+    mod times;
+    pub(crate) mod upgrade;
+}
 
 use std::env;
 use std::io::{self, Write as _};
+
+use without_neighbours::{backlog, backup, rolling, upgrade};
 
 /// Says that a test is skipped, on the standard error itself, which the test harness does not keep to itself.
 ///

@@ -9,7 +9,7 @@ mod streams;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use ticketrail_proto::v1::SettleKind;
+use ticketrail_proto::v1::{SettleKind, TransactRequest};
 use ticketrail_tests::cluster::checks::agreed;
 use ticketrail_tests::cluster::consumer::{Consumer, open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item};
@@ -104,6 +104,8 @@ async fn operators_see_what_happens() {
     watched.work().await;
     each_node_counts_its_own_workers(&watched).await;
     every_node_tells_the_same_of_the_queues(&watched).await;
+    every_node_tells_the_lag_of_a_group(&watched).await;
+    every_node_tells_of_keys_ids_and_transactions(&watched).await;
     every_node_tells_how_near_its_bounds_are(&watched).await;
     let prometheus = a_real_prometheus_reads_rules_and_dashboard(&watched).await;
     health_follows_the_majority(&watched).await;
@@ -184,6 +186,86 @@ async fn every_node_tells_the_same_of_the_queues(watched: &Watched) {
     let confirms = "ticketrail_confirm_seconds_count";
     assert!(watched.value(1, confirms).await.unwrap() >= PUBLISHED as f64);
     assert_eq!(watched.value(2, confirms).await.unwrap(), 0.0);
+}
+
+/// The group is idle, so nothing has booked what retention took from it.
+async fn every_node_tells_the_lag_of_a_group(watched: &Watched) {
+    let cluster = &watched.cluster;
+    for line in [
+        "queue create events --kind stream --keep-messages 4",
+        "group create events billing --from earliest",
+    ] {
+        cluster.ok(&Vec::from_iter(line.split(' '))).await;
+    }
+    let events = within(secs(10), batch(vec![item("events", "paid"); 7]));
+    cluster.on(1).publisher.publish(events).await.unwrap();
+    let stream = r#"namespace="default",queue="events""#;
+    for id in cluster.ids() {
+        for (metric, group, expected) in [
+            ("stream_messages", "", 4.0),
+            ("stream_cut_total", "", 3.0),
+            ("group_lag_messages", r#",group="billing""#, 4.0),
+            ("group_cut_total", r#",group="billing""#, 3.0),
+            ("group_retention_used_ratio", r#",group="billing""#, 1.0),
+        ] {
+            let series = format!("ticketrail_{metric}{{{stream}{group}}}");
+            watched.reaches(id, &series, expected).await;
+        }
+        let text = watched.get(id, "/metrics").await.unwrap().body;
+        let of_queues = text
+            .lines()
+            .filter(|line| line.starts_with("ticketrail_queue_"));
+        let wrong = Vec::from_iter(of_queues.filter(|line| line.contains("events")));
+        assert!(wrong.is_empty() && !text.contains('\u{1f}'), "{wrong:?}");
+    }
+}
+
+/// The queue is gone afterwards, so that the sums of all queues stay as they were.
+async fn every_node_tells_of_keys_ids_and_transactions(watched: &Watched) {
+    let cluster = &watched.cluster;
+    cluster.queue("keyed").create().await;
+    let with_id = |id: &str| {
+        let mut item = item("keyed", "x");
+        let properties = item
+            .message
+            .get_or_insert_default()
+            .properties
+            .get_or_insert_default();
+        (properties.group_key, properties.deduplication_id) = ("customer-12".into(), id.into());
+        item
+    };
+    let mut transactions = cluster.on(1).transactions;
+    let request = TransactRequest {
+        items: ["a", "b", "c", "a"].map(with_id).to_vec(),
+        request_id: "once".to_owned(),
+        ..TransactRequest::default()
+    };
+    for _ in 0..2 {
+        transactions.transact(request.clone()).await.unwrap();
+    }
+    let wrong = TransactRequest {
+        items: vec![item("nowhere", "x")],
+        ..TransactRequest::default()
+    };
+    transactions.transact(wrong).await.unwrap_err();
+    for result in ["committed", "duplicate", "refused"] {
+        let series = format!("ticketrail_transactions_total{{result=\"{result}\"}}");
+        watched.reaches(1, &series, 1.0).await;
+    }
+    for id in cluster.ids() {
+        for (metric, expected) in [
+            ("keys", 1.0),
+            ("waiting_for_key", 2.0),
+            ("deduplication_ids", 3.0),
+            ("deduplicated_total", 1.0),
+        ] {
+            let series =
+                format!("ticketrail_queue_{metric}{{namespace=\"default\",queue=\"keyed\"}}");
+            watched.reaches(id, &series, expected).await;
+        }
+    }
+    cluster.ok(&["queue", "purge", "keyed"]).await;
+    cluster.ok(&["queue", "delete", "keyed"]).await;
 }
 
 /// What a node tells of its bounds, its disk and the others' states.

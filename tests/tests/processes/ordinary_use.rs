@@ -115,7 +115,7 @@ async fn a_slow_worker_finishes(
         .arg(root.join("python/worker.py"))
         .args(["--address", cluster.address(1), "--queue", queue])
         .args(["--messages", &messages.to_string(), "--seconds", "0.3"])
-        .env("PYTHONPATH", python::generated())
+        .env("PYTHONPATH", python::generated(python))
         .kill_on_drop(true)
         .output();
     let output = timeout(PATIENCE, worker).await;

@@ -1,4 +1,4 @@
-//! Programs as teams write them, made of generated stubs, while one node after the other freezes and dies: each order is
+//! Programs as teams write them, made with the clients, while one node after the other freezes and dies: each order is
 //! sent once, each row stored once, each question answered, no dead letter lost, and no long job begun again.
 //!
 //! What each program does is told in `examples/README.md`. It is the same in every language.
@@ -34,6 +34,8 @@ const FILMS: usize = 6;
 const FILM_LEASE: Duration = secs(12);
 /// Longer than the lease, so that it must be renewed, by way of another node if need be.
 const FILM_MS: usize = 16_000;
+/// What `convert` does, with asyncio.
+const CONVERT_ASYNC: &str = "convert_async";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn programs_in_python_go_on_without_frozen_and_dead_nodes() {
@@ -41,7 +43,11 @@ async fn programs_in_python_go_on_without_frozen_and_dead_nodes() {
         return;
     };
     // They leave a frozen node after 3 to 5 s, and then do a whole round, or two.
-    survive(secs(20), |name| python::example(&python, name)).await;
+    let program = |name: &str| match name {
+        CONVERT_ASYNC => python::helper(&python, name),
+        _ => python::example(&python, name),
+    };
+    survive(secs(20), ["convert", CONVERT_ASYNC], program).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -50,12 +56,17 @@ async fn programs_in_go_go_on_without_frozen_and_dead_nodes() {
         return;
     };
     // Calls of this release of gRPC leave a frozen node after 10 s, and its connection after 13 s.
-    survive(secs(60), |name| AsyncCommand::new(programs.join(name))).await;
+    let program = |name: &str| AsyncCommand::new(programs.join(name));
+    survive(secs(60), ["convert"; 2], program).await;
 }
 
 /// Runs all of them at the same time, in the language of which this makes the commands. While a node is frozen, all must go on within
 /// this time.
-async fn survive(go_on_within: Duration, program: impl Fn(&str) -> AsyncCommand) {
+async fn survive(
+    go_on_within: Duration,
+    converters: [&str; 2],
+    program: impl Fn(&str) -> AsyncCommand,
+) {
     let cluster = Cluster::builder().alone().start().await;
     // Rows that a killed program held come again soon.
     cluster.queue("rows").lease(secs(5)).create().await;
@@ -80,7 +91,7 @@ async fn survive(go_on_within: Duration, program: impl Fn(&str) -> AsyncCommand)
         team.rows(),
         team.questions(),
         team.letters(),
-        team.films(),
+        team.films(converters),
     );
     agreed(&cluster).await;
 }
@@ -318,11 +329,11 @@ impl<P: Fn(&str) -> AsyncCommand> Team<'_, P> {
         conserved("mail.dead", &dead);
     }
 
-    /// Two `convert` have jobs that take longer than a lease. What one of them lost would begin at the other one.
-    async fn films(&self) {
+    /// Two converters have jobs that take longer than a lease. What one of them lost would begin at the other one.
+    async fn films(&self, converters: [&str; 2]) {
         let bodies = (0..FILMS).map(|n| item("films", format!("{FILM_MS} film-{n}")));
         users::publish_fast(self.cluster, bodies.collect()).await;
-        let mut converters = [0, 1].map(|_| self.start("convert", &["films"]));
+        let mut converters = converters.map(|name| self.start(name, &["films"]));
         let said = |converters: &[Example], word: &str| {
             let films = converters.iter().flat_map(|one| one.lines(word));
             let mut films: Vec<_> = films.collect();

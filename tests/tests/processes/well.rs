@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 use ticketrail_tests::cluster::producer::{batch, item, publish};
-use ticketrail_tests::cluster::{Behaviour, Builder, Cluster, NodeId, Program, ports, secs, until};
+use ticketrail_tests::cluster::{
+    Behaviour, Builder, Cluster, NodeId, Program, ports, secs, until, within,
+};
 
 use crate::observability::http;
 
@@ -35,9 +37,25 @@ impl Watched {
         self.cluster.link(3, VICTIM, behaviour);
     }
 
-    async fn publish(&self, bytes: usize) {
+    async fn publish(&self) {
         let nodes = [self.cluster.on(LEADER)];
-        publish(&nodes, &batch(vec![item("orders", vec![7; bytes])])).await;
+        publish(&nodes, &batch(vec![item("orders", vec![7])])).await;
+    }
+
+    /// Publishes what is too large for the links to the victim. That fails while the victim leads, as it may after an election. Once it
+    /// lacks this entry, it wins none.
+    async fn publish_past_the_victim(&self) {
+        let request = batch(vec![item("orders", vec![7; 500_000])]);
+        let mut node = self.cluster.on(LEADER);
+        until("a large publish to be confirmed", secs(60), async || {
+            if self.cluster.leader().await == VICTIM {
+                let _ = self.cluster.ticketrail(&["cluster", "transfer", "1"]).await;
+            }
+            let call = within(secs(5), request.clone());
+            let published = node.publisher.publish(call).await;
+            published.map(drop).map_err(|status| status.to_string())
+        })
+        .await;
     }
 
     /// Waits until a verb ends so, and says this; its standard output.
@@ -124,7 +142,7 @@ async fn a_node_that_gets_heartbeats_and_misses_one_entry() {
         small_only: true,
         ..Behaviour::FINE
     });
-    watched.publish(500_000).await;
+    watched.publish_past_the_victim().await;
     watched
         .all_tell("it hears its leader and gets no further")
         .await;
@@ -142,7 +160,7 @@ async fn a_node_whose_acknowledgements_are_lost() {
         drop_answers: true,
         ..Behaviour::FINE
     });
-    watched.publish(1).await;
+    watched.publish().await;
     // The reason depends on whether entries still come.
     watched.all_tell("").await;
     watched.links_to_victim(Behaviour::FINE);
@@ -153,9 +171,9 @@ async fn a_node_whose_acknowledgements_are_lost() {
 async fn a_leader_whose_disk_hangs() {
     let watched = Watched::start(Cluster::builder().program(Program::Faulty)).await;
     watched.cluster.ok(&["cluster", "transfer", "2"]).await;
-    watched.publish(1).await;
+    watched.publish().await;
     watched.cluster.set_fault(VICTIM, "fsync-hangs", "");
-    watched.publish(1).await;
+    watched.publish().await;
     watched.all_tell("its disk hangs").await;
     watched.cluster.clear_fault(VICTIM, "fsync-hangs");
     watched.all_are_well().await;

@@ -11,27 +11,29 @@ use std::{env, fs};
 use serde_json::Value;
 
 /// Which of our crates a crate may depend on. `core <- proto <- raft <- broker <- server <- cli`;
-/// `storage <- raft`; `proto <- client <- console <- cli`; `core` and `storage` do not know each other.
+/// `storage <- raft`; `api <- proto`; `api <- client <- console <- cli`; `core` and `storage` do not know each other.
 const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("storage", &[]),
-    ("proto", &["core"]),
+    ("api", &[]),
+    ("generate", &[]),
+    ("proto", &["api", "core"]),
     ("raft", &["core", "proto", "storage"]),
     ("broker", &["core", "proto", "raft"]),
     ("server", &["core", "proto", "storage", "raft", "broker"]),
-    ("client", &["proto"]),
+    ("client", &["api"]),
     ("console", &["client"]),
     ("cli", &["proto", "client", "console", "server"]),
 ];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
-const TEST_PACKAGES: &[&str] = &["tests", "jepsen-like"];
+const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like"];
 
 /// Libraries that live in few crates; the name is a prefix.
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("openraft", &["raft"]),
     ("sled", &["storage"]),
-    ("tonic", &["proto", "server", "client"]),
+    ("tonic", &["api", "proto", "server", "client"]),
     ("clap", &["cli"]),
     ("axum", &["console"]),
 ];
@@ -159,23 +161,55 @@ fn the_core_is_no_std_and_depends_on_nothing() {
     );
 }
 
+/// Each crate costs every user of the client some time to build. Raise this only for one that is worth it.
+const CLIENT_CRATES_MAX: usize = 71;
+
+#[test]
+fn the_client_builds_without_state_machine_server_and_generator() {
+    let tree = "tree --offline --package ticketrail-client --edges normal,build --prefix none";
+    let tree = cargo(&tree.split(' ').collect::<Vec<_>>());
+    let names = tree.lines().filter_map(|line| line.split(' ').next());
+    let names: BTreeSet<_> = names.collect();
+    for heavy in ["ticketrail-core", "axum", "protox", "prost-build"] {
+        assert!(!names.contains(heavy), "the client builds `{heavy}`");
+    }
+    assert!(names.len() <= CLIENT_CRATES_MAX, "{names:?}");
+}
+
+#[test]
+fn the_packages_of_the_client_stand_alone() {
+    for name in ["api", "client"] {
+        let packed = packed(name);
+        for file in ["LICENSE", "README.md"] {
+            assert!(packed.contains(file), "`{name}` has no {file}");
+        }
+        assert!(!packed.contains("build.rs"), "`{name}` has a build script");
+        let readme = format!("{}/../crates/{name}/README.md", env!("CARGO_MANIFEST_DIR"));
+        let readme = fs::read_to_string(readme).unwrap();
+        assert!(
+            !readme.contains("](../"),
+            "the README of `{name}` has a link that works only in the repository"
+        );
+    }
+}
+
+/// The files in the package of a crate.
+fn packed(name: &str) -> BTreeSet<String> {
+    let package = format!("--package=ticketrail-{name}");
+    let list = cargo(&["package", "--list", "--offline", "--allow-dirty", &package]);
+    list.lines().map(str::to_owned).collect()
+}
+
 /// `crates/proto/proto` is a link to `proto`: cargo packs what is below the folder of a package only.
 #[test]
 fn the_package_of_the_protocol_holds_the_files_it_is_built_from() {
-    let packed = cargo(&[
-        "package",
-        "--list",
-        "--offline",
-        "--allow-dirty",
-        "--package",
-        "ticketrail-proto",
-    ]);
+    let packed = packed("proto");
     for file in [
         "proto/ticketrail/v1/publisher_service.proto",
         "proto/ticketrail/peer/v1/peer.proto",
         "proto/ticketrail/store/v1/log.proto",
     ] {
-        assert!(packed.lines().any(|line| line == file), "no {file}");
+        assert!(packed.contains(file), "no {file}");
     }
     let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/proto/build.rs");
     let build = fs::read_to_string(build).unwrap();

@@ -28,9 +28,13 @@ pub(super) struct Phase {
 }
 
 /// What grows by itself while nobody does anything about it.
-const AGES: &str = "_age_seconds";
+const AGES: [&str; 2] = ["_age_seconds", "_lag_seconds"];
 /// What goes on growing while a trouble lasts.
-const GROWS: [&str; 2] = ["_lag_entries", "_bound_used{bound=\"disk\""];
+const GROWS: [&str; 3] = [
+    "_lag_entries",
+    "_stream_bytes{",
+    "_bound_used{bound=\"disk\"",
+];
 /// What was counted in the last 15 minutes. The test is over before a node forgets any of it.
 const RECENT: &str = "_recent_";
 /// Times of day, which are told by the clock of the timeline.
@@ -142,7 +146,7 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
         let is_age = name
             .split('{')
             .next()
-            .is_some_and(|name| name.ends_with(AGES));
+            .is_some_and(|name| AGES.iter().any(|end| name.ends_with(end)));
         let begin = match told(first) {
             Some(value) => value,
             // The first of its kind was counted in between.

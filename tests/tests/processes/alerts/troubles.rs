@@ -1,11 +1,11 @@
 //! What goes wrong, and how it is mended.
 
-use ticketrail_proto::v1::{BackupRequest, ExchangeType, PublishItem, SettleKind};
+use ticketrail_proto::v1::{ExchangeType, PublishItem, SettleKind};
 use ticketrail_tests::cluster::consumer::{Consumer, open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Cluster, NodeId, secs, until, within};
 
-use super::Watch;
+use super::{Watch, streams};
 use crate::examples::run;
 use crate::observability::http;
 
@@ -13,7 +13,7 @@ use crate::observability::http;
 const MIB: usize = 1 << 20;
 
 /// Runs verbs of the command line, one a line.
-async fn verbs(cluster: &Cluster, lines: &[&str]) {
+pub(super) async fn verbs(cluster: &Cluster, lines: &[&str]) {
     for line in lines {
         let words: Vec<&str> = line.split(' ').collect();
         cluster.ok(&words).await;
@@ -28,7 +28,7 @@ pub(super) async fn tidy(cluster: &Cluster) {
 }
 
 /// Publishes through the leader, whatever it answers.
-async fn send(cluster: &Cluster, items: Vec<PublishItem>) {
+pub(super) async fn send(cluster: &Cluster, items: Vec<PublishItem>) {
     let mut node = cluster.on(cluster.leader().await);
     // Some are refused, which is the trouble.
     let _ = node.publisher.publish(within(secs(10), batch(items))).await;
@@ -37,12 +37,37 @@ async fn send(cluster: &Cluster, items: Vec<PublishItem>) {
 /// A worker that wants none of it.
 async fn reject(cluster: &Cluster, queue: &str) {
     send(cluster, vec![item(queue, "rejected")]).await;
+    reject_the_next(cluster, queue).await;
+}
+
+async fn reject_the_next(cluster: &Cluster, queue: &str) {
     let node = cluster.on(cluster.leader().await);
     let taken = receive(&node, queue, 1).await.unwrap();
     let receipts: Vec<_> = taken.iter().map(|taken| taken.receipt.clone()).collect();
     settle(&node, queue, &receipts, SettleKind::Reject)
         .await
         .unwrap();
+}
+
+/// Rejects a message that has a key. Until then it has a deduplication id, too, which every series about ids must show.
+async fn hold_a_key(watch: &Watch) {
+    let publish = "publish parks x --group-key customer-12 --deduplication-id invoice-7";
+    verbs(&watch.cluster, &[publish]).await;
+    for (series, value) in [
+        ("ticketrail_deduplication_ids", 1.0),
+        (
+            r#"ticketrail_namespace_deduplication_ids{namespace="default"}"#,
+            1.0,
+        ),
+        (r#"ticketrail_deduplication_ids_max{scope="cluster"}"#, 4e6),
+        (
+            r#"ticketrail_deduplication_ids_max{scope="namespace"}"#,
+            2e6,
+        ),
+    ] {
+        reaches(watch, 1, series, value).await;
+    }
+    reject_the_next(&watch.cluster, "parks").await;
 }
 
 pub(super) async fn create_queues(cluster: &Cluster) {
@@ -52,7 +77,7 @@ pub(super) async fn create_queues(cluster: &Cluster) {
             "queue create dead",
             "queue create orders --dead-letter dead",
             "queue create lost --dead-letter nowhere",
-            "queue create parks --on-reject park",
+            "queue create parks --on-reject park --on-key-failure hold --deduplication until-done",
             "queue create drops --on-reject drop",
             "queue create offers --message-ttl 10ms --max-deliveries 1",
             "queue create full --max-messages 1 --overflow reject-publish",
@@ -73,6 +98,7 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         reject(&cluster, queue).await;
     }
     reject(&cluster, "orders").await;
+    hold_a_key(watch).await;
     let leader = cluster.leader().await;
     let node = cluster.on(leader);
     // A worker that leaves before the first message.
@@ -106,6 +132,7 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         "TicketrailGivenUp",
         "TicketrailDeadLettersWait",
         "TicketrailParked",
+        "TicketrailKeyHeld",
         "TicketrailDropped",
         "TicketrailExpired",
         "TicketrailQueueFull",
@@ -118,6 +145,8 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         "TicketrailUnroutable",
         "TicketrailQueuesNotShown",
     ];
+    streams::begin(&cluster).await;
+    let fires = [&fires[..], &streams::OF_GROUPS].concat();
     let unroutable = PublishItem {
         exchange: "nobody".to_owned(),
         mandatory: false,
@@ -130,9 +159,11 @@ pub(super) async fn of_queues(watch: &mut Watch) {
             send(&cluster, vec![item("offers", "x")]).await;
             send(&cluster, vec![unroutable.clone()]).await;
             send(&cluster, vec![item("full", "one too many")]).await;
+            streams::overrun(&cluster).await;
         })
         .await;
     assert!(number(watch, 1, "ticketrail_recent_unroutable").await > 0.0);
+    streams::mend(&cluster).await;
     verbs(
         &cluster,
         &[
@@ -364,12 +395,15 @@ async fn of_full_disks(watch: &mut Watch) {
     let cluster = watch.cluster.clone();
     let disk = cluster.disk(3);
     let free = std::cell::Cell::new(disk.free().unwrap() / 2);
+    let fires = ["TicketrailDiskFillsSoon", "TicketrailStreamFillsDisk"];
     watch
-        .trouble(&["TicketrailDiskFillsSoon"], async || {
+        .trouble(&fires, async || {
+            streams::grow(&cluster).await;
             free.set(free.get() - MIB as u64);
             disk.leave(free.get()).unwrap();
         })
         .await;
+    streams::purge(&cluster).await;
     let blocked = "ticketrail_publishes_blocked{bound=\"disk\"}";
     let address = watch.addresses[&1].clone();
     // Again and again, since the node makes space by itself: it removes old snapshot files, and uses segments again.
@@ -399,48 +433,34 @@ async fn of_full_disks(watch: &mut Watch) {
     watch.well().await;
 }
 
-/// Somebody who reads a copy of a node, and does not go on, keeps it from tidying up.
+/// Bodies die faster than compaction frees them.
 async fn of_bodies(watch: &mut Watch) {
     let cluster = watch.cluster.clone();
-    let node = cluster.follower().await;
-    let backup = cluster
-        .on(node)
-        .cluster
-        .backup(within(secs(600), BackupRequest {}))
+    let address = watch.addresses[&cluster.follower().await].clone();
+    let bytes = async |name| number_at(&address, name).await;
+    // Again and again, since compaction catches up at each checkpoint.
+    let outrun = async || {
+        until("more bodies than there may be", secs(120), async || {
+            let live = bytes("ticketrail_log_folder_bytes{use=\"live_bodies\"}").await;
+            let dead = bytes("ticketrail_log_folder_bytes{use=\"dead_bodies\"}").await;
+            let most = bytes("ticketrail_bodies_bytes_max").await;
+            if live + dead > 1.3 * most {
+                return Ok(());
+            }
+            // Files of the log that hold little else than what is gone.
+            send(&cluster, vec![item("old", "kept")]).await;
+            for _ in 0..8 {
+                let gone = || item("idle", vec![7; MIB - 100]);
+                send(&cluster, vec![gone(), gone(), gone()]).await;
+            }
+            verbs(&cluster, &["queue purge idle"]).await;
+            Err((live, dead, most))
+        })
         .await;
-    let mut backup = backup.unwrap().into_inner();
-    backup.message().await.unwrap();
-    until("more bodies than there may be", secs(120), async || {
-        // Files of the log that hold little else than what is gone.
-        send(&cluster, vec![item("old", "kept")]).await;
-        for _ in 0..8 {
-            let gone = || item("idle", vec![7; MIB - 100]);
-            send(&cluster, vec![gone(), gone(), gone()]).await;
-        }
-        verbs(&cluster, &["queue purge idle"]).await;
-        let live = number(
-            watch,
-            node,
-            "ticketrail_log_folder_bytes{use=\"live_bodies\"}",
-        )
-        .await;
-        let dead = number(
-            watch,
-            node,
-            "ticketrail_log_folder_bytes{use=\"dead_bodies\"}",
-        )
-        .await;
-        let most = number(watch, node, "ticketrail_bodies_bytes_max").await;
-        match live + dead > 1.3 * most {
-            true => Ok(()),
-            false => Err((live, dead, most)),
-        }
-    })
-    .await;
+    };
     watch
-        .trouble(&["TicketrailBodiesNotCompacted"], async || {})
+        .trouble(&["TicketrailBodiesNotCompacted"], outrun)
         .await;
-    drop(backup);
     verbs(&cluster, &["queue purge old"]).await;
     watch.well().await;
 }

@@ -38,7 +38,8 @@ async fn a_backlog_from_the_disk_does_not_hold_up_another_queue() {
     let (mut without, mut beside) = (Vec::new(), Vec::new());
     for _ in 0..number("TICKETRAIL_COLD_ROUNDS", 21) {
         without.push(round(&cluster, bench(&cluster, OTHERS)).await);
-        beside.push(round(&cluster, with_reader(&cluster, bench(&cluster, OTHERS))).await);
+        let others = with_reader(&cluster, READER, bench(&cluster, OTHERS));
+        beside.push(round(&cluster, others).await);
     }
     let left = cluster.stats("old.1").await.ready;
     assert!(left > 0, "the backlog ran out: raise TICKETRAIL_COLD_MIB");
@@ -50,7 +51,7 @@ async fn a_backlog_from_the_disk_does_not_hold_up_another_queue() {
         }
         Value::Null
     };
-    let alone = round(&cluster, with_reader(&cluster, rest)).await;
+    let alone = round(&cluster, with_reader(&cluster, READER, rest)).await;
 
     for nth in 1..=3 {
         let both = [&without, &beside].map(|rounds| quartile(rounds, nth).p99_ms);
@@ -93,8 +94,13 @@ fn quartile(rounds: &[Figures], nth: usize) -> Figures {
     }
 }
 
-async fn with_reader(cluster: &Cluster, load: impl Future<Output = Value>) -> Value {
-    let mut reader = command(cluster, READER);
+/// Runs the command `reader` for as long as `load` takes.
+pub(crate) async fn with_reader<T>(
+    cluster: &Cluster,
+    reader: &str,
+    load: impl Future<Output = T>,
+) -> T {
+    let mut reader = command(cluster, reader);
     let mut reader = reader.stdout(Stdio::null()).spawn().unwrap();
     let measured = load.await;
     // SAFETY: it takes no pointers, and the child has not been waited for.

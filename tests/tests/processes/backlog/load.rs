@@ -35,7 +35,7 @@ const CALLS_AT_ONCE: usize = 32;
 
 /// Messages to publish.
 #[derive(Clone)]
-pub(super) struct Messages {
+pub(crate) struct Messages {
     /// They go round these.
     pub(super) queues: Arc<Vec<String>>,
     pub(super) body_bytes: usize,
@@ -44,7 +44,7 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn to(queue: &str, body_bytes: usize, batch: u64) -> Self {
+    pub(crate) fn to(queue: &str, body_bytes: usize, batch: u64) -> Self {
         Self {
             queues: Arc::new(vec![queue.to_owned()]),
             body_bytes,
@@ -55,7 +55,7 @@ impl Messages {
 
 /// How long single things took.
 #[derive(Clone, Default)]
-pub(super) struct Times(Arc<Mutex<Vec<Duration>>>);
+pub(crate) struct Times(Arc<Mutex<Vec<Duration>>>);
 
 impl Times {
     async fn note(&self, took: Duration) {
@@ -98,7 +98,7 @@ async fn insist<T>(
 
 /// Publishes `count` messages over several streams; answers when all are confirmed, with the time that each frame
 /// took.
-pub(super) async fn fill(cluster: &Cluster, messages: &Messages, count: u64) -> Times {
+pub(crate) async fn fill(cluster: &Cluster, messages: &Messages, count: u64) -> Times {
     let times = Times::default();
     let mut tasks = JoinSet::new();
     let frames = count.div_ceil(messages.batch);

@@ -11,7 +11,7 @@ use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Cluster, Consumer, Refused, duration, secs};
 use tonic::{Code, Response};
 
-use super::watched::{Expected, Watched, invalid, not_found, not_yet};
+use super::watched::{Expected, Watched, failed, invalid, not_found};
 use super::{negative, soon};
 
 fn thirteen_hours() -> Option<prost_types::Duration> {
@@ -32,11 +32,12 @@ pub(super) async fn consuming(cluster: &Cluster) {
         ("1,001 messages", ReceiveRequest { max_messages: Some(1_001), ..orders() }, invalid("max_messages")),
         ("lease of -1 s", ReceiveRequest { lease_duration: negative(), ..orders() }, invalid("lease_duration")),
         ("lease of 13 h", ReceiveRequest { lease_duration: thirteen_hours(), ..orders() }, invalid("lease_duration")),
+        ("0 of a key", ReceiveRequest { key_prefetch: Some(0), ..orders() }, invalid("key_prefetch")),
         ("a wait of 21 s", ReceiveRequest { wait: Some(duration(secs(21))), ..orders() }, invalid("wait")),
         ("a long attempt id", ReceiveRequest { receive_attempt_id: attempt, ..orders() }, invalid("receive_attempt_id")),
         ("an empty queue name", ReceiveRequest::default(), invalid("queue")),
         ("from nowhere", ReceiveRequest { queue: "nowhere".into(), ..orders() }, not_found("QUEUE_NOT_FOUND")),
-        ("a group", ReceiveRequest { group: "g".into(), ..orders() }, not_yet("group")),
+        ("a group", ReceiveRequest { group: "g".into(), ..orders() }, failed("NOT_A_STREAM")),
     ];
     for (what, request, expected) in rows {
         let answer = node.consumer.receive(soon(request)).await;
@@ -78,10 +79,11 @@ pub(super) async fn consuming(cluster: &Cluster) {
         ("credit 2^31", ConsumeOpen { prefetch: Some(1 << 31), ..orders() }, invalid("open.prefetch")),
         ("lease of -1 s", ConsumeOpen { lease_duration: negative(), ..orders() }, invalid("open.lease_duration")),
         ("lease of 13 h", ConsumeOpen { lease_duration: thirteen_hours(), ..orders() }, invalid("open.lease_duration")),
+        ("1,001 of a key", ConsumeOpen { key_prefetch: Some(1_001), ..orders() }, invalid("open.key_prefetch")),
         ("half a session id", ConsumeOpen { session_id: short, ..orders() }, invalid("open.session_id")),
         ("an unknown session", ConsumeOpen { session_id: unknown, ..orders() }, not_found("SESSION_NOT_FOUND")),
         ("a queue that is not there", consumer::open("nowhere"), not_found("QUEUE_NOT_FOUND")),
-        ("a group", ConsumeOpen { group: "g".into(), ..orders() }, not_yet("open.group")),
+        ("a group", ConsumeOpen { group: "g".into(), ..orders() }, failed("NOT_A_STREAM")),
     ];
     for (what, open, expected) in rows {
         let answer = Consumer::open(&node, open).await;

@@ -11,7 +11,7 @@ use ticketrail_proto::v1::{
 use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Cluster, Producer, duration, secs};
 
-use super::watched::{Expected, Watched, failed, invalid, not_found, not_yet};
+use super::watched::{Expected, Watched, failed, invalid, not_found};
 use super::{TWO_YEARS, negative, soon};
 
 fn header(key: &str, bytes: usize) -> Header {
@@ -82,8 +82,8 @@ pub(super) async fn publishing(cluster: &Cluster) {
         ("a delay of two years", properties(Properties { delay: long, ..none() }), invalid("items[0].message.properties.delay")),
         ("a time in two years", properties(Properties { deliver_at: at(TWO_YEARS), ..none() }), invalid("items[0].message.properties.deliver_at")),
         ("a delay and a time", properties(Properties { delay: second, deliver_at: at(secs(1)), ..none() }), invalid("items[0].message.properties.deliver_at")),
-        ("a group", properties(Properties { group_key: "g".into(), ..none() }), not_yet("items[0].message.properties.group_key")),
-        ("a deduplication id", properties(Properties { deduplication_id: "d".into(), ..none() }), not_yet("items[0].message.properties.deduplication_id")),
+        ("a key of 129 bytes", properties(Properties { group_key: "g".repeat(129), ..none() }), invalid("items[0].message.properties.group_key")),
+        ("a deduplication id of 129 bytes", properties(Properties { deduplication_id: "d".repeat(129), ..none() }), invalid("items[0].message.properties.deduplication_id")),
         ("an exchange that is not there", PublishItem { exchange: "x".into(), ..item("orders", "") }, not_found("EXCHANGE_NOT_FOUND")),
         ("a routing key of 256 bytes", item(&"x".repeat(256), ""), invalid("items[0].routing_key")),
         ("mandatory to nowhere", item("nowhere", ""), failed("UNROUTABLE")),

@@ -8,7 +8,7 @@ use ticketrail_proto::v1::{
 use ticketrail_tests::cluster::{Clients, Cluster, duration, secs};
 use tonic::Code;
 
-use super::watched::{Expected, Watched, invalid, not_found, not_yet};
+use super::watched::{Expected, Watched, invalid, not_found};
 use super::{NO_RATES, TWO_YEARS, negative, soon};
 
 pub(super) async fn topology(cluster: &Cluster) {
@@ -112,7 +112,9 @@ async fn settings(watched: &Watched<'_>, node: &mut Clients) {
     #[rustfmt::skip]
     let rows: Vec<(&str, QueueSettings, Expected<'_>)> = vec![
         ("unknown kind", QueueSettings { kind: 99, ..none() }, invalid("settings.kind")),
-        ("a later kind", QueueSettings { kind: 2, ..none() }, not_yet("settings.kind")),
+        ("a stream without a limit", QueueSettings { kind: 2, ..none() }, invalid("settings.keep_forever")),
+        ("a stream with an age of 0", QueueSettings { kind: 2, max_age: at_once, ..none() }, invalid("settings.max_age")),
+        ("a work queue with an age", QueueSettings { max_age: long, ..none() }, invalid("settings.max_age")),
         ("unknown overflow", QueueSettings { overflow: 77, ..none() }, invalid("settings.overflow")),
         ("lease of -1 s", QueueSettings { lease_duration: negative(), ..none() }, invalid("settings.lease_duration")),
         ("lease of 13 h", QueueSettings { lease_duration: long, ..none() }, invalid("settings.lease_duration")),
@@ -123,6 +125,10 @@ async fn settings(watched: &Watched<'_>, node: &mut Clients) {
         ("no bytes", QueueSettings { max_bytes: Some(0), ..none() }, invalid("settings.max_bytes")),
         ("overflow into dead letters that go nowhere", QueueSettings { max_messages: Some(5), overflow: to_dead_letters, ..none() }, invalid("settings.overflow")),
         ("an end after two years", QueueSettings { idle_expiry: years, ..none() }, invalid("settings.idle_expiry")),
+        ("a window of 19 s", QueueSettings { deduplication_window: Some(duration(secs(19))), ..none() }, invalid("settings.deduplication_window")),
+        ("a window of two years", QueueSettings { deduplication_window: years, ..none() }, invalid("settings.deduplication_window")),
+        ("unknown deduplication", QueueSettings { deduplication: 77, ..none() }, invalid("settings.deduplication")),
+        ("unknown policy for keys", QueueSettings { on_key_failure: 77, ..none() }, invalid("settings.on_key_failure")),
         ("backoff without base", QueueSettings { retry_backoff: Some(RetryBackoff::default()), ..none() }, invalid("settings.retry_backoff.base")),
         ("dead letters to nowhere", QueueSettings { dead_letter: target("", None), ..none() }, invalid("settings.dead_letter.routing_key")),
         ("dead letters to a bad name", QueueSettings { dead_letter: target("", Some("\t")), ..none() }, invalid("settings.dead_letter.routing_key")),

@@ -13,10 +13,6 @@ pub(super) fn invalid(field: &str) -> Expected<'_> {
     (Code::InvalidArgument, "INVALID_FIELD", field)
 }
 
-pub(super) fn not_yet(field: &str) -> Expected<'_> {
-    (Code::Unimplemented, "NOT_YET", field)
-}
-
 pub(super) fn not_found(reason: &str) -> Expected<'_> {
     (Code::NotFound, reason, "")
 }
@@ -69,12 +65,7 @@ impl<'a> Watched<'a> {
             }
             Err(status) => Refused::from(&status),
         };
-        let named = if reason == "NOT_YET" {
-            refused.metadata.get("field")
-        } else {
-            Some(&refused.field)
-        };
-        if !refused.is(code, reason) || named.is_none_or(|named| named != field) {
+        if !refused.is(code, reason) || refused.field != field {
             self.note(
                 what,
                 format!("expected {code:?} {reason} `{field}`, found {refused}"),

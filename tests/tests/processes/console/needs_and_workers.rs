@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::json;
 use ticketrail_client::{
-    Binding, Client, ExchangeSettings, ExchangeType, Labelled, Labels, Message, Publication,
-    QueueSettings, Settlement, Target, Wanted,
+    Binding, Client, ExchangeSettings, ExchangeType, KeyFailurePolicy, Labelled, Labels, Message,
+    Publication, QueueOptions, QueueSettings, Settlement, StreamPosition, Target, Wanted,
 };
 use tokio::time::MissedTickBehavior;
 
 use super::browser::Browser;
-use super::{picture, ready};
+use super::{MARKUP, picture, ready};
 
 /// The stories have a namespace of their own, so they can tell their lines from those of others.
 const NAMESPACE: &str = "works";
@@ -56,6 +56,8 @@ pub(super) async fn all(browser: &Browser, client: &Client) {
         () = more_comes_than_is_done(client) => {}
     }
     daily_hours_follow_their_zone(browser).await;
+    a_held_key_is_shown_and_freed(browser, client).await;
+    a_group_skips_what_holds_its_key(browser, client).await;
 
     for name in ["sales", "europe", "unmatched"] {
         client.delete_exchange(name, true).await.unwrap();
@@ -277,6 +279,92 @@ async fn the_map_shows_all_ways_and_what_is_lost(browser: &Browser, client: &Cli
     line_says(browser, ".needs.aside li", "until it loses another").await;
     lose().await;
     line_says(browser, ".needs li.grave", "sales lost 2 messages").await;
+}
+
+/// Publishes three messages of one key, and gives the id of the first.
+async fn publish_with_key(client: &Client, queue: &str) -> u64 {
+    let one = || Publication::to_queue(queue, Message::new("work").group_key(MARKUP));
+    client.publish([one(), one(), one()]).await.unwrap()[0].message_id
+}
+
+/// Rejects the next message of a queue or a group, and gives its id.
+async fn reject_next(client: &Client, queue: &str, group: &str) -> u64 {
+    let wanted = Wanted::up_to(1).group(group).wait(Duration::from_secs(20));
+    let got = client.receive(queue, wanted).await.unwrap();
+    let reject = (got[0].receipt().clone(), Settlement::Reject);
+    client.settle(queue, [reject]).await.unwrap();
+    got[0].message_id()
+}
+
+/// By a script, since the workers above the table may move it away from under a mouse.
+async fn click_in_keys(browser: &Browser, words: &str) {
+    let all = "[...document.querySelectorAll('table.keys :is(a, button)')]";
+    let script = format!("{all}.some((one) => one.innerText === '{words}' && (one.click(), true))");
+    browser.is(&script).await;
+}
+
+async fn a_held_key_is_shown_and_freed(browser: &Browser, client: &Client) {
+    let holds = QueueOptions::new().on_key_failure(KeyFailurePolicy::Hold);
+    client.declare_queue("accounts", holds).await.unwrap();
+    let first = publish_with_key(client, "accounts").await;
+    reject_next(client, "accounts", "").await;
+
+    browser.go("/").await;
+    line_says(browser, ".needs li.grave", "accounts holds a key").await;
+    browser.click("See the keys, and free them").await;
+    browser
+        .says(&format!("message {first} was given up, and holds the key"))
+        .await;
+    let cells = "document.querySelector('table.keys tbody tr').cells";
+    let row = browser
+        .ask(&format!(
+            "[{cells}[0].innerText, {cells}[2].innerText, window.broken ?? 0]"
+        ))
+        .await;
+    assert_eq!(row, json!([MARKUP, "2", 0]));
+    browser.says("stays here, parked, and holds its key").await;
+    browser.is_accessible("a queue with a held key").await;
+
+    click_in_keys(browser, "Try it again").await;
+    browser
+        .says(&format!("message {first} waits for a worker"))
+        .await;
+    assert_eq!(reject_next(client, "accounts", "").await, first);
+    click_in_keys(browser, "Correct or move it").await;
+    browser
+        .says("the corrected one is the next of that key")
+        .await;
+    browser.back().await;
+    click_in_keys(browser, "Delete it…").await;
+    browser.click("Go on without it").await;
+    assert_eq!(reject_next(client, "accounts", "").await, first + 1);
+    client.delete_queue("accounts").await.unwrap();
+}
+
+async fn a_group_skips_what_holds_its_key(browser: &Browser, client: &Client) {
+    let forever = QueueOptions::new().keep_forever();
+    client.declare_stream("ledger", forever).await.unwrap();
+    let holds = QueueOptions::new().on_key_failure(KeyFailurePolicy::Hold);
+    let group = client.declare_group("ledger", "audit", StreamPosition::Earliest, holds);
+    group.await.unwrap();
+    let first = publish_with_key(client, "ledger").await;
+    reject_next(client, "ledger", "audit").await;
+
+    browser.go("/").await;
+    line_says(
+        browser,
+        ".needs li.grave",
+        "Group audit of ledger holds a key",
+    )
+    .await;
+    let link = "document.querySelector('.needs a[href$=\"audit#keys\"]')";
+    browser
+        .is(&format!("({link}?.click(), location.hash === '#keys')"))
+        .await;
+    click_in_keys(browser, "Skip it…").await;
+    browser.click("Go on without it").await;
+    assert_eq!(reject_next(client, "ledger", "audit").await, first + 1);
+    client.delete_queue("ledger").await.unwrap();
 }
 
 /// Zurich is one hour ahead of UTC in winter, and two in summer.

@@ -1,6 +1,5 @@
 //! The playground shows what its controls do, and its code does the same.
 
-use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::json;
@@ -119,27 +118,26 @@ async fn the_playground_shows_what_a_control_does(browser: &Browser, client: &Cl
     .await;
 }
 
-/// What is shown to be copied runs, for each type of exchange.
+/// What is shown to be copied runs, for each type of exchange and for the stream.
 async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
     let Some(python) = prepared("the playground's code", python::prepare).await else {
         return;
     };
     let folder = TempDir::new().unwrap();
     let client = Client::connect([dev.endpoints()]).await.unwrap();
-    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/python");
     let run = |program: &str| {
         let mut command = Command::new(program);
-        let path = format!("{}:{}", python::generated().display(), examples.display());
-        command
-            .env("TICKETRAIL_ENDPOINTS", dev.endpoints())
-            .env("PYTHONPATH", path);
+        command.env("TICKETRAIL_ENDPOINTS", dev.endpoints());
         command.current_dir(folder.path()).kill_on_drop(true);
         command
     };
     let types = ExchangeType::all().map(|kind| (kind.word(), kind));
-    for (exchange, kind) in types.chain([("default", ExchangeType::Unspecified)]) {
-        // A queue of the playground's plan for this type.
+    let types = types.chain([("default", ExchangeType::Unspecified)]);
+    let plans = types.map(|(exchange, kind)| (exchange, kind, ""));
+    for (exchange, kind, group) in plans.chain([("fanout", ExchangeType::Fanout, "billing")]) {
+        // A queue of the playground's plan for this type, or its stream.
         let queue = match kind {
+            _ if !group.is_empty() => "events",
             ExchangeType::Unspecified => "orders",
             ExchangeType::Direct => "cards",
             ExchangeType::Fanout => "mail",
@@ -148,7 +146,7 @@ async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
         };
         let settings = json!({
             "exchange": exchange, "rate": 50, "workers": [{ "ms": 0, "fails": 0 }], "ttl_ms": 60_000,
-            "limit": 1_000, "overflow": "drop", "prefetch": 4,
+            "limit": 1_000, "overflow": "drop", "prefetch": 4, "stream": !group.is_empty(),
         });
         let ask = format!(
             "fetch('/api/playground/code?' + new URLSearchParams({{ settings: {} }})).then((answer) => answer.json())",
@@ -184,6 +182,7 @@ async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
             .unwrap();
         let mut work = run(&python)
             .args(["play.py", "work", queue])
+            .args((!group.is_empty()).then_some(group))
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
@@ -193,7 +192,7 @@ async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
             async || {
                 let ended = [send.try_wait().unwrap(), work.try_wait().unwrap()];
                 assert_eq!(ended, [None, None], "{}", code["python"].as_str().unwrap());
-                let stats = client.queue_stats(queue).await.unwrap();
+                let stats = client.group(queue, group).stats().await.unwrap();
                 if stats.acknowledged >= 5 {
                     Ok(())
                 } else {

@@ -1,4 +1,4 @@
-//! What only Python has: a table with rules, and the module `ticketrail`. The checks are in `tests/python/copied.py`.
+//! What only Python has: a table with rules, and the package `ticketrail`. The checks are in `tests/python/copied.py`.
 
 use futures::future::join_all;
 use ticketrail_tests::cluster::Cluster;
@@ -13,7 +13,7 @@ pub(super) async fn all(copier: &Copier, cluster: &Cluster) {
         let mut command = Command::new(python::prepare().unwrap());
         command
             .arg(root().join("tests/python/copied.py"))
-            .env("PYTHONPATH", python::path());
+            .env("PYTHONPATH", root().join("examples/python"));
         if group == "handlers" {
             // One of them forks, and gRPC's own way with that may crash.
             command.env("GRPC_ENABLE_FORK_SUPPORT", "0");

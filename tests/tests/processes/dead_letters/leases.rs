@@ -96,6 +96,7 @@ async fn leases_that_nobody_will_settle_are_seen_and_ended() {
 
 async fn holders(cluster: &Cluster) -> Vec<LeaseHolder> {
     let request = ListLeasesRequest {
+        group: String::new(),
         namespace: String::new(),
         queue: QUEUE.to_owned(),
     };
@@ -109,6 +110,7 @@ async fn holders(cluster: &Cluster) -> Vec<LeaseHolder> {
 /// Takes messages back from somebody; how many.
 async fn end(cluster: &Cluster, holder: Holder) -> u64 {
     let request = EndLeasesRequest {
+        group: String::new(),
         namespace: String::new(),
         queue: QUEUE.to_owned(),
         holder: Some(holder),

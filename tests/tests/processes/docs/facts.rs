@@ -114,6 +114,9 @@ fn value(written: &str, constants: &BTreeMap<&str, &str>) -> u64 {
     if let Some((left, right)) = written.split_once(" * ") {
         return value(left, constants) * value(right, constants);
     }
+    if let Some((left, right)) = written.split_once(" / ") {
+        return value(left, constants) / value(right, constants);
+    }
     let name = written
         .trim_start_matches("core::")
         .split(' ')

@@ -117,5 +117,9 @@ fn no_file_names_an_address_that_only_looks_like_ours() {
     grep.args(["-e", at_a_host, "-e", as_a_host, "."]);
     let found = grep.current_dir(root()).output().unwrap();
     let lines = String::from_utf8_lossy(&found.stdout);
-    assert_eq!(found.status.code(), Some(1), "{lines}");
+    assert!(matches!(found.status.code(), Some(0 | 1)), "{found:?}");
+    // Protobuf names the type of an `Any` in this way. Nobody fetches that address.
+    let is_no_type = |line: &&str| !line.contains("\"type.googleapis.com/");
+    let addresses: Vec<&str> = lines.lines().filter(is_no_type).collect();
+    assert_eq!(addresses, [""; 0]);
 }

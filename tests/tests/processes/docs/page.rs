@@ -9,9 +9,9 @@
 //! | `varies roles` | any node may lead |
 //! | `first COMMAND` | a command that runs before, unseen |
 //! | `press KEYS` | what is typed into `ticketrail dev` before |
-//! | `endless WORD` | a command with this word goes on until it is interrupted |
+//! | `endless WORD` | a command with this word goes on until it is interrupted; a block of Python gets SIGTERM when it has printed the word |
 //! | `banner` | what `ticketrail dev` said when it started |
-//! | `said` | what the block of Python before it printed |
+//! | `said` | what the block of Python or Go before it printed |
 //! | `settings` | a part of a node's configuration file |
 
 /// A block of code of a page.

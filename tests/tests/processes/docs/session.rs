@@ -1,7 +1,6 @@
 //! One page being read: its cluster, its shell, its folder.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -13,11 +12,13 @@ use super::page::{Before, Block, Prompt};
 use super::root;
 use super::shape::{Varies, alike};
 use super::shell::Shell;
-use crate::examples::{prepared, run};
-use crate::python;
+use crate::examples::{built_in_go, prepared, run};
+use crate::{go, python};
 
 /// What a reader has of the project at hand.
 const COPIED: [&str; 3] = ["examples", "proto", "deploy"];
+/// The commands that a reader has from the virtual environment with the package.
+const OF_PYTHON: [&str; 4] = ["python", "pytest", "jupyter", "uvicorn"];
 /// The network of the pages; the test has one of its own for it, on this machine alone.
 const SHOWN_NETWORK: &str = "10.0.0.";
 /// The data folder of the pages, which each node has on a machine of its own.
@@ -30,44 +31,39 @@ pub(super) struct Session {
     dev: Dev,
     folder: TempDir,
     network: String,
-    /// Where blocks of Python run; none where this machine cannot.
-    python: Option<PathBuf>,
-    /// What the last of them printed.
+    /// Where this machine has none, the blocks that need it are not run.
+    has_python: bool,
+    has_go: bool,
+    /// What the last block of Python or Go printed.
     said: Vec<String>,
     files: usize,
     _turn: Turn,
 }
 
 impl Session {
-    pub(super) async fn start(blocks: impl Iterator<Item = &Block> + Clone) -> Self {
+    pub(super) async fn start(mut blocks: impl Iterator<Item = &Block> + Clone) -> Self {
+        let needs_go = blocks.clone().any(|block| block.language == "go");
+        let has_go = needs_go && prepared("the blocks of go", built_in_go).await.is_some();
         let turn = turn(false).await;
         let folder = TempDir::new().unwrap();
         for copied in COPIED {
             let from = root().join(copied);
             run(Command::new("cp").arg("-r").arg(from).arg(folder.path())).unwrap();
         }
-        let needs_python = blocks
-            .clone()
-            .any(|block| block.language == "python" || block.text.contains(".venv/"));
-        let python = match needs_python {
+        let python = match blocks.any(needs_python) {
             true => prepared("the blocks of python in the pages", python::prepare).await,
             false => None,
         };
-        if let Some(python) = &python {
-            let environment = python.parent().and_then(Path::parent).unwrap();
-            let link = folder.path().join("examples/python/.venv");
-            std::os::unix::fs::symlink(environment, link).unwrap();
-        }
         let programs = folder.path().join("programs");
         fs::create_dir(&programs).unwrap();
         std::os::unix::fs::symlink(Program::Product.path(), programs.join("ticketrail")).unwrap();
         let dev = Dev::start(folder.path(), &[]).await;
-        let path = std::env::var("PATH").unwrap_or_default();
-        let modules = [python::generated(), folder.path().join("examples/python")];
-        let modules = modules.map(|folder| folder.display().to_string());
+        let mut path = std::env::var("PATH").unwrap_or_default();
+        if let Some(python) = &python {
+            path = format!("{}:{path}", python.parent().unwrap().display());
+        }
         let environment = [
             ("PATH", format!("{}:{path}", programs.display())),
-            ("PYTHONPATH", modules.join(":")),
             ("TICKETRAIL_ENDPOINTS", dev.endpoints()),
         ];
         let network: [u8; 2] = [rand::random_range(1..255), rand::random()];
@@ -76,7 +72,8 @@ impl Session {
             dev,
             folder,
             network: format!("127.{}.{}.", network[0], network[1]),
-            python,
+            has_python: python.is_some(),
+            has_go,
             said: Vec::new(),
             files: 0,
             _turn: turn,
@@ -85,6 +82,12 @@ impl Session {
 
     /// Does what a block says; what is wrong with it on an error.
     pub(super) async fn run(&mut self, block: &Block) -> Result<(), String> {
+        if !self.has_python && needs_python(block)
+            || !self.has_go && block.language == "go"
+            || !self.has_python && !self.has_go && block.notes.said
+        {
+            return Ok(());
+        }
         for before in &block.notes.before {
             match before {
                 Before::Press(keys) => self.dev.press(keys).await,
@@ -110,6 +113,7 @@ impl Session {
                 Ok(())
             }
             "python" => self.python(block).await,
+            "go" => self.go(block).await,
             "toml" if block.notes.settings => self.settings(block),
             "text" if block.notes.banner => {
                 alike(&lines(), &self.as_shown(&self.dev.banner), varies)
@@ -128,9 +132,6 @@ impl Session {
         varies: Varies,
     ) -> Result<(), String> {
         let (endless, command) = self.command(&prompt.command, block);
-        if command.contains(".venv/") && self.python.is_none() {
-            return Ok(());
-        }
         let (code, said) = self.shell.run(&command).await?;
         let said = self.as_shown(&said);
         let fails = prompt
@@ -165,19 +166,24 @@ impl Session {
     }
 
     async fn python(&mut self, block: &Block) -> Result<(), String> {
-        if self.python.is_none() {
-            return Ok(());
-        }
-        self.files += 1;
-        let file = self.folder.path().join(format!("block-{}.py", self.files));
+        // Pages show this name in lines of the log.
+        let file = self.folder.path().join("program.py");
         fs::write(&file, self.as_it_is(&block.text)).unwrap();
-        let folder = self.folder.path().join("examples/python");
-        let command = format!(
-            "(cd {} && .venv/bin/python {})",
-            folder.display(),
-            file.display()
-        );
-        let (code, said) = self.shell.run(&command).await?;
+        let command = format!("python -u {}", file.display());
+        match &block.notes.endless {
+            None => self.program(&command).await,
+            Some(word) => self.program(&terminated_at(word, &command)).await,
+        }
+    }
+
+    async fn go(&mut self, block: &Block) -> Result<(), String> {
+        self.files += 1;
+        let folder = self.folder.path().join(format!("block-{}", self.files));
+        self.program(&go::block(&folder, &block.text)).await
+    }
+
+    async fn program(&mut self, command: &str) -> Result<(), String> {
+        let (code, said) = self.shell.run(command).await?;
         self.said = self.as_shown(&said);
         match code {
             0 => Ok(()),
@@ -215,4 +221,18 @@ impl Session {
         });
         shown.collect()
     }
+}
+
+fn needs_python(block: &Block) -> bool {
+    let mut words = block.text.split([' ', '\n', '(']);
+    block.language == "python" || words.any(|word| OF_PYTHON.contains(&word))
+}
+
+/// A command that gets SIGTERM when it has printed a word.
+fn terminated_at(word: &str, command: &str) -> String {
+    format!(
+        ": >said.txt; {command} >>said.txt 2>&1 & worker=$!
+        until grep -qF -- '{word}' said.txt || ! kill -0 $worker; do sleep 0.1; done
+        kill $worker; wait $worker; code=$?; cat said.txt; (exit $code)"
+    )
 }

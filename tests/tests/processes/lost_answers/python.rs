@@ -1,4 +1,4 @@
-//! The package of `examples/python`. What the programs do is in `tests/python/lost_answers.py`.
+//! The package of `clients/python`. What the programs do is in `tests/python/lost_answers.py`.
 
 use ticketrail_client::Reason;
 use ticketrail_tests::cluster::secs;
@@ -40,7 +40,6 @@ impl Scene<'_> {
         let mut command = Command::new(python::prepare().unwrap());
         command
             .args(["tests/python/lost_answers.py", name, self.queue])
-            .env("PYTHONPATH", python::path())
             .env("TICKETRAIL_NODES", self.relay.address());
         Example::start(command, false)
     }

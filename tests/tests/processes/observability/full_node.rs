@@ -44,7 +44,6 @@ async fn python_goes_to_another_node_where_one_is_full() {
 
     let program = Command::new(python)
         .args(["-c", PROGRAM])
-        .env("PYTHONPATH", python::path())
         .env("TICKETRAIL_NODES", addresses(cluster, 1))
         .kill_on_drop(true)
         .output();

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use ticketrail_client::{Client, Producer};
 use ticketrail_tests::cluster::{Behaviour, Cluster, millis, secs, until};
 use tokio::time::Instant;
@@ -64,10 +65,8 @@ async fn producers_do_not_wait_for_a_leader_that_they_do_not_reach() {
         drop_answers: true,
         ..Behaviour::FINE
     });
-    let mut waits = Vec::new();
-    for producer in &producers {
-        waits.push(publish(producer).await);
-    }
+    // All at once: a second try takes a turn, too, and could bring the last producer to the leader again.
+    let mut waits = join_all(producers.iter().map(publish)).await;
     waits.sort();
     // One of three asked the leader first, in its turn: that one waits until another node is asked.
     assert!(waits[1] < millis(2_500), "{waits:?}");
@@ -81,6 +80,11 @@ async fn producers_do_not_wait_for_a_leader_that_they_do_not_reach() {
     let before = watched.value(leader, STREAMS).await.unwrap();
     let mut later = Vec::new();
     until("streams at the leader again", secs(30), async || {
+        // There may have been an election meanwhile.
+        if cluster.leader().await != leader {
+            let back = client.transfer_leadership(leader).await;
+            back.map_err(|error| error.to_string())?;
+        }
         later.push(publishing(&client).await);
         later.push(publishing(&client).await);
         let now = watched.value(leader, STREAMS).await?;

@@ -1,4 +1,4 @@
-//! `work` of the package in `examples/python`. Each body is an expression for `tests/python/odd_ends.py`.
+//! `work` of the package in `clients/python`. Each body is an expression for `tests/python/odd_ends.py`.
 
 use ticketrail_client::{Binding, ExchangeSettings, ExchangeType, Publication, Settlement, Wanted};
 use ticketrail_tests::cluster::{Cluster, secs, until};
@@ -18,7 +18,9 @@ async fn only_a_handler_that_ran_to_its_end_acknowledges() {
         return;
     }
     let cluster = one_node().await;
-    by_what_they_raise_and_return(&cluster).await;
+    for way in ["function", "session"] {
+        by_what_they_raise_and_return(&cluster, way).await;
+    }
     what_a_call_does_not_run_is_no_handler(&cluster).await;
     while_the_worker_stops(&cluster).await;
     two_letters_of_one_message_are_two(&cluster).await;
@@ -26,10 +28,14 @@ async fn only_a_handler_that_ran_to_its_end_acknowledges() {
 
 impl Cases<'_> {
     fn worker(&self, handler: &str) -> Example {
+        self.worker_by("function", handler)
+    }
+
+    /// By the `function` `ticketrail.work`, or by a `session` of `Cluster.work`.
+    fn worker_by(&self, way: &str, handler: &str) -> Example {
         let mut command = Command::new(python::prepare().unwrap());
         command
-            .args(["tests/python/odd_ends.py", self.queue, handler])
-            .env("PYTHONPATH", python::path())
+            .args(["tests/python/odd_ends.py", way, self.queue, handler])
             .env("TICKETRAIL_NODES", self.cluster.address(1));
         Example::start(command, false)
     }
@@ -45,7 +51,7 @@ async fn has_begun(worker: &Example, count: usize) {
     .await;
 }
 
-async fn by_what_they_raise_and_return(cluster: &Cluster) {
+async fn by_what_they_raise_and_return(cluster: &Cluster, way: &'static str) {
     let table = [
         ("1 / 0", Failed),
         ("sys.exit()", Failed),
@@ -76,8 +82,8 @@ async fn by_what_they_raise_and_return(cluster: &Cluster) {
         ("tr.SETTLE_KIND_REJECT", Acknowledged),
         ("['a', 'list']", Acknowledged),
     ];
-    let cases = Cases::new(cluster, "plain", &table).await;
-    let mut worker = cases.worker("evaluates");
+    let cases = Cases::new(cluster, way, &table).await;
+    let mut worker = cases.worker_by(way, "evaluates");
     has_begun(&worker, table.len()).await;
     cases.all_settled().await;
     worker.interrupt().await;

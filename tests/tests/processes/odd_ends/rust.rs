@@ -152,11 +152,11 @@ async fn when_their_time_is_over(cluster: &Cluster) {
 }
 
 async fn when_the_time_of_the_drain_is_over(cluster: &Cluster) {
-    let cases = Cases::new(cluster, "stuck", &HANGS).await;
+    let cases = Cases::new(cluster, "stuck", &HANGS.map(|(body, _)| (body, Untouched))).await;
     let consumer = cases.consumer().concurrency(2).drain_timeout(millis(50));
     let mut worker = consumer.handle(handle).await.unwrap();
     has_begun(&worker, 2).await;
-    assert_eq!(worker.drain().await.unwrap().nacked, 2);
+    assert_eq!(worker.drain().await.unwrap().interrupted, 2);
     cases.check().await;
 }
 

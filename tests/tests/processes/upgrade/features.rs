@@ -29,6 +29,9 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.operations().await;
     asking.single_messages().await;
     asking.settings(cluster).await;
+    asking.streams().await;
+    asking.keys().await;
+    asking.transactions().await;
 }
 
 struct Asking {
@@ -42,6 +45,10 @@ struct Asking {
 macro_rules! with {
     ($kind:ident { $($field:ident: $value:expr),* }) => { $kind { $($field: $value.into(),)* ..$kind::default() } };
 }
+
+// After the macro, which they use.
+mod keys;
+mod streams;
 
 impl Asking {
     /// Holds the answer to something that came with version `since`, and is called `field`.
@@ -315,6 +322,13 @@ impl Asking {
                 }),
             ),
             (
+                "source_group",
+                with!(MessageFilter {
+                    source_queue: "events",
+                    source_group: "billing"
+                }),
+            ),
+            (
                 "failure_pattern",
                 with!(MessageFilter {
                     failure_pattern: String::new()
@@ -463,6 +477,8 @@ impl Asking {
         };
         let mut new = checklist::settings();
         new.retain(|setting| !is_released(&setting.name));
+        // No work queue can be changed to these: `streams` asks for them.
+        new.retain(|setting| setting.alone.kind() != QueueKind::Stream);
         let new = new
             .iter()
             .map(|setting| (STATE_VERSION, setting.name.as_str(), setting.alone.clone()));

@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use tempfile::TempDir;
 use ticketrail_tests::cluster::program::profile_folder;
 use ticketrail_tests::cluster::{Cluster, secs};
 use ticketrail_tests::release::Release;
 
-use crate::examples::{prepared, run};
+use crate::examples::prepared;
 use crate::python;
 use crate::released_data::unpack;
 
@@ -27,19 +26,10 @@ impl OldProgram {
         let python = prepared("the old program in Python", python::prepare).await?;
         let home = TempDir::new_in(profile_folder()).unwrap();
         unpack(&release.fixture("python.tar.gz"), home.path());
-        let protos = fs::read_dir(home.path().join("proto/ticketrail/v1")).unwrap();
-        let mut protoc = Command::new(&python);
-        protoc.args([
-            "-m",
-            "grpc_tools.protoc",
-            "--python_out=.",
-            "--grpc_python_out=.",
-            "-I",
-        ]);
-        protoc
-            .arg(home.path().join("proto"))
-            .args(protos.map(|file| file.unwrap().path()));
-        run(protoc.current_dir(home.path().join("examples/python"))).unwrap();
+        let package = home.path().join("examples/python");
+        python::generate(&python, &home.path().join("proto"), &package);
+        // Without it, Python takes today's stubs from the installed wheel.
+        fs::write(package.join("ticketrail/v1/__init__.py"), "").unwrap();
         Some(Self {
             python,
             source,

@@ -1,0 +1,162 @@
+//! A stream and its groups are made in the browser, and a group is moved by hand and back.
+
+use ticketrail_client::{Client, QueueOptions, Settlement, StreamPosition, Wanted};
+use ticketrail_tests::cluster::{secs, until};
+
+use super::browser::Browser;
+use super::{MARKUP, picture};
+
+pub(super) async fn all(browser: &Browser, client: &Client) {
+    a_stream_and_a_group_are_created(browser, client).await;
+    a_group_is_moved_and_moved_back(browser, client).await;
+    what_a_group_parked_goes_back_to_it_alone(browser, client).await;
+    what_retention_took_needs_somebody(browser, client).await;
+    the_playground_replays_one_group(browser).await;
+    client.delete_queue("clicks").await.unwrap();
+}
+
+/// Chooses from the list that has this option.
+async fn choose(browser: &Browser, words: &str) {
+    let script = format!(
+        "((one) => {{ one.selected = true; one.parentNode.dispatchEvent(new Event('input', {{ bubbles: true }})); }})\
+         ([...document.querySelectorAll('option')].find((one) => one.text === '{words}'))"
+    );
+    browser.ask(&script).await;
+}
+
+async fn settle(client: &Client, group: &str, count: u32, how: Settlement) {
+    let got = client.receive("clicks", Wanted::up_to(count).group(group));
+    let got = got.await.unwrap();
+    assert_eq!(got.len(), count as usize);
+    let items = got.iter().map(|one| (one.receipt().clone(), how));
+    client.settle("clicks", items).await.unwrap();
+}
+
+async fn lag(client: &Client, group: &str, wanted: u64) {
+    until(&format!("a lag of {wanted}"), secs(20), async || {
+        let lag = client.group("clicks", group).get().await.unwrap().lag;
+        (lag == wanted).then_some(()).ok_or(lag)
+    })
+    .await;
+}
+
+async fn a_stream_and_a_group_are_created(browser: &Browser, client: &Client) {
+    browser.go("/topology").await;
+    browser.click("Create a stream").await;
+    browser.write("Name of the stream", "clicks").await;
+    browser.says("Give it a limit").await;
+    browser.write("Most messages", "100").await;
+    browser.says("when it has more than 100 messages").await;
+    browser.click("Create the stream").await;
+    browser.says("The stream clicks is created.").await;
+    for number in 0..60 {
+        let body = format!("click {number}");
+        client.publish_to("clicks", body).await.unwrap();
+    }
+    // Its address as a queue leads to its own page, with the newest messages.
+    browser.go("/queues/default/clicks").await;
+    browser.says("It keeps 60 messages").await;
+    browser.says("click 59").await;
+    browser.click("Create a group").await;
+    browser.write("Name of the group", "billing").await;
+    browser.click("Create the group").await;
+    browser.says("billing is created, at offset 0.").await;
+    settle(client, "billing", 40, Settlement::Ack).await;
+    for (name, start) in [("search", 60), ("audit", 10)] {
+        let start = StreamPosition::Offset(start);
+        let group = client.declare_group("clicks", name, start, QueueOptions::new());
+        group.await.unwrap();
+    }
+    let held = client.receive("clicks", Wanted::up_to(8).group("audit"));
+    assert_eq!(held.await.unwrap().len(), 8);
+    browser.go("/streams/default/clicks").await;
+    let lanes = "[...document.querySelectorAll('.lane')].map((one) => one.style.getPropertyValue('--next')).join()";
+    let places = format!("{lanes} === '30.0%,66.7%,100.0%'");
+    browser.is(&places).await;
+    browser.is_accessible("a stream").await;
+    browser.size(1_200, 640).await;
+    picture(browser, "stream").await;
+    browser.size(1_200, 900).await;
+}
+
+async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
+    browser.click("billing").await;
+    browser.says("It is 20 messages and").await;
+    choose(browser, "an offset").await;
+    browser.write("Offset", "61").await;
+    browser
+        .is("document.querySelector('.foreseen .bad')?.textContent.includes('61') ?? false")
+        .await;
+    browser.write("Offset", "15").await;
+    browser.says("25 messages come again.").await;
+    browser.is_accessible("a group").await;
+    lag(client, "billing", 20).await;
+    browser.click("Move the group").await;
+    browser.click("Move it now").await;
+    lag(client, "billing", 45).await;
+    browser.click("Move it back").await;
+    browser.says("25 messages are skipped.").await;
+    browser.click("Move it now").await;
+    lag(client, "billing", 20).await;
+
+    browser.click("Pause deliveries").await;
+    browser.says("Group billing of clicks is paused").await;
+    browser.click("See and change them").await;
+    browser.write("Lease, in seconds", "45").await;
+    browser.click("What would change?").await;
+    browser.click("Change it").await;
+    browser.says("Changed.").await;
+    let billing = client.group("clicks", "billing").get().await.unwrap();
+    let lease = billing.settings.unwrap().lease_duration;
+    assert_eq!(lease.unwrap().seconds, 45);
+    browser.click("Delete the group").await;
+    browser.click("Delete it").await;
+    browser.says("Its groups").await;
+    assert_eq!(client.list_groups("clicks").await.unwrap().len(), 2);
+}
+
+async fn what_a_group_parked_goes_back_to_it_alone(browser: &Browser, client: &Client) {
+    let options = QueueOptions::new().max_deliveries(1);
+    let group = client.declare_group("clicks", MARKUP, StreamPosition::Offset(59), options);
+    group.await.unwrap();
+    settle(client, MARKUP, 1, Settlement::Nack(None)).await;
+    browser.go("/dead-letters").await;
+    browser.click("of clicks").await;
+    browser
+        .says(&format!("Dead letters in group {MARKUP} of clicks"))
+        .await;
+    browser.click("Send back the letter").await;
+    lag(client, MARKUP, 1).await;
+    lag(client, "search", 0).await;
+    browser.is("window.broken === undefined").await;
+}
+
+async fn what_retention_took_needs_somebody(browser: &Browser, client: &Client) {
+    client.group("clicks", "audit").delete().await.unwrap();
+    client.group("clicks", MARKUP).delete().await.unwrap();
+    client.publish_to("clicks", "unread").await.unwrap();
+    browser.go("/streams/default/clicks").await;
+    browser.click("Purge").await;
+    browser.says("Remove all 61 messages from clicks").await;
+    browser.click("Remove them").await;
+    let cut = "retention has cut 1 message that it was not done with";
+    browser.says(cut).await;
+    browser.click("Put aside").await;
+    browser.click("Put it aside").await;
+    browser.says("Put aside until it loses another").await;
+    browser.go("/?map=clicks").await;
+    browser.is("document.querySelector('.map a.group')?.ariaLabel.startsWith('group search of clicks: lag 0') ?? false").await;
+}
+
+async fn the_playground_replays_one_group(browser: &Browser) {
+    browser
+        .go("/playground?stream=true&rate=4&workers=0:0,0:0,0:0&prefetch=5")
+        .await;
+    let done = "Number(document.querySelector('.actor.done .held')?.textContent || 0)";
+    browser.is(&format!("{done} > 12")).await;
+    browser.click("Replay billing from the start").await;
+    browser
+        .is("/[1-9]\\d* messages? comes? again, for this group alone/.test(document.body.innerText)")
+        .await;
+    browser.go("/").await;
+}
