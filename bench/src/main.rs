@@ -51,9 +51,9 @@ struct RunArguments {
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = System::ALL)]
     systems: Vec<System>,
     /// Which loads.
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Load::ALL)]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Load::usual())]
     loads: Vec<Load>,
-    /// How often all of it is done; `queued`, `ttl`, `delayed` and `fsyncs` are done in the first round only.
+    /// How often all of it is done; `queued`, `ttl`, `delayed`, `fsyncs` and `ids-steady` are done in the first round only.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
     /// Measured seconds of each load that has no end of its own.

@@ -112,7 +112,7 @@ impl Session<'_> {
                 measured: Duration::from_secs(self.arguments.seconds),
             };
             let measuring = loads::measure::<B>(*load, &mut servers, span);
-            let measured = timeout(LOAD_MAX + span.warm_up + span.measured, measuring).await;
+            let measured = timeout(LOAD_MAX + load.duration(span), measuring).await;
             let measured = measured
                 .context("took too long")
                 .and_then(|measured| measured);

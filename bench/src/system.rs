@@ -114,13 +114,16 @@ impl System {
     pub(crate) fn does(self, load: Load) -> bool {
         match self {
             Self::Ticketrail | Self::TicketrailBefore => true,
-            // It delays nothing without a plugin.
-            Self::Rabbitmq => load != Load::Delayed,
+            _ if load.is_only_for_ticketrail() => false,
+            _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
+            // It delays nothing without a plugin, and its streams have no groups.
+            Self::Rabbitmq => !matches!(load, Load::Delayed | Load::IdleGroups),
             // The others have neither exchanges nor priorities, and times of another kind.
             _ if load.needs_more_than_queues() => false,
             // No other node takes over by itself when one is lost.
             Self::Redis | Self::RedisWait => load != Load::Failover,
             // What it stored is gone, and it has no election.
+            Self::Floor if load.needs_streams() => false,
             Self::Floor => !matches!(load, Load::Drain | Load::Failover | Load::Queued),
             Self::NatsSync | Self::Nats => true,
         }

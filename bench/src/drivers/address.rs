@@ -1,6 +1,7 @@
 //! Where the messages of a publisher go.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// An exchange or a queue, and what messages carry beside their bodies.
@@ -10,6 +11,11 @@ pub(crate) struct Address {
     keys: Arc<[String]>,
     priorities: u8,
     time: Option<Time>,
+    /// A prefix, and how many keys there are with it.
+    group_keys: Option<(&'static str, u64)>,
+    has_ids: bool,
+    /// The next number for a key or an id. All publishers of the address share it.
+    next: Arc<AtomicU64>,
 }
 
 /// What a message has to do with time. Each has another one than the message before.
@@ -29,6 +35,9 @@ impl Address {
             keys: keys.into(),
             priorities: 0,
             time: None,
+            group_keys: None,
+            has_ids: false,
+            next: Arc::default(),
         }
     }
 
@@ -56,10 +65,39 @@ impl Address {
         }
     }
 
+    /// A queue. Messages have so many group keys with this prefix, in turn.
+    pub(crate) fn with_group_keys(queue: &str, prefix: &'static str, count: u64) -> Self {
+        Self {
+            group_keys: Some((prefix, count)),
+            ..queue.into()
+        }
+    }
+
+    /// A queue. Each message has a deduplication id of its own.
+    pub(crate) fn with_ids(queue: &str) -> Self {
+        Self {
+            has_ids: true,
+            ..queue.into()
+        }
+    }
+
     /// The queue, where it is nothing more: any system has that.
     pub(crate) fn queue(&self) -> Option<&str> {
         let is_plain = self.exchange.is_empty() && self.priorities == 0 && self.time.is_none();
-        is_plain.then(|| self.key(0))
+        (is_plain && self.group_keys.is_none() && !self.has_ids).then(|| self.key(0))
+    }
+
+    /// The group key of the next message, if it has one.
+    pub(super) fn next_group_key(&self) -> Option<String> {
+        let (prefix, count) = self.group_keys?;
+        let number = self.next.fetch_add(1, Relaxed) % count;
+        Some(format!("{prefix}-{number}"))
+    }
+
+    /// The deduplication id of the next message, if it has one.
+    pub(super) fn next_id(&self) -> Option<String> {
+        let id = || format!("order-{}", self.next.fetch_add(1, Relaxed));
+        self.has_ids.then(id)
     }
 
     /// Empty for the default exchange, which sends a message to the queue that its key names.

@@ -10,6 +10,7 @@ mod slots;
 mod ticketrail;
 
 use std::future::{Future, ready};
+use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use bytes::Bytes;
@@ -38,6 +39,9 @@ pub(crate) enum ExchangeType {
 pub(crate) trait Broker: Sized + Send + Sync + 'static {
     type Publisher: Publisher;
     type Subscriber: Subscriber;
+
+    /// Whether several subscribers can share what a stream gives. Otherwise each reads all of it.
+    const HAS_GROUPS: bool = true;
 
     /// Uses these endpoints and no others; fails if the first of them does not answer.
     fn connect(endpoints: &[String]) -> impl Future<Output = Result<Self>> + Send;
@@ -70,6 +74,36 @@ pub(crate) trait Broker: Sized + Send + Sync + 'static {
         _priorities: u8,
     ) -> impl Future<Output = Result<()>> + Send {
         ready(Err(anyhow!("it has no priorities")))
+    }
+
+    /// Makes a durable queue that remembers the id of each message for this long. Not every system has such.
+    fn create_deduplicating_queue(
+        &self,
+        _queue: &str,
+        _window: Duration,
+    ) -> impl Future<Output = Result<()>> + Send {
+        ready(Err(anyhow!("it has no deduplication")))
+    }
+
+    /// Makes a stream that keeps all messages. It is published to and deleted as a queue is.
+    fn create_stream(&self, _stream: &str) -> impl Future<Output = Result<()>> + Send {
+        ready(Err(anyhow!("it has no streams")))
+    }
+
+    /// Makes a group that begins at the stream's first message.
+    fn create_group(&self, _stream: &str, _group: &str) -> impl Future<Output = Result<()>> + Send {
+        ready(Err(anyhow!("it has no streams")))
+    }
+
+    /// As [`subscriber`](Broker::subscriber), in a group of a stream.
+    fn group_subscriber(
+        &self,
+        _stream: &str,
+        _group: &str,
+        _place: usize,
+        _prefetch: u16,
+    ) -> impl Future<Output = Result<Self::Subscriber>> + Send {
+        ready(Err(anyhow!("it has no streams")))
     }
 
     /// The place among the endpoints of the node that leads this queue, which was made through this object.

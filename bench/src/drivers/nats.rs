@@ -8,14 +8,16 @@ use async_nats::jetstream::consumer::{self, AckPolicy, PullConsumer};
 use async_nats::jetstream::context::ContextBuilder;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, StorageType};
 use async_nats::jetstream::{Context, Message, context};
-use async_nats::{Client, ConnectOptions};
+use async_nats::{Client, ConnectOptions, HeaderMap, header};
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
 
 use super::slots::Slots;
-use super::{Broker, Confirm, Publisher, RECEIVED_MAX, Subscriber};
+use super::{Address, Broker, Confirm, Publisher, RECEIVED_MAX, Subscriber};
 
 const REPLICAS: usize = 3;
+/// Without a limit of its own, a stream refuses the 10,000 consumers of the load `idle-groups`.
+const CONSUMERS_MAX: i32 = 20_000;
 /// Of all subscribers of a queue together.
 const UNACKNOWLEDGED_MAX: i64 = 100_000;
 /// Above what is measured: the window is bounded by who publishes.
@@ -42,6 +44,29 @@ fn context(client: Client) -> Context {
         .build(client)
 }
 
+impl Nats {
+    /// A `duplicate_window` of zero means the server's default.
+    async fn create(
+        &self,
+        stream: &str,
+        retention: RetentionPolicy,
+        duplicate_window: Duration,
+    ) -> Result<()> {
+        let config = Config {
+            name: stream.to_owned(),
+            subjects: vec![stream.to_owned()],
+            retention,
+            duplicate_window,
+            storage: StorageType::File,
+            num_replicas: REPLICAS,
+            max_consumers: CONSUMERS_MAX,
+            ..Default::default()
+        };
+        self.context.create_stream(config).await?;
+        Ok(())
+    }
+}
+
 impl Broker for Nats {
     type Publisher = NatsPublisher;
     type Subscriber = NatsSubscriber;
@@ -56,22 +81,30 @@ impl Broker for Nats {
     }
 
     async fn create_queue(&self, queue: &str) -> Result<()> {
-        let config = Config {
-            name: queue.to_owned(),
-            subjects: vec![queue.to_owned()],
-            retention: RetentionPolicy::WorkQueue,
-            storage: StorageType::File,
-            num_replicas: REPLICAS,
-            ..Default::default()
-        };
-        let stream = self.context.create_stream(config).await?;
+        self.create_deduplicating_queue(queue, Duration::ZERO).await
+    }
+
+    async fn create_deduplicating_queue(&self, queue: &str, window: Duration) -> Result<()> {
+        self.create(queue, RetentionPolicy::WorkQueue, window)
+            .await?;
+        self.create_group(queue, queue).await
+    }
+
+    async fn create_stream(&self, stream: &str) -> Result<()> {
+        self.create(stream, RetentionPolicy::Limits, Duration::ZERO)
+            .await
+    }
+
+    async fn create_group(&self, stream: &str, group: &str) -> Result<()> {
         let shared = consumer::pull::Config {
-            durable_name: Some(queue.to_owned()),
+            durable_name: Some(group.to_owned()),
             ack_policy: AckPolicy::Explicit,
             max_ack_pending: UNACKNOWLEDGED_MAX,
             ..Default::default()
         };
-        stream.create_consumer(shared).await?;
+        self.context
+            .create_consumer_on_stream(shared, stream)
+            .await?;
         Ok(())
     }
 
@@ -94,18 +127,33 @@ impl Broker for Nats {
     }
 
     async fn publisher(&self, queue: &str, place: usize) -> Result<NatsPublisher> {
+        self.publisher_to(&queue.into(), place).await
+    }
+
+    /// Of all that an address may have, it knows only ids.
+    async fn publisher_to(&self, address: &Address, place: usize) -> Result<NatsPublisher> {
         let client = self.publishing.get(place, connect).await?;
         Ok(NatsPublisher {
             context: context(client.clone()),
-            queue: queue.to_owned(),
+            to: address.clone(),
         })
     }
 
     async fn subscriber(&self, queue: &str, place: usize, prefetch: u16) -> Result<NatsSubscriber> {
+        self.group_subscriber(queue, queue, place, prefetch).await
+    }
+
+    async fn group_subscriber(
+        &self,
+        stream: &str,
+        group: &str,
+        place: usize,
+        prefetch: u16,
+    ) -> Result<NatsSubscriber> {
         let client = self.consuming.get(place, connect).await?;
-        let stream = context(client.clone()).get_stream(queue).await?;
+        let stream = context(client.clone()).get_stream(stream).await?;
         let consumer: PullConsumer = stream
-            .get_consumer(queue)
+            .get_consumer(group)
             .await
             .map_err(|error| anyhow!("{error}"))?;
         let messages = consumer
@@ -123,14 +171,24 @@ impl Broker for Nats {
 
 pub(crate) struct NatsPublisher {
     context: Context,
-    queue: String,
+    to: Address,
 }
 
 impl Publisher for NatsPublisher {
     async fn publish(&mut self, bodies: Vec<Bytes>) -> Result<Confirm> {
         let mut confirms: Vec<context::PublishAckFuture> = Vec::with_capacity(bodies.len());
         for body in bodies {
-            confirms.push(self.context.publish(self.queue.clone(), body).await?);
+            let subject = self.to.key(0).to_owned();
+            confirms.push(match self.to.next_id() {
+                Some(id) => {
+                    let mut headers = HeaderMap::new();
+                    headers.insert(header::NATS_MESSAGE_ID, id);
+                    self.context
+                        .publish_with_headers(subject, headers, body)
+                        .await?
+                }
+                None => self.context.publish(subject, body).await?,
+            });
         }
         Ok(Box::pin(async move {
             for confirm in confirms {

@@ -37,6 +37,8 @@ impl Broker for Rabbitmq {
     type Publisher = RabbitmqPublisher;
     type Subscriber = RabbitmqSubscriber;
 
+    const HAS_GROUPS: bool = false;
+
     async fn connect(endpoints: &[String]) -> Result<Self> {
         let connection = connect(endpoints[0].clone()).await?;
         Ok(Self {
@@ -49,17 +51,31 @@ impl Broker for Rabbitmq {
     }
 
     async fn create_queue(&self, queue: &str) -> Result<()> {
-        let mut arguments = FieldTable::default();
-        let quorum = AMQPValue::LongString(LongString::from("quorum"));
-        arguments.insert("x-queue-type".into(), quorum);
-        arguments.insert("x-quorum-initial-group-size".into(), AMQPValue::LongInt(3));
-        // On the node of this connection, where `leader` says it is.
-        let here = AMQPValue::LongString(LongString::from("client-local"));
-        arguments.insert("x-queue-leader-locator".into(), here);
-        self.channel
-            .queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments)
-            .await?;
+        self.declare(queue, "quorum", "x-quorum-initial-group-size")
+            .await
+    }
+
+    async fn create_stream(&self, stream: &str) -> Result<()> {
+        self.declare(stream, "stream", "x-initial-cluster-size")
+            .await
+    }
+
+    /// There is nothing to make: each consumer of a stream says where it begins.
+    async fn create_group(&self, _: &str, _: &str) -> Result<()> {
         Ok(())
+    }
+
+    async fn group_subscriber(
+        &self,
+        stream: &str,
+        _: &str,
+        place: usize,
+        prefetch: u16,
+    ) -> Result<RabbitmqSubscriber> {
+        let mut arguments = FieldTable::default();
+        let first = AMQPValue::LongString(LongString::from("first"));
+        arguments.insert("x-stream-offset".into(), first);
+        self.consume(stream, place, prefetch, arguments).await
     }
 
     async fn delete_queue(&self, queue: &str) -> Result<()> {
@@ -148,6 +164,36 @@ impl Broker for Rabbitmq {
         place: usize,
         prefetch: u16,
     ) -> Result<RabbitmqSubscriber> {
+        self.consume(queue, place, prefetch, FieldTable::default())
+            .await
+    }
+}
+
+impl Rabbitmq {
+    /// A queue of this type on three nodes; `members` is the type's name for their number.
+    async fn declare(&self, queue: &str, kind: &str, members: &str) -> Result<()> {
+        let mut arguments = FieldTable::default();
+        arguments.insert(
+            "x-queue-type".into(),
+            AMQPValue::LongString(LongString::from(kind)),
+        );
+        arguments.insert(members.into(), AMQPValue::LongInt(3));
+        // On the node of this connection, where `leader` says it is.
+        let here = AMQPValue::LongString(LongString::from("client-local"));
+        arguments.insert("x-queue-leader-locator".into(), here);
+        self.channel
+            .queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments)
+            .await?;
+        Ok(())
+    }
+
+    async fn consume(
+        &self,
+        queue: &str,
+        place: usize,
+        prefetch: u16,
+        arguments: FieldTable,
+    ) -> Result<RabbitmqSubscriber> {
         let connection = self.consuming.get(place, connect).await?;
         let channel = connection.create_channel().await?;
         channel
@@ -155,12 +201,7 @@ impl Broker for Rabbitmq {
             .await?;
         let tag: ShortString = format!("consumer-{place}").into();
         let consumer = channel
-            .basic_consume(
-                queue.into(),
-                tag,
-                BasicConsumeOptions::default(),
-                FieldTable::default(),
-            )
+            .basic_consume(queue.into(), tag, BasicConsumeOptions::default(), arguments)
             .await?;
         Ok(RabbitmqSubscriber {
             channel,

@@ -37,12 +37,13 @@ impl Primary {
         Ok(Self { client, connection })
     }
 
-    async fn create_queue(&self, queue: &str) -> Result<()> {
+    /// Makes the stream, too.
+    async fn create_group(&self, stream: &str, group: &str) -> Result<()> {
         let mut create = cmd("XGROUP");
         create
             .arg("CREATE")
-            .arg(queue)
-            .arg(GROUP)
+            .arg(stream)
+            .arg(group)
             .arg("0")
             .arg("MKSTREAM");
         Ok(create.query_async(&mut self.connection.clone()).await?)
@@ -73,6 +74,7 @@ impl Primary {
         Ok(RedisSubscriber {
             connection: open(&self.client).await?,
             queue: queue.to_owned(),
+            group: GROUP.to_owned(),
             name: format!("worker-{place}"),
             count: RECEIVED_MAX.min(prefetch.into()),
             held: Vec::new(),
@@ -102,7 +104,30 @@ macro_rules! broker {
             }
 
             async fn create_queue(&self, queue: &str) -> Result<()> {
-                self.0.create_queue(queue).await
+                self.0.create_group(queue, GROUP).await
+            }
+
+            /// Its first message or group makes it.
+            async fn create_stream(&self, _: &str) -> Result<()> {
+                Ok(())
+            }
+
+            async fn create_group(&self, stream: &str, group: &str) -> Result<()> {
+                self.0.create_group(stream, group).await
+            }
+
+            async fn group_subscriber(
+                &self,
+                stream: &str,
+                group: &str,
+                place: usize,
+                prefetch: u16,
+            ) -> Result<RedisSubscriber> {
+                Ok(RedisSubscriber {
+                    group: group.to_owned(),
+                    trim_at: None,
+                    ..self.0.subscriber(stream, place, prefetch).await?
+                })
             }
 
             async fn delete_queue(&self, queue: &str) -> Result<()> {
@@ -175,6 +200,7 @@ impl Publisher for RedisPublisher {
 pub(crate) struct RedisSubscriber {
     connection: MultiplexedConnection,
     queue: String,
+    group: String,
     name: String,
     count: usize,
     /// Ids of what was given.
@@ -192,14 +218,14 @@ impl RedisSubscriber {
             pipeline
                 .cmd("XACK")
                 .arg(&self.queue)
-                .arg(GROUP)
+                .arg(&self.group)
                 .arg(&self.acknowledged)
                 .ignore();
         }
         pipeline
             .cmd("XREADGROUP")
             .arg("GROUP")
-            .arg(GROUP)
+            .arg(&self.group)
             .arg(&self.name)
             .arg("COUNT")
             .arg(self.count)
@@ -222,7 +248,7 @@ impl RedisSubscriber {
     async fn trim(&mut self) -> Result<()> {
         let pending: (u64, Option<String>, Value, Value) = cmd("XPENDING")
             .arg(&self.queue)
-            .arg(GROUP)
+            .arg(&self.group)
             .query_async(&mut self.connection)
             .await?;
         if let Some(oldest) = pending.1 {
@@ -261,7 +287,7 @@ impl Subscriber for RedisSubscriber {
         if !self.acknowledged.is_empty() {
             cmd("XACK")
                 .arg(&self.queue)
-                .arg(GROUP)
+                .arg(&self.group)
                 .arg(&self.acknowledged)
                 .exec_async(&mut self.connection)
                 .await?;

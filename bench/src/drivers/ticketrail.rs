@@ -1,12 +1,14 @@
 //! Ticketrail by its own client: an idempotent producer, and a consumer whose acknowledgements go in the
 //! background.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use futures::FutureExt;
 use ticketrail_client::{
     self as client, Binding, Client, Consumer, ExchangeSettings, Leased, Message, Producer,
-    Publication, QueueSettings,
+    Publication, QueueOptions, QueueSettings, StreamPosition,
 };
 
 use super::{Address, Broker, Confirm, ExchangeType, Publisher, RECEIVED_MAX, Subscriber};
@@ -14,6 +16,22 @@ use super::{Address, Broker, Confirm, ExchangeType, Publisher, RECEIVED_MAX, Sub
 pub(crate) struct Ticketrail {
     client: Client,
     endpoints: Vec<String>,
+}
+
+impl Ticketrail {
+    /// For what no other system has.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Gives the same connections in a new namespace.
+    pub(crate) async fn create_namespace(&self, name: &str) -> Result<Self> {
+        self.client.create_namespace(name).await?;
+        Ok(Self {
+            client: self.client.with_namespace(name),
+            endpoints: self.endpoints.clone(),
+        })
+    }
 }
 
 impl Broker for Ticketrail {
@@ -74,6 +92,40 @@ impl Broker for Ticketrail {
         self.create_queue(queue).await
     }
 
+    async fn create_deduplicating_queue(&self, queue: &str, window: Duration) -> Result<()> {
+        let options = QueueOptions::new().deduplication_window(window);
+        self.client.declare_queue(queue, options).await?;
+        Ok(())
+    }
+
+    async fn create_stream(&self, stream: &str) -> Result<()> {
+        let options = QueueOptions::new().keep_forever();
+        self.client.declare_stream(stream, options).await?;
+        Ok(())
+    }
+
+    async fn create_group(&self, stream: &str, group: &str) -> Result<()> {
+        let (start, options) = (StreamPosition::Earliest, QueueOptions::new());
+        self.client
+            .declare_group(stream, group, start, options)
+            .await?;
+        Ok(())
+    }
+
+    async fn group_subscriber(
+        &self,
+        stream: &str,
+        group: &str,
+        _: usize,
+        prefetch: u16,
+    ) -> Result<TicketrailSubscriber> {
+        let consumer = self.client.consumer(stream).group(group);
+        Ok(TicketrailSubscriber {
+            consumer: consumer.prefetch(prefetch.into()).start().await?,
+            held: Vec::new(),
+        })
+    }
+
     async fn leader(&self, _: &str) -> Result<usize> {
         let cluster = self.client.cluster().await?;
         let leader = cluster
@@ -131,6 +183,12 @@ impl TicketrailPublisher {
         }
         if let Some(delay) = self.to.delay(self.sent) {
             message = message.delay(delay);
+        }
+        if let Some(key) = self.to.next_group_key() {
+            message = message.group_key(key);
+        }
+        if let Some(id) = self.to.next_id() {
+            message = message.deduplication_id(id);
         }
         let key = self.to.key(self.sent);
         self.sent += 1;

@@ -10,6 +10,14 @@ use tokio::task::JoinSet;
 use super::PREFETCH;
 use crate::drivers::{Broker, Subscriber};
 
+/// What one consumer reads.
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    Queue(&'a str),
+    /// A stream, and one of its groups.
+    Group(&'a str, &'a str),
+}
+
 /// What consumers of one load share.
 #[derive(Clone)]
 pub(super) struct Consuming {
@@ -23,15 +31,26 @@ pub(super) struct Consuming {
 }
 
 impl Consuming {
-    /// Starts one for each of these queues, of which one may be there several times.
+    /// Starts one for each of these sources, of which one may be there several times. None runs before all have subscribed: the
+    /// first ones could empty a queue while the last still connects, and before the caller measures.
     pub(super) async fn start<B: Broker>(
         &self,
         broker: &B,
-        queues: &[&str],
+        sources: &[Source<'_>],
     ) -> Result<JoinSet<Result<()>>> {
+        let mut subscribers = Vec::new();
+        for (place, source) in sources.iter().enumerate() {
+            subscribers.push(match source {
+                Source::Queue(queue) => broker.subscriber(queue, place, PREFETCH).await?,
+                Source::Group(stream, group) => {
+                    broker
+                        .group_subscriber(stream, group, place, PREFETCH)
+                        .await?
+                }
+            });
+        }
         let mut tasks = JoinSet::new();
-        for (place, queue) in queues.iter().enumerate() {
-            let subscriber = broker.subscriber(queue, place, PREFETCH).await?;
+        for subscriber in subscribers {
             tasks.spawn(self.clone().run(subscriber));
         }
         Ok(tasks)

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::time::{sleep, sleep_until};
 
+use super::consuming::Source;
 use super::measured::Begun;
 use super::queued::{MESSAGES, SETTLE};
-use super::{BODY_BYTES, drain, producing};
+use super::{BODY_BYTES, CLIENTS, drain, producing};
 use crate::drivers::{Address, Broker};
 use crate::results::Figures;
 use crate::servers::Servers;
@@ -35,7 +36,9 @@ pub(super) async fn measure<B: Broker>(servers: &Servers) -> Result<Figures> {
     sleep(SETTLE).await;
     let waiting = begun.end(servers, messages, BODY_BYTES);
     sleep_until((first + SPREAD).into()).await;
-    let drained = drain::take(&broker, servers, QUEUE, messages, BODY_BYTES).await?;
+    let consumers = [Source::Queue(QUEUE); CLIENTS];
+    let time = drain::UNBOUNDED;
+    let drained = drain::take(&broker, servers, &consumers, messages, BODY_BYTES, time).await?;
     let whole = begun.end(servers, messages, BODY_BYTES);
     broker.delete_queue(QUEUE).await?;
     Ok(Figures {

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-use super::consuming::Consuming;
+use super::consuming::{Consuming, Source};
 use super::measured::Begun;
 use super::{CLIENTS, producing};
 use crate::drivers::{Address, Broker};
@@ -20,6 +20,8 @@ pub(super) const BODY_BYTES: usize = 100;
 const FILL_MAX: Duration = Duration::from_secs(60);
 /// How long nothing may come.
 const STALLED_AFTER: Duration = Duration::from_secs(20);
+/// For `take`: until the last message.
+pub(super) const UNBOUNDED: Duration = Duration::MAX;
 const QUEUE: &str = "drain";
 
 pub(super) async fn measure<B: Broker>(servers: &Servers) -> Result<Figures> {
@@ -39,18 +41,22 @@ pub(super) async fn empty<B: Broker>(
     let body = producing::body(BODY_BYTES);
     let deadline = Instant::now() + FILL_MAX;
     producing::fill(broker, to, MESSAGES, body, &confirmed, deadline).await?;
-    let figures = take(broker, servers, queue, confirmed.load(Relaxed), BODY_BYTES).await?;
+    let consumers = [Source::Queue(queue); CLIENTS];
+    let queued = confirmed.load(Relaxed);
+    let figures = take(broker, servers, &consumers, queued, BODY_BYTES, UNBOUNDED).await?;
     broker.delete_queue(queue).await?;
     Ok(figures)
 }
 
-/// Takes and acknowledges all that a queue holds; from the first delivery to the last.
+/// Takes and acknowledges all that a queue or a group has, with a consumer for each source; from the first delivery to the last.
+/// Ends earlier when `time_max` is over.
 pub(super) async fn take<B: Broker>(
     broker: &B,
     servers: &Servers,
-    queue: &str,
+    sources: &[Source<'_>],
     queued: u64,
     body_bytes: usize,
+    time_max: Duration,
 ) -> Result<Figures> {
     let (told, stop) = watch::channel(false);
     let consuming = Consuming {
@@ -61,17 +67,24 @@ pub(super) async fn take<B: Broker>(
     };
     let received = || consuming.received.load(Relaxed);
     let begun = Begun::now(servers, 0);
-    let consumers = consuming.start(broker, &[queue; CLIENTS]).await?;
+    let consumers = consuming.start(broker, sources).await?;
     let mut first = None;
     while received() < queued {
         let progress = timeout(STALLED_AFTER, consuming.progress.notified()).await;
         progress.with_context(|| format!("{} of {queued} came, then none", received()))?;
-        first.get_or_insert_with(|| (Instant::now(), received()));
+        let (at, _) = first.get_or_insert_with(|| (Instant::now(), received()));
+        if at.elapsed() >= time_max {
+            break;
+        }
     }
+    let taken = received().min(queued);
     let mut figures = begun.end(servers, received(), body_bytes);
     let (at, count) = first.context("nothing was queued")?;
     figures.seconds = at.elapsed().as_secs_f64();
-    figures.set_rate((queued - count) as f64 / figures.seconds, body_bytes);
+    figures.set_rate(
+        taken.saturating_sub(count) as f64 / figures.seconds,
+        body_bytes,
+    );
     told.send_replace(true);
     producing::all(consumers).await.context("a consumer")?;
     Ok(figures)

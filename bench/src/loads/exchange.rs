@@ -3,6 +3,7 @@
 use anyhow::Result;
 
 use super::Span;
+use super::consuming::Source;
 use super::flow::Flow;
 use crate::drivers::{Address, Broker, ExchangeType};
 use crate::results::Figures;
@@ -73,7 +74,7 @@ impl Exchange {
             .await?;
         let flow = Flow {
             to: Address::exchange(self.name, self.keys),
-            consumers: queues.iter().map(String::as_str).collect(),
+            consumers: queues.iter().map(|queue| Source::Queue(queue)).collect(),
             copies: self.copies,
         };
         let figures = flow.measure(&broker, servers, span).await?;

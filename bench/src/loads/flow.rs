@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
-use super::consuming::Consuming;
+use super::consuming::{Consuming, Source};
 use super::measured::Begun;
 use super::producing::{self, Producing};
 use super::{BODY_BYTES, CLIENTS, Span};
@@ -28,7 +28,7 @@ pub(super) async fn end_to_end<B: Broker>(servers: &Servers, span: Span) -> Resu
     broker.create_queue(QUEUE).await?;
     let flow = Flow {
         to: QUEUE.into(),
-        consumers: vec![QUEUE; CLIENTS],
+        consumers: vec![Source::Queue(QUEUE); CLIENTS],
         copies: 1,
     };
     let figures = flow.measure(&broker, servers, span).await?;
@@ -39,9 +39,9 @@ pub(super) async fn end_to_end<B: Broker>(servers: &Servers, span: Span) -> Resu
 /// Messages from publishers to consumers.
 pub(super) struct Flow<'a> {
     pub(super) to: Address,
-    /// The queue of each consumer.
-    pub(super) consumers: Vec<&'a str>,
-    /// Queues that get each message: so many deliveries count as one message.
+    /// What each consumer reads.
+    pub(super) consumers: Vec<Source<'a>>,
+    /// Queues or groups that get each message: so many deliveries count as one message.
     pub(super) copies: u32,
 }
 
@@ -52,12 +52,24 @@ impl Flow<'_> {
         servers: &Servers,
         span: Span,
     ) -> Result<Figures> {
+        self.measure_within(broker, servers, span, IN_SYSTEM_MAX)
+            .await
+    }
+
+    /// The same with another limit of the messages that are published and not received.
+    pub(super) async fn measure_within<B: Broker>(
+        self,
+        broker: &B,
+        servers: &Servers,
+        span: Span,
+        in_system_max: usize,
+    ) -> Result<Figures> {
         let Self {
             to,
-            consumers: queues,
+            consumers: sources,
             copies,
         } = self;
-        let in_system = Arc::new(Semaphore::new(IN_SYSTEM_MAX * copies as usize));
+        let in_system = Arc::new(Semaphore::new(in_system_max * copies as usize));
         let (stop_consuming, stop) = watch::channel(false);
         let consuming = Consuming {
             in_system: Some(Arc::clone(&in_system)),
@@ -66,7 +78,7 @@ impl Flow<'_> {
             stop,
         };
         let received = || consuming.received.load(Relaxed) / u64::from(copies);
-        let consumers = consuming.start(broker, &queues).await?;
+        let consumers = consuming.start(broker, &sources).await?;
         let (stop_producing, stop) = watch::channel(false);
         let producing = Producing {
             in_system: Some(in_system),

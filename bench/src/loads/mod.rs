@@ -7,13 +7,17 @@ mod exchange;
 mod failover;
 mod flow;
 mod fsyncs;
+mod ids;
+mod keys;
 mod measured;
 mod paced;
 mod priorities;
 mod producing;
 mod queued;
+mod stream;
 mod sync;
 mod syscalls;
+mod transactions;
 
 use std::time::Duration;
 
@@ -86,10 +90,40 @@ pub(crate) enum Load {
     Topic,
     /// Emptying a queue of messages with priorities.
     Priorities,
+    /// Publish, deliver and acknowledge through a stream with one group.
+    Stream,
+    /// The same with ten groups.
+    Groups,
+    /// The same with one group, beside many that never read.
+    IdleGroups,
+    /// A group reads a million kept messages.
+    Replay,
+    /// The same, beside a steady 1,000 a second.
+    ReplayBeside,
+    /// Publish, deliver and acknowledge messages that all have the same key.
+    #[value(name = "keys-1")]
+    #[serde(rename = "keys-1")]
+    Keys1,
+    /// The same with 1,000 keys.
+    #[value(name = "keys-1000")]
+    #[serde(rename = "keys-1000")]
+    Keys1000,
+    /// The same with 100,000 keys.
+    #[value(name = "keys-100000")]
+    #[serde(rename = "keys-100000")]
+    Keys100000,
+    /// The same, beside a key that hangs with a million messages.
+    StuckKey,
+    /// Publish, deliver and acknowledge messages that each have a deduplication id.
+    Ids,
+    /// 10,000 such messages a second for six minutes. Only when asked for by name.
+    IdsSteady,
+    /// 64 workers that acknowledge and publish in one transaction.
+    Transactions,
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::EndToEnd,
         Self::Publish,
         Self::Sync64,
@@ -104,13 +138,52 @@ impl Load {
         Self::Fanout,
         Self::Topic,
         Self::Priorities,
+        Self::Stream,
+        Self::Groups,
+        Self::IdleGroups,
+        Self::Replay,
+        Self::ReplayBeside,
+        Self::Keys1,
+        Self::Keys1000,
+        Self::Keys100000,
+        Self::StuckKey,
+        Self::Ids,
+        Self::IdsSteady,
+        Self::Transactions,
     ];
+
+    /// The loads of a run that names none.
+    pub(crate) fn usual() -> Vec<Self> {
+        let all = Self::ALL.into_iter();
+        all.filter(|load| *load != Self::IdsSteady).collect()
+    }
+
+    /// The time for which it is measured, warm-up included.
+    pub(crate) fn duration(self, span: Span) -> Duration {
+        match self {
+            Self::IdsSteady => ids::STEADY_FOR,
+            _ => span.warm_up + span.measured,
+        }
+    }
+
+    /// Whether it is written for Ticketrail's own client.
+    pub(crate) fn is_only_for_ticketrail(self) -> bool {
+        matches!(
+            self,
+            Self::Keys1
+                | Self::Keys1000
+                | Self::Keys100000
+                | Self::StuckKey
+                | Self::IdsSteady
+                | Self::Transactions
+        )
+    }
 
     /// Whether one round tells all.
     pub(crate) fn is_done_once(self) -> bool {
         matches!(
             self,
-            Self::Queued | Self::Ttl | Self::Delayed | Self::Fsyncs
+            Self::Queued | Self::Ttl | Self::Delayed | Self::Fsyncs | Self::IdsSteady
         )
     }
 
@@ -119,7 +192,16 @@ impl Load {
         // Before the fanout leaders were killed, and a million messages queued.
         matches!(
             self,
-            Self::Queued | Self::Ttl | Self::Delayed | Self::Fanout
+            Self::Queued | Self::Ttl | Self::Delayed | Self::Fanout | Self::Ids
+        ) || self.needs_streams()
+            || self.is_only_for_ticketrail()
+    }
+
+    /// Whether it needs a stream that keeps its messages.
+    pub(crate) fn needs_streams(self) -> bool {
+        matches!(
+            self,
+            Self::Stream | Self::Groups | Self::IdleGroups | Self::Replay | Self::ReplayBeside
         )
     }
 
@@ -147,6 +229,18 @@ impl Load {
             Self::Fanout => "A fanout to 10 queues",
             Self::Topic => "A topic exchange with 1,000 bindings",
             Self::Priorities => "Drain by priorities",
+            Self::Stream => "A stream with one group",
+            Self::Groups => "A stream with 10 groups",
+            Self::IdleGroups => "A stream with 10,000 idle groups",
+            Self::Replay => "Replay of a million messages",
+            Self::ReplayBeside => "A replay beside other traffic",
+            Self::Keys1 => "One key",
+            Self::Keys1000 => "1,000 keys",
+            Self::Keys100000 => "100,000 keys",
+            Self::StuckKey => "100,000 keys beside one that hangs",
+            Self::Ids => "A deduplication id on each message",
+            Self::IdsSteady => "10,000 deduplication ids a second for six minutes",
+            Self::Transactions => "Transactions of 64 workers",
         }
     }
 
@@ -230,6 +324,64 @@ impl Load {
                  version 4.0. Since then they have two, and the lower one still gets a share. NATS and Redis have no priorities.",
                 priorities::PRIORITIES
             ),
+            Self::Stream => format!(
+                "The same as \"Publish, deliver, acknowledge\", but a stream keeps every message. {CLIENTS} consumers share one group. \
+                 **RabbitMQ's streams confirm without waiting for a disk, and have neither groups nor leases**: one consumer reads \
+                 them, over AMQP, and its acknowledgements are not stored."
+            ),
+            Self::Groups => format!(
+                "The same with {0} groups, each with one consumer. {0} deliveries count as one message.",
+                stream::GROUPS
+            ),
+            Self::IdleGroups => format!(
+                "The same as with one group, beside {} groups that never read. RabbitMQ has no groups.",
+                number(stream::IDLE_GROUPS.into(), 0)
+            ),
+            Self::Replay => format!(
+                "A stream keeps {} messages of {BODY_BYTES} B, or as many as it took in {} s. A new group reads and acknowledges them \
+                 all. The files may still be in the page cache.",
+                number(stream::REPLAYED as f64, 0),
+                stream::FILL_MAX.as_secs()
+            ),
+            Self::ReplayBeside => format!(
+                "The same for at most {} s, while other clients send 1,000 messages/s through a queue. The latencies are theirs: \
+                 compare them with \"Publish to receive\". The CPU includes their messages. Ticketrail slows the replay down for \
+                 their sake, to `limits.backlog_bytes_per_second`.",
+                stream::BESIDE_MAX.as_secs()
+            ),
+            Self::Keys1 => format!(
+                "The same as \"Publish, deliver, acknowledge\", but all messages have one `group_key`. So each is delivered only after \
+                 the one before is acknowledged: `key_prefetch` is 1. Publishers pause while {} messages are in the system. The \
+                 other systems have no order by key among competing consumers.",
+                keys::IN_SYSTEM_PER_KEY
+            ),
+            Self::Keys1000 => "The same as \"Publish, deliver, acknowledge\", but the messages have 1,000 keys in turn.".to_owned(),
+            Self::Keys100000 => "The same with 100,000 keys.".to_owned(),
+            Self::StuckKey => format!(
+                "The same, but the queue also has {} messages of {} B with one other key. The first of them is leased and never \
+                 settled.",
+                number(keys::STUCK as f64, 0),
+                drain::BODY_BYTES
+            ),
+            Self::Ids => format!(
+                "The same as \"Publish, deliver, acknowledge\", but each message has a `deduplication_id` of its own; for NATS, a \
+                 header `Nats-Msg-Id`. Both remember an id for {} s. RabbitMQ and Redis are not measured.",
+                ids::WINDOW.as_secs()
+            ),
+            Self::IdsSteady => format!(
+                "Two namespaces each get 5,000 messages/s of {} B for {} s, which is longer than the default window of 5 minutes. \
+                 So the cluster remembers 3,000,000 ids at the end. Each queue has one consumer. Latency counts from the moment at \
+                 which a batch of {BATCH} was due to its confirm.",
+                drain::BODY_BYTES,
+                ids::STEADY_FOR.as_secs()
+            ),
+            Self::Transactions => format!(
+                "{} workers share {CLIENTS} clients. Each receives one message, and then acknowledges it and publishes one of \
+                 {BODY_BYTES} B in one transaction. The output goes to the same queue, which always has {} messages. A transaction \
+                 counts as one message. Latency covers both calls.",
+                transactions::WORKERS,
+                number(transactions::MESSAGES as f64, 0)
+            ),
         }
     }
 }
@@ -254,6 +406,18 @@ pub(crate) async fn measure<B: Broker>(
         Load::Fanout => exchange::fanout::<B>(servers, span).await,
         Load::Topic => exchange::topic::<B>(servers, span).await,
         Load::Priorities => priorities::measure::<B>(servers).await,
+        Load::Stream => stream::one_group::<B>(servers, span, 0).await,
+        Load::Groups => stream::many_groups::<B>(servers, span).await,
+        Load::IdleGroups => stream::one_group::<B>(servers, span, stream::IDLE_GROUPS).await,
+        Load::Replay => stream::replay::<B>(servers).await,
+        Load::ReplayBeside => stream::replay_beside::<B>(servers).await,
+        Load::Keys1 => keys::measure(servers, span, 1).await,
+        Load::Keys1000 => keys::measure(servers, span, 1_000).await,
+        Load::Keys100000 => keys::measure(servers, span, keys::MANY).await,
+        Load::StuckKey => keys::beside_stuck(servers, span).await,
+        Load::Ids => ids::measure::<B>(servers, span).await,
+        Load::IdsSteady => ids::steady(servers).await,
+        Load::Transactions => transactions::measure(servers, span).await,
         Load::Failover => return failover::measure::<B>(servers).await,
     };
     Ok(vec![one?])

@@ -1,5 +1,6 @@
 //! A steady trickle, timed to microseconds.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
@@ -59,6 +60,46 @@ pub(super) async fn measure<B: Broker>(servers: &Servers, span: Span) -> Result<
     subscriber.close().await?;
     broker.delete_queue(QUEUE).await?;
     Ok(figures)
+}
+
+/// The same trickle for as long as other work takes, on connections of its own. Gives the work's result, and the latencies meanwhile.
+pub(super) async fn beside<B: Broker, T>(
+    servers: &Servers,
+    work: impl Future<Output = Result<T>>,
+) -> Result<(T, Latencies)> {
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_queue(QUEUE).await?;
+    let mut subscriber = broker.subscriber(QUEUE, 0, PREFETCH).await?;
+    let publisher = broker.publisher(QUEUE, 0).await?;
+    let origin = Instant::now();
+    let mut clock = Clock::start(origin, u64::MAX);
+    let sending = tokio::spawn(send(publisher, clock.due.take(), origin));
+    let mut latencies = Latencies::new();
+    let result = tokio::select! {
+        result = work => result?,
+        failed = record(&mut subscriber, origin, &mut latencies) => match failed? {},
+    };
+    drop(clock);
+    sending.await?.context("the publisher")?;
+    subscriber.close().await?;
+    broker.delete_queue(QUEUE).await?;
+    Ok((result, latencies))
+}
+
+/// Receives until it fails or is dropped.
+async fn record(
+    subscriber: &mut impl Subscriber,
+    origin: Instant,
+    latencies: &mut Latencies,
+) -> Result<Infallible> {
+    loop {
+        let bodies = subscriber.receive().await?;
+        let now = origin.elapsed();
+        for body in &bodies {
+            latencies.record(now.saturating_sub(stamp(body)?));
+        }
+        subscriber.acknowledge().await?;
+    }
 }
 
 /// Publishes when it is told; gives how late it was told each time.

@@ -31,13 +31,7 @@ async fn measure<B: Broker>(servers: &Servers, span: Span, publishers: usize) ->
     let broker = B::connect(&servers.endpoints()).await?;
     broker.create_queue(QUEUE).await?;
     let load = SyncLoad::start(&broker, QUEUE, publishers).await?;
-    sleep(span.warm_up).await;
-    load.shared.measuring.store(true, Relaxed);
-    let begun = Begun::now(servers, load.confirmed());
-    sleep(span.measured).await;
-    let mut figures = begun.end(servers, load.confirmed(), BODY_BYTES);
-    load.shared.measuring.store(false, Relaxed);
-    figures.latency_ms = Some(load.end().await?.quantiles());
+    let figures = load.measure(servers, span).await?;
     broker.delete_queue(QUEUE).await?;
     Ok(figures)
 }
@@ -61,14 +55,33 @@ impl SyncLoad {
         queue: &str,
         publishers: usize,
     ) -> Result<Self> {
+        let mut connected = Vec::new();
+        for place in 0..publishers {
+            connected.push(broker.publisher(queue, place).await?);
+        }
+        Ok(Self::of(connected))
+    }
+
+    pub(super) fn of(publishers: Vec<impl Publisher>) -> Self {
         let shared = Arc::<Shared>::default();
         let body = producing::body(BODY_BYTES);
         let mut tasks = JoinSet::new();
-        for place in 0..publishers {
-            let publisher = broker.publisher(queue, place).await?;
+        for publisher in publishers {
             tasks.spawn(run(publisher, body.clone(), Arc::clone(&shared)));
         }
-        Ok(Self { shared, tasks })
+        Self { shared, tasks }
+    }
+
+    /// Measures them, and stops them.
+    pub(super) async fn measure(self, servers: &Servers, span: Span) -> Result<Figures> {
+        sleep(span.warm_up).await;
+        self.shared.measuring.store(true, Relaxed);
+        let begun = Begun::now(servers, self.confirmed());
+        sleep(span.measured).await;
+        let mut figures = begun.end(servers, self.confirmed(), BODY_BYTES);
+        self.shared.measuring.store(false, Relaxed);
+        figures.latency_ms = Some(self.end().await?.quantiles());
+        Ok(figures)
     }
 
     pub(super) fn confirmed(&self) -> u64 {

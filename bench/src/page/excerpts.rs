@@ -142,8 +142,34 @@ fn ticketrail(results: &Results) -> String {
             "a fanout to 10 queues (10 deliveries count as one message)",
         ),
         (Load::Topic, "a topic exchange with 1,000 bindings"),
+        (Load::Stream, "a stream with one group"),
+        (Load::IdleGroups, "the same beside 10,000 idle groups"),
+        (
+            Load::Groups,
+            "a stream with 10 groups (10 deliveries count as one message)",
+        ),
+        (Load::Replay, "a group replays a million messages"),
+        (
+            Load::ReplayBeside,
+            "the same beside 1,000 messages/s (latencies of those)",
+        ),
+        (Load::Keys1, "end to end, all messages with one key"),
+        (Load::Keys1000, "the same with 1,000 keys"),
+        (Load::Keys100000, "the same with 100,000 keys"),
+        (
+            Load::StuckKey,
+            "the same beside a key that hangs with a million messages",
+        ),
+        (Load::Ids, "end to end, a deduplication id on each message"),
+        (Load::IdsSteady, "10,000 ids a second for six minutes"),
+        (
+            Load::Transactions,
+            "64 workers: receive, then acknowledge and publish in one transaction",
+        ),
     ];
-    let rows = loads.map(|(load, name)| {
+    let is_measured =
+        |(load, _): &(Load, &str)| !results.figures(System::Ticketrail, *load).is_empty();
+    let rows = loads.into_iter().filter(is_measured).map(|(load, name)| {
         let of = |column: Column<'_>| {
             let series = column.series(results, load, System::Ticketrail);
             series.shown(column.decimals)
@@ -160,7 +186,7 @@ fn ticketrail(results: &Results) -> String {
     let failover = FAILOVER.series(results, Load::Failover, System::Ticketrail);
     format!(
         "{}\nAfter `kill -9` of the leader, the next confirm takes {} s, in {} kills.\n",
-        lines(heading, rows.into()),
+        lines(heading, rows.collect()),
         failover.shown(FAILOVER.decimals),
         failover.len()
     )

@@ -72,8 +72,20 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Delayed
         | Load::Fanout
         | Load::Topic
-        | Load::Priorities => rates::throughput(results, load),
-        Load::Sync64 | Load::Sync1 => rates::with_latencies(results, load),
+        | Load::Priorities
+        | Load::Stream
+        | Load::Groups
+        | Load::IdleGroups
+        | Load::Keys1
+        | Load::Keys1000
+        | Load::Keys100000
+        | Load::StuckKey
+        | Load::Ids
+        | Load::Replay => rates::throughput(results, load),
+        Load::Sync64 | Load::Sync1 | Load::ReplayBeside | Load::Transactions => {
+            rates::with_latencies(results, load)
+        }
+        Load::IdsSteady => rates::steady(results, load),
         Load::Paced => rates::paced(results),
         Load::Failover => rates::failover(results),
         Load::Queued | Load::Ttl => memory::table(results, load),

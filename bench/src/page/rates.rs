@@ -67,6 +67,10 @@ pub(super) fn with_latencies(results: &Results, load: Load) -> String {
     table(results, load, &[RATE, P50, P99, CPU, OWN_CPU])
 }
 
+pub(super) fn steady(results: &Results, load: Load) -> String {
+    table(results, load, &[RATE, P50, P99, CPU, RESIDENT])
+}
+
 pub(super) fn paced(results: &Results) -> String {
     table(results, Load::Paced, &[P50, P99, CPU, OWN_CPU, LATE])
 }

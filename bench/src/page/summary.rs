@@ -19,7 +19,7 @@ const MEMORY: Column<'_> = Column {
     better: Some(Better::Lower),
     figure: rates::resident,
 };
-const ROWS: [(&str, Load, Column<'_>); 18] = [
+const ROWS: [(&str, Load, Column<'_>); 25] = [
     (
         "publish, deliver, acknowledge: messages/s",
         Load::EndToEnd,
@@ -66,6 +66,33 @@ const ROWS: [(&str, Load, Column<'_>); 18] = [
         RATE,
     ),
     ("drain by priorities: messages/s", Load::Priorities, RATE),
+    ("a stream with one group: messages/s", Load::Stream, RATE),
+    ("a stream with 10 groups: messages/s", Load::Groups, RATE),
+    (
+        "one group beside 10,000 idle ones: messages/s",
+        Load::IdleGroups,
+        RATE,
+    ),
+    (
+        "replay of a million messages: messages/s",
+        Load::Replay,
+        RATE,
+    ),
+    (
+        "the replay beside 1,000 messages/s: messages/s",
+        Load::ReplayBeside,
+        RATE,
+    ),
+    (
+        "publish to receive beside the replay: p99 ms",
+        Load::ReplayBeside,
+        P99,
+    ),
+    (
+        "a deduplication id on each message: messages/s",
+        Load::Ids,
+        RATE,
+    ),
 ];
 
 /// Ticketrail beside some other systems, in the rows where one of them was measured.

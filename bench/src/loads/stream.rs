@@ -1,0 +1,110 @@
+//! Streams, which keep what was acknowledged: groups that follow the end, groups that rest, and a replay.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::consuming::Source;
+use super::flow::Flow;
+use super::{BODY_BYTES, CLIENTS, Span, drain, paced, producing};
+use crate::drivers::Broker;
+use crate::results::Figures;
+use crate::servers::Servers;
+
+/// Groups that all read the end.
+pub(super) const GROUPS: u32 = 10;
+pub(super) const IDLE_GROUPS: u32 = 10_000;
+pub(super) const REPLAYED: u64 = 1_000_000;
+pub(super) const FILL_MAX: Duration = Duration::from_secs(60);
+pub(super) const BESIDE_MAX: Duration = Duration::from_secs(10);
+const CREATED_AT_ONCE: usize = 32;
+const STREAM: &str = "events";
+const GROUP: &str = "readers";
+
+/// One group reads the end, beside so many that never read.
+pub(super) async fn one_group<B: Broker>(
+    servers: &Servers,
+    span: Span,
+    idle: u32,
+) -> Result<Figures> {
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_stream(STREAM).await?;
+    create_groups(&broker, "idle", idle).await?;
+    broker.create_group(STREAM, GROUP).await?;
+    follow(&broker, servers, span, members::<B>(), 1).await
+}
+
+pub(super) async fn many_groups<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_stream(STREAM).await?;
+    let groups = create_groups(&broker, GROUP, GROUPS).await?;
+    let consumers = groups.iter().map(|group| Source::Group(STREAM, group));
+    follow(&broker, servers, span, consumers.collect(), GROUPS).await
+}
+
+/// A new group reads all that is kept, while nothing else happens.
+pub(super) async fn replay<B: Broker>(servers: &Servers) -> Result<Figures> {
+    let (broker, kept) = filled::<B>(servers).await?;
+    let (group, time) = (members::<B>(), drain::UNBOUNDED);
+    let figures = drain::take(&broker, servers, &group, kept, BODY_BYTES, time).await?;
+    broker.delete_queue(STREAM).await?;
+    Ok(figures)
+}
+
+/// The same for a bounded time, since a system may hold the replay back. The latency is that of other clients meanwhile.
+pub(super) async fn replay_beside<B: Broker>(servers: &Servers) -> Result<Figures> {
+    let (broker, kept) = filled::<B>(servers).await?;
+    let group = members::<B>();
+    let replaying = drain::take(&broker, servers, &group, kept, BODY_BYTES, BESIDE_MAX);
+    let (mut figures, latencies) = paced::beside::<B, _>(servers, replaying).await?;
+    figures.latency_ms = Some(latencies.quantiles());
+    broker.delete_queue(STREAM).await?;
+    Ok(figures)
+}
+
+/// Makes a stream with a group that has read nothing yet; gives the number of its messages.
+async fn filled<B: Broker>(servers: &Servers) -> Result<(B, u64)> {
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_stream(STREAM).await?;
+    let (body, kept) = (producing::body(BODY_BYTES), Arc::default());
+    let deadline = Instant::now() + FILL_MAX;
+    producing::fill(&broker, STREAM, REPLAYED, body, &kept, deadline).await?;
+    broker.create_group(STREAM, GROUP).await?;
+    Ok((broker, kept.load(Relaxed)))
+}
+
+/// The consumers of the one group.
+fn members<B: Broker>() -> Vec<Source<'static>> {
+    let count = if B::HAS_GROUPS { CLIENTS } else { 1 };
+    vec![Source::Group(STREAM, GROUP); count]
+}
+
+async fn create_groups<B: Broker>(broker: &B, prefix: &str, count: u32) -> Result<Vec<String>> {
+    let creations = stream::iter(0..count).map(|number| async move {
+        let group = format!("{prefix}-{number}");
+        broker.create_group(STREAM, &group).await?;
+        anyhow::Ok(group)
+    });
+    creations.buffered(CREATED_AT_ONCE).try_collect().await
+}
+
+/// Publishes to the stream, which so many groups read; deletes it then.
+async fn follow<B: Broker>(
+    broker: &B,
+    servers: &Servers,
+    span: Span,
+    consumers: Vec<Source<'_>>,
+    groups: u32,
+) -> Result<Figures> {
+    let flow = Flow {
+        to: STREAM.into(),
+        consumers,
+        copies: groups,
+    };
+    let figures = flow.measure(broker, servers, span).await?;
+    broker.delete_queue(STREAM).await?;
+    Ok(figures)
+}
