@@ -55,14 +55,16 @@ async fn a_disk_that_lies_about_its_syncs_is_found_out_by_a_power_cut() {
     }
     let leader = cluster.on(1);
     let left = until("the loss to show", secs(20), async || {
-        // A node may see by itself that its log ends before its checkpoint, and refuse to start.
+        // A node may see by itself that its log ends before its checkpoint, and refuse to start. Or another node remembers a longer log
+        // of it, and it stops.
         let refuses = |id: &u64| cluster.has_ended(*id).is_some();
         if let Some(id) = cluster.ids().into_iter().find(refuses) {
             let log = cluster.log_text(id);
             let why = log.lines().find(|line| line.starts_with("error"));
             let why = why.unwrap_or_default();
             println!("node {id} says: {why}");
-            assert!(why.contains("DATA_LOSS"), "it refuses because of the loss");
+            let names_the_loss = why.contains("DATA_LOSS") || why.contains("OLD_DISK");
+            assert!(names_the_loss, "it refuses for another reason: {why}");
             return Ok(None);
         }
         let queue = "orders".to_owned();
