@@ -373,6 +373,47 @@ fn with_keys(n: u64) {
         publish_all(&mut bench, n, keys);
         bench.report(what, n, bound);
     }
+    for (what, keys, bound) in [
+        ("aside in a group, 10 keys in turns", 10, 4.0),
+        ("aside in a group, 500 keys in turns", 500, 6.0),
+    ] {
+        let mut bench = Bench::with_stream(u64::MAX);
+        publish_all(&mut bench, n, keys);
+        all_wait_in_a_group(bench, what, n, bound);
+    }
+}
+
+/// A consumer has the first message of each key, and never ends one. `bound` is in bytes per message, beside what the stream takes.
+fn all_wait_in_a_group(mut bench: Bench, what: &str, n: u64, bound: f64) {
+    bench.state.drain_changes(|_, _| {});
+    (bench.before, bench.began) = (HELD.load(Relaxed), cpu());
+    bench.apply(vec![Command::CreateGroup(CreateGroup {
+        namespace: "default".into(),
+        stream: name(0),
+        group: "stuck".into(),
+        start: StreamPosition::Earliest,
+        settings: QueueSettings::default(),
+    })]);
+    let name = join_group(&name(0), "stuck");
+    while bench.state.queue("default", &name).unwrap().receivable {
+        bench.apply(vec![Command::Receive(Receive {
+            namespace: "default".into(),
+            queue: name.clone(),
+            max_messages: 1_000,
+            lease_ms: Some(limits::LEASE_MS_MAX),
+            key_prefetch: 1,
+            attempt: bench.index.to_be_bytes().to_vec(),
+            client: None,
+            consumer_name: String::new(),
+        })]);
+    }
+    let group = bench.state.queue("default", &name).unwrap();
+    assert_eq!(group.waiting_for_key, n - group.keys);
+    bench.state.drain_changes(|_, _| {});
+    let held = (HELD.load(Relaxed) - bench.before) as f64;
+    let (bytes, ns) = (held / n as f64, (cpu() - bench.began).as_nanos() as u64 / n);
+    println!("{what:<42} {bytes:>7.2} B/msg {ns:>6} ns/msg");
+    assert!(held <= bound * n as f64 + FIXED_BYTES, "{what}: {held}");
 }
 
 fn of_two_priorities(n: u64) {

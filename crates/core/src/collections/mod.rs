@@ -5,3 +5,4 @@ pub(crate) mod on_demand;
 pub(crate) mod small_map;
 pub(crate) mod spans;
 pub(crate) mod tracked;
+pub(crate) mod varint;

@@ -150,9 +150,6 @@ pub const TRANSACTIONS_MAX: usize = REQUESTS_MAX;
 pub const KEY_BYTES_MAX: usize = 128;
 /// Keys that a work queue has before it refuses the next one; in this crate's own tests few enough to be reached.
 pub const KEYS_MAX: u64 = if cfg!(test) { 100 } else { 1_000_000 };
-/// Messages that wait for their keys in a group of a stream before its position waits, too. Neighbours with one key count as one. In this
-/// crate's own tests few enough to be reached.
-pub const WAITING_IN_GROUP_MAX: u64 = if cfg!(test) { 1_000 } else { 2_000_000 };
 /// Most messages of one key that a consumer may have at a time.
 pub const KEY_PREFETCH_MAX: u32 = 1_000;
 /// Messages that a queue has in flight behind an earlier one of their key, at most: one settlement may recall all of them. In this crate's own

@@ -44,8 +44,7 @@
 //!
 //! 12. A message of the tail is in no line. It joins when it is granted, as the head of a free key. If it is next and its key is busy, it
 //!     joins aside and the position passes it. That happens at the moments at which the group passes over expired messages, which is tested
-//!     first. What waits aside in a group expires only when it is the head, and next. While the lines are *full*
-//!     ([`crate::data::limits::WAITING_IN_GROUP_MAX`]) the position waits at such a message instead, and nothing behind it is granted.
+//!     first. What waits aside in a group expires only when it is the head, and next.
 //! 13. A cut message leaves its line when it is swept, or when its lease ends. A seek frees all keys at once, and held messages before its
 //!     goal stay as ordinary parked ones.
 
@@ -55,7 +54,7 @@ use core::ops::Bound;
 use crate::collections::on_demand::Empty;
 use crate::collections::spans::Spans;
 use crate::data::id::{KeyHash, Offset, SessionId};
-use crate::data::limits::WAITING_IN_GROUP_MAX;
+use crate::group::aside::Aside;
 
 /// The lines of a queue's keys. Only `places` is stored; all else follows from it, the keys of the messages, and their states.
 #[derive(Default)]
@@ -67,8 +66,8 @@ pub(crate) struct Keys {
     followers: BTreeMap<KeyHash, VecDeque<Offset>>,
     /// How many followers are leased.
     pub(crate) leased_followers: u64,
-    /// The messages that wait aside, followers included: how many neighbours of one key begin where. No two of them touch.
-    aside: BTreeMap<(KeyHash, Offset), u64>,
+    /// The messages that wait aside, followers included.
+    aside: Aside,
     /// The keys whose heads are held.
     pub(crate) held: BTreeSet<KeyHash>,
     /// The leased heads of all lines that are open for a consumer, and perhaps of others.
@@ -96,7 +95,7 @@ impl Keys {
             lines: BTreeMap::new(),
             followers: BTreeMap::new(),
             leased_followers: 0,
-            aside: BTreeMap::new(),
+            aside: Aside::new(),
             held: BTreeSet::new(),
             open: BTreeSet::new(),
             to_serve: BTreeSet::new(),
@@ -110,11 +109,6 @@ impl Keys {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.lines.is_empty()
-    }
-
-    /// Whether so much waits aside that a group's position passes no more.
-    pub(crate) fn is_full(&self) -> bool {
-        self.aside.len() as u64 >= WAITING_IN_GROUP_MAX
     }
 
     pub(crate) fn line(&self, key: KeyHash) -> Option<Line> {
@@ -206,24 +200,11 @@ impl Keys {
 
     /// The first neighbours of a key that wait aside, at or after an offset.
     pub(crate) fn first_aside(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
-        if let Some((first, count)) = self.aside_upto(key, at)
-            && first.plus(count) > at
-        {
-            return Some((at, first.plus(count).0 - at.0));
-        }
-        let ((found, first), count) = self.aside.range((key, at)..).next()?;
-        (*found == key).then_some((*first, *count))
+        self.aside.at_or_after(key, at)
     }
 
     pub(crate) fn is_aside(&self, key: KeyHash, at: Offset) -> bool {
-        let found = self.aside_upto(key, at);
-        found.is_some_and(|(first, count)| first.plus(count) > at)
-    }
-
-    /// The last neighbours of a key that wait aside and begin at this offset or before.
-    fn aside_upto(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
-        let ((found, first), count) = self.aside.range(..=(key, at)).next_back()?;
-        (*found == key).then_some((*first, *count))
+        self.aside.contains(key, at)
     }
 
     /// Notes that `first..end` wait aside. False if their key is free.
@@ -232,26 +213,14 @@ impl Keys {
             return false;
         };
         line.waiting += end.0 - first.0;
-        let end = end.plus(self.aside.remove(&(key, end)).unwrap_or(0));
-        let before = self.aside_upto(key, first);
-        let before = before.filter(|(start, count)| start.plus(*count) == first);
-        let start = before.map_or(first, |(start, _)| start);
-        self.aside.insert((key, start), end.0 - start.0);
+        self.aside.insert(key, first, end);
         true
     }
 
     /// Notes that `first..end` wait aside no more. False if they did not; what is true of the first one is true of all.
     pub(crate) fn remove_aside(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
-        let found = self.aside_upto(key, first);
-        let Some((start, count)) = found.filter(|(start, count)| start.plus(*count) > first) else {
+        if !self.aside.remove(key, first, end) {
             return false;
-        };
-        match first.0 - start.0 {
-            0 => self.aside.remove(&(key, start)),
-            before => self.aside.insert((key, start), before),
-        };
-        if let rest @ 1.. = start.plus(count).0.saturating_sub(end.0) {
-            self.aside.insert((key, end), rest);
         }
         if let Some(line) = self.lines.get_mut(&key) {
             line.waiting = line.waiting.saturating_sub(end.0 - first.0);
@@ -262,9 +231,7 @@ impl Keys {
     /// The next key that has messages aside or a held head.
     pub(crate) fn next_waiting(&self, after: Option<KeyHash>) -> Option<KeyHash> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let last_of = |key| (key, Offset(u64::MAX));
-        let mut aside = self.aside.range((from.map(last_of), Bound::Unbounded));
-        let aside = aside.next().map(|((key, _), _)| *key);
+        let aside = self.aside.next_key(after);
         let held = self.held.range((from, Bound::Unbounded)).next().copied();
         aside.into_iter().chain(held).min()
     }

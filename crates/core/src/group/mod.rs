@@ -6,6 +6,7 @@
 //! remember answers for clients that ask again. `failed` knows how often and why messages failed. `cursor` knows where the
 //! group of a stream stands. `keys` knows which message of each key is next.
 
+mod aside;
 pub(crate) mod attempts;
 pub(crate) mod cursor;
 pub(crate) mod failed;

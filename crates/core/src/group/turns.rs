@@ -120,13 +120,6 @@ impl ConsumerGroup {
         }
     }
 
-    /// Gives the next turn to the messages that are granted alone, since the others cannot be had. False if there are none.
-    pub(crate) fn let_alone_go_first(&mut self) -> bool {
-        let has_any = self.ready.highest(true).is_some();
-        self.alone_next |= has_any;
-        has_any
-    }
-
     /// Takes a consumer out of the line for its turn.
     pub(crate) fn begin_turn(
         &mut self,

@@ -150,9 +150,6 @@ impl Queue {
     /// Whether somebody who asks once can be granted something of what is ready, when a group has passed over these.
     pub(crate) fn has_grantable(&mut self, context: &mut ApplyContext) -> bool {
         let has_passed = self.pass_over_all(context);
-        if self.tail_waits(context) {
-            return self.group.let_alone_go_first();
-        }
         !has_passed
             || self.group.ready.len() > self.group.ready.aside_len() && context.sweep_left > 0
     }
@@ -163,7 +160,7 @@ impl Queue {
         while let Some(next) = self.group.ready.next(alone) {
             let expired = self.expired_at(next.first, context).min(next.count);
             let busy = self.busy_in_tail(next, context);
-            if expired == 0 && (busy.is_none() || self.group.keys.is_full()) {
+            if expired == 0 && busy.is_none() {
                 break;
             }
             has_found = true;

@@ -41,7 +41,7 @@ impl Queue {
         while context.broken.is_none()
             && self.may_grant(context)
             && self.left_to_hand_out(context) > 0
-            && let Some((id, alone)) = self.next_turn(context)
+            && let Some((id, alone)) = self.group.next_turn(context)
         {
             if self.overdue_stream(context).is_some() {
                 return false;
@@ -56,16 +56,6 @@ impl Queue {
             }
         }
         self.hand_out_followers(context)
-    }
-
-    /// The consumer whose turn it is, and whether it gets a message that is granted alone.
-    fn next_turn(&mut self, context: &mut ApplyContext) -> Option<(SessionId, bool)> {
-        let tail_waits = self.tail_waits(context);
-        if tail_waits {
-            self.group.let_alone_go_first();
-        }
-        let turn = self.group.next_turn(context);
-        turn.filter(|(_, alone)| *alone || !tail_waits)
     }
 
     /// How many more messages its consumers may get in this entry.
@@ -380,7 +370,6 @@ impl Queue {
             && self.allowed(context.lease_now) > 0
             && (aside == 0 || aside < self.ready_count(&context.messages))
             && self.group.seeking().is_none()
-            && !(self.tail_waits(context) && self.group.ready.highest(true).is_none())
     }
 }
 

@@ -109,7 +109,6 @@ impl Queue {
     pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
         let count = self.group.take_out(at, max, context);
         if !self.group.keys.is_empty() {
-            self.note_full_lines_change();
             for part in context.messages[self.source].key_parts(at, at.plus(count)) {
                 self.group.keys.remove_aside(part.key, part.first, part.end);
             }
@@ -123,7 +122,6 @@ impl Queue {
         if self.group.keys.is_empty() {
             return;
         }
-        self.note_full_lines_change();
         let (messages, end) = (&context.messages[self.source], self.before_tail(end));
         // Followers first, or one of them might become a head.
         while let Some((at, _)) = self.group.keys.places.at_or_after(first)
@@ -133,13 +131,6 @@ impl Queue {
         }
         for part in messages.key_parts(first, end) {
             self.after_leaving(part, context);
-        }
-    }
-
-    /// The position of a group whose lines are full may go on when messages leave them. Who asked once may ask again.
-    fn note_full_lines_change(&mut self) {
-        if self.group.keys.is_full() && self.is_group() {
-            self.group.became_ready = true;
         }
     }
 
@@ -219,14 +210,6 @@ impl Queue {
         let most = saturating_u32((part.end.0 - first.0).min(SPAN_CHUNK));
         let end = first.plus(self.unexpired(first, most, context).into());
         (first < end).then_some(KeyPart { end, ..part })
-    }
-
-    /// Whether the position of a group waits at such neighbours, since its lines are full. Only what is granted alone can be had then.
-    #[inline]
-    pub(super) fn tail_waits(&self, context: &ApplyContext) -> bool {
-        let next = || self.group.ready.next(false);
-        self.group.keys.is_full()
-            && next().is_some_and(|next| self.busy_in_tail(next, context).is_some())
     }
 
     /// Lets the position of a group pass such neighbours, which wait aside from now on.

@@ -64,82 +64,20 @@ fn a_stuck_key_is_passed_in_steps_and_holds_up_no_other() {
     assert_eq!(script.key_counts(&g), [3, waiting, 0]);
 }
 
-/// Two keys by turns, of which 100 messages more would wait than may, and then a third one.
-fn too_many() -> String {
-    "ab".repeat(WAITING_MAX as usize / 2 + 51) + "c"
-}
-
-const WAITING_MAX: u64 = limits::WAITING_IN_GROUP_MAX;
-
 #[test]
-fn the_position_waits_while_the_lines_are_full_and_goes_on_as_they_shrink() {
-    let (mut script, g) = with_group(for_ever(), impatient(), &too_many());
-    script.run(attach(&g, 1, 9));
-    catch_up(&mut script);
-    script.restart();
-    assert_eq!(catch_up(&mut script), 0);
-    assert_eq!(script.key_counts(&g), [2, WAITING_MAX, 0]);
-    assert!(!script.queue(&g).receivable);
-    for at in 0..100 {
-        assert_eq!(script.key_counts(&g), [2, WAITING_MAX, 0], "at {at}");
-        script.end(&g, at, ACK);
-    }
-    assert_eq!(script.key_counts(&g), [3, WAITING_MAX, 0]);
-    assert_eq!(script.queue(&g).in_flight, 3);
-}
-
-#[test]
-fn who_asks_once_gets_all_in_order_through_full_lines() {
-    let (mut script, g) = with_group(for_ever(), impatient(), &too_many());
-    assert_eq!(script.take(&g, 9), [0, 1]);
+fn who_asks_once_gets_each_key_in_order_however_much_waits() {
+    let (mut script, g) = with_group(for_ever(), impatient(), &many());
+    let last = many().len() as u64 - 1;
+    let mut got = vec![];
     while script.queue(&g).receivable {
-        assert_eq!(script.take(&g, 9), []);
+        got.extend(script.take(&g, 9));
     }
-    assert_eq!(script.key_counts(&g), [2, WAITING_MAX, 0]);
-    script.end(&g, 0, ACK);
-    assert_eq!(script.events, ["q2 ready"]);
+    assert_eq!(got, [0, 1, last]);
     script.end(&g, 1, ACK);
-    let (mut got, last) = (script.drain(&g), too_many().len() as u64 - 1);
-    assert!(got.contains(&last));
-    got.retain(|at| *at != last);
-    let of_key = |key| got.iter().copied().filter(move |at| at % 2 == key);
-    assert!(of_key(0).eq((2..last).step_by(2)) && of_key(1).eq((3..last).step_by(2)));
-}
-
-#[test]
-fn a_key_that_is_freed_at_the_position_is_told_though_the_lines_stay_full() {
-    let keys = String::from("c") + &"ab".repeat(WAITING_MAX as usize / 2 + 1) + "c";
-    let (mut script, g) = with_group(for_ever(), impatient(), &keys);
-    while script.queue(&g).receivable {
-        script.take(&g, 9);
-    }
-    assert_eq!(script.key_counts(&g), [3, WAITING_MAX, 0]);
+    assert!(script.drain(&g).into_iter().eq((3..last).step_by(2)));
+    script.restart();
     script.end(&g, 0, ACK);
-    assert_eq!(script.events, ["q2 ready"]);
-    assert_eq!(script.take(&g, 9), [keys.len() as u64 - 1]);
-}
-
-#[test]
-fn heads_that_are_granted_alone_do_not_wait_for_full_lines() {
-    for has_consumer in [false, true] {
-        let (mut script, g) = with_group(for_ever(), impatient(), &too_many());
-        if has_consumer {
-            script.run(attach(&g, 1, 9));
-            catch_up(&mut script);
-        }
-        while script.queue(&g).receivable {
-            script.take(&g, 9);
-        }
-        script.end(&g, 1, ACK);
-        for _ in 0..2 * limits::SHARED_DELIVERIES_DEFAULT {
-            script.end(&g, 0, NACK);
-            script.pass(limits::KEPT_FREE_MS_MAX);
-            while script.queue(&g).receivable {
-                script.take(&g, 9);
-            }
-            assert_eq!(script.queue(&g).in_flight, 2);
-        }
-    }
+    assert!(script.drain(&g).into_iter().eq((2..last).step_by(2)));
 }
 
 #[test]

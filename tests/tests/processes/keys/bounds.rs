@@ -1,18 +1,17 @@
-//! The bounds of keys and of deduplication ids, at their real size.
+//! The bounds of keys and of deduplication ids at their real size, and a group, which has none.
 
 use std::time::Instant;
 
 use futures::{StreamExt as _, stream};
 use ticketrail_proto::v1::consume_response::Frame;
 use ticketrail_proto::v1::{ConsumeOpen, Properties, PublishItem, SettleKind};
-use ticketrail_tests::cluster::consumer::{open, range, receive, settle};
+use ticketrail_tests::cluster::consumer::{open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item, publish};
 use ticketrail_tests::cluster::streams::EARLIEST;
-use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Refused, secs, until};
+use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Refused, duration, secs};
 use tokio::time::timeout;
 
 const KEYS_MAX: u64 = 1_000_000;
-const WAITING_IN_GROUP_MAX: u64 = 2_000_000;
 const IDS_OF_A_NAMESPACE_MAX: u64 = 2_000_000;
 const BATCH: u64 = 100;
 const CALLS_AT_ONCE: usize = 16;
@@ -69,40 +68,37 @@ async fn the_id_beyond_the_bound_is_refused_by_name() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "it needs a release build: see tests/README.md"]
-async fn a_replay_of_few_keys_sets_no_more_aside_than_it_may() {
-    const KEYS: u64 = 10;
+async fn millions_behind_stuck_keys_hold_up_no_other_key_of_a_group() {
+    const STUCK: u64 = 10;
+    const WAITING: u64 = 5_000_000;
     let cluster = Cluster::builder().alone().start().await;
     cluster.has_newest_version().await;
     cluster.queue("events").stream().create().await;
-    let event = |number| keyed("events", number % KEYS);
-    fill(&cluster, 2 * WAITING_IN_GROUP_MAX, event).await;
+    let event = |number| keyed("events", number % STUCK);
+    fill(&cluster, WAITING, event).await;
+    let nodes = [cluster.on(cluster.leader().await)];
+    publish(&nodes, &batch(vec![keyed("events", STUCK)])).await;
     cluster.create_group("events", "replay", EARLIEST).await;
     let open = ConsumeOpen {
         group: "replay".to_owned(),
         prefetch: Some(100),
+        lease_duration: Some(duration(secs(600))),
         ..open("events")
     };
-    let mut consumer = Consumer::open(&cluster.on(1), open).await.unwrap();
-    for _ in 0..100 {
-        let mut heads = Vec::new();
-        while heads.len() < KEYS as usize {
-            let frame = timeout(secs(30), consumer.frame()).await.unwrap();
-            if let Frame::Deliveries(more) = frame.unwrap().unwrap() {
-                heads.extend(more.deliveries);
-            }
+    let began = Instant::now();
+    let mut consumer = Consumer::open(&nodes[0], open).await.unwrap();
+    let mut offsets = Vec::new();
+    while offsets.len() as u64 <= STUCK {
+        let frame = timeout(secs(120), consumer.frame()).await.unwrap();
+        if let Frame::Deliveries(more) = frame.unwrap().unwrap() {
+            offsets.extend(more.deliveries.iter().map(|one| one.offset));
         }
-        until("the lines to be full", secs(20), async || {
-            let stats = cluster.group("events", "replay").await.stats.unwrap();
-            assert!(stats.waiting_for_key <= WAITING_IN_GROUP_MAX, "{stats:?}");
-            let is_full = stats.waiting_for_key == WAITING_IN_GROUP_MAX;
-            is_full.then_some(()).ok_or(stats.waiting_for_key)
-        })
-        .await;
-        let (first, last) = (heads[0].delivery_id, heads[heads.len() - 1].delivery_id);
-        let acks = vec![range(first, last, SettleKind::Ack)];
-        consumer.settle(acks).await.unwrap();
     }
-    println!("{} MiB with full lines", cluster.resident_bytes(1) >> 20);
+    let (took, mib) = (began.elapsed(), cluster.resident_bytes(1) >> 20);
+    println!("the key behind them came after {took:.1?}; a node has {mib} MiB");
+    assert!(offsets.into_iter().eq((0..STUCK).chain([WAITING])));
+    let stats = cluster.group("events", "replay").await.stats.unwrap();
+    assert_eq!(stats.waiting_for_key, WAITING - STUCK);
 }
 
 fn keyed(queue: &str, key: u64) -> PublishItem {

@@ -1,0 +1,203 @@
+//! Which messages of each key wait aside. It follows from the rows, and is not stored.
+//!
+//! A group cannot refuse a message, so all of a stream may wait here: when it has few keys, or when all of them are stuck. So the ranges
+//! of a key are packed, and each takes a few bytes. That is less than the stream takes for its key.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::ops::{Bound, Range};
+
+use crate::collections::varint::{put_varint, varint};
+use crate::data::id::{KeyHash, Offset};
+
+/// A change unpacks so many ranges at most. In this crate's own tests few enough to have several chunks.
+const CHUNK_RANGES: usize = if cfg!(test) { 3 } else { 48 };
+
+/// Ranges of offsets for each key. No two ranges of a key touch, so no answer depends on where its chunks end.
+#[derive(Default)]
+pub(super) struct Aside {
+    /// By their first offset.
+    chunks: BTreeMap<(KeyHash, Offset), Chunk>,
+}
+
+struct Chunk {
+    /// The length of the first range. Many keys have no other, and then no allocation.
+    count: u64,
+    /// Varints. For each further range twice the gap before it, plus 1 if it is longer than one message; then that length.
+    rest: Box<[u8]>,
+}
+
+impl Aside {
+    pub(super) const fn new() -> Self {
+        Self {
+            chunks: BTreeMap::new(),
+        }
+    }
+
+    /// The first neighbours of a key at or after an offset: where they begin, and how many they are.
+    pub(super) fn at_or_after(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
+        if let Some((start, chunk)) = self.chunk_upto(key, at)
+            && let Some(range) = chunk.ranges(start).find(|range| range.end > at)
+        {
+            let first = range.start.max(at);
+            return Some((first, range.end.0 - first.0));
+        }
+        let ((found, first), chunk) = self.chunks.range((key, at)..).next()?;
+        (*found == key).then_some((*first, chunk.count))
+    }
+
+    pub(super) fn contains(&self, key: KeyHash, at: Offset) -> bool {
+        let found = self.chunk_upto(key, at);
+        found.is_some_and(|(start, chunk)| chunk.contains(start, at))
+    }
+
+    /// Adds offsets of which none is in it.
+    pub(super) fn insert(&mut self, key: KeyHash, first: Offset, end: Offset) {
+        let mut ranges = Vec::new();
+        let before = self.chunk_upto(key, first).map(|(start, _)| start);
+        for start in before.into_iter().chain([end]) {
+            self.unpack(key, start, &mut ranges);
+        }
+        let place = ranges.partition_point(|range| range.start < first);
+        ranges.insert(place, first..end);
+        ranges.dedup_by(|next, range| {
+            let touches = range.end == next.start;
+            if touches {
+                range.end = next.end;
+            }
+            touches
+        });
+        self.pack(key, &ranges);
+    }
+
+    /// Removes neighbours of which all are in it, or none. False if none is.
+    pub(super) fn remove(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
+        let found = self.chunk_upto(key, first);
+        let Some((start, _)) = found.filter(|(start, chunk)| chunk.contains(*start, first)) else {
+            return false;
+        };
+        let mut ranges = Vec::new();
+        self.unpack(key, start, &mut ranges);
+        let place = ranges.partition_point(|range| range.end <= first);
+        if let Some(range) = ranges.get(place).cloned() {
+            let left = [range.start..first, end..range.end].into_iter();
+            ranges.splice(place..=place, left.filter(|range| !range.is_empty()));
+        }
+        self.pack(key, &ranges);
+        true
+    }
+
+    /// The next key that has any.
+    pub(super) fn next_key(&self, after: Option<KeyHash>) -> Option<KeyHash> {
+        let last_of = |key| Bound::Excluded((key, Offset(u64::MAX)));
+        let after = after.map_or(Bound::Unbounded, last_of);
+        let ((key, _), _) = self.chunks.range((after, Bound::Unbounded)).next()?;
+        Some(*key)
+    }
+
+    /// The last chunk of a key that begins at this offset or before.
+    fn chunk_upto(&self, key: KeyHash, at: Offset) -> Option<(Offset, &Chunk)> {
+        let ((found, start), chunk) = self.chunks.range(..=(key, at)).next_back()?;
+        (*found == key).then_some((*start, chunk))
+    }
+
+    /// Takes the chunk out that begins at `start`, if there is one.
+    fn unpack(&mut self, key: KeyHash, start: Offset, ranges: &mut Vec<Range<Offset>>) {
+        if let Some(chunk) = self.chunks.remove(&(key, start)) {
+            ranges.reserve(chunk.rest.len() + 2);
+            ranges.extend(chunk.ranges(start));
+        }
+    }
+
+    fn pack(&mut self, key: KeyHash, ranges: &[Range<Offset>]) {
+        for ranges in ranges.chunks(CHUNK_RANGES) {
+            if let Some((first, others)) = ranges.split_first() {
+                let chunk = Chunk::of(first, others);
+                self.chunks.insert((key, first.start), chunk);
+            }
+        }
+    }
+}
+
+impl Chunk {
+    fn of(first: &Range<Offset>, others: &[Range<Offset>]) -> Self {
+        let (mut rest, mut end) = (Vec::with_capacity(3 * others.len()), first.end);
+        for range in others {
+            let (gap, count) = (range.start.0 - end.0, range.end.0 - range.start.0);
+            put_varint(&mut rest, gap << 1 | u64::from(count > 1));
+            if count > 1 {
+                put_varint(&mut rest, count);
+            }
+            end = range.end;
+        }
+        Self {
+            count: first.end.0 - first.start.0,
+            rest: rest.as_slice().into(),
+        }
+    }
+
+    fn ranges(&self, start: Offset) -> impl Iterator<Item = Range<Offset>> {
+        let mut rest = &*self.rest;
+        let mut next = Some(start..start.plus(self.count));
+        core::iter::from_fn(move || {
+            let range = next.take()?;
+            next = varint(&mut rest).and_then(|word| {
+                let first = range.end.plus(word >> 1);
+                let count = match word & 1 {
+                    0 => 1,
+                    _ => varint(&mut rest)?,
+                };
+                Some(first..first.plus(count))
+            });
+            Some(range)
+        })
+    }
+
+    fn contains(&self, start: Offset, at: Offset) -> bool {
+        let found = self.ranges(start).find(|range| range.end > at);
+        found.is_some_and(|range| range.start <= at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn it_answers_as_a_set_of_single_offsets_does() {
+        const END: u64 = 120;
+        // Far from each other, so that gaps take several bytes.
+        let offset = |n: u64| Offset(n + n / 40 * 1_000_000);
+        let (mut aside, mut set) = (Aside::new(), BTreeSet::new());
+        for step in 0..3_000_u64 {
+            let draw = step.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 20;
+            let (key, first) = (KeyHash::new(1 + draw % 2), offset(draw / 2 % END));
+            let was_in = set.contains(&(key, first));
+            let alike = (0..=draw / 1_000 % 3).map(|k| (key, first.plus(k)));
+            let alike: Vec<_> = alike
+                .take_while(|one| set.contains(one) == was_in)
+                .collect();
+            let end = first.plus(alike.len() as u64);
+            assert_eq!(aside.remove(key, first, end), was_in);
+            match was_in {
+                true => set.retain(|one| !alike.contains(one)),
+                false => {
+                    aside.insert(key, first, end);
+                    set.extend(alike);
+                }
+            }
+            for at in (0..END).map(offset) {
+                let next = set.range((key, at)..).next().filter(|(of, _)| *of == key);
+                let neighbours = |first: Offset| {
+                    let found = (0..).take_while(|k| set.contains(&(key, first.plus(*k))));
+                    (first, found.count() as u64)
+                };
+                let wanted = next.map(|(_, first)| neighbours(*first));
+                assert_eq!(aside.at_or_after(key, at), wanted, "step {step}");
+                assert_eq!(aside.contains(key, at), set.contains(&(key, at)));
+            }
+        }
+    }
+}
