@@ -207,7 +207,8 @@ impl ConsumerGroup {
         Ok(response.job.unwrap_or_default())
     }
 
-    /// Publishes a message in the place of a parked one. The publication must name its queue. If that is the stream, all its groups get it.
+    /// Publishes a message in the place of a parked one. With an empty name for its queue, this group alone gets it, under the
+    /// old one's offset. If the publication names the stream, all its groups get it as a new message.
     ///
     /// # Errors
     ///

@@ -76,7 +76,7 @@ function keyRow(of, key, free) {
     const question = [of.group ? `Skip message ${head.message_id} in this group?` : `Delete message ${head.message_id} for good?`, " The key ", named(key.key), " goes on without it."];
     if (await confirmed(question, "Go on without it")) await free("letters/delete", key, of.group ? "is skipped" : "is deleted");
   };
-  // A stream's message cannot be corrected.
+  // The link leads to the stream's message, which does not change. A group's is corrected at a terminal.
   const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place")),
     !of.group && h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger" }));
   return {

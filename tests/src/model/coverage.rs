@@ -223,6 +223,7 @@ const STREAM_PLACES: &[&str] = &[
 
 /// The same for keys, deduplication and transactions.
 const KEY_PLACES: &[&str] = &[
+    "corrected for one group",
     "deduplicated",
     "deduplicated in some of its queues",
     "follower granted again",

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ticketrail_core::command::{Command, Entry, Holder};
 use ticketrail_core::{
     Event, Fence, Grant, KeyHash, MessageId, MessageState, Offset, Outcome, Peeked, QueueId,
-    SessionId, State,
+    SessionId, State, split_group,
 };
 
 use super::normal;
@@ -33,6 +33,8 @@ struct Keyed {
     is_delayed: bool,
     /// It replaces another one, and may have got that one's place.
     replaces: bool,
+    /// It corrects one that a group has given up, under that one's offset.
+    corrects: bool,
 }
 
 #[derive(Debug)]
@@ -111,6 +113,8 @@ impl KeyOrder {
                     key,
                     is_delayed: timing.delay_ms > 0 || timing.deliver_at.is_some(),
                     replaces: publish.takes.is_some(),
+                    corrects: publish.takes.is_some()
+                        && split_group(&publish.runs[0].routing_key).1.is_some(),
                 });
                 self.messages
                     .extend(keyed.map(|keyed| (MessageId(id), keyed)));
@@ -175,6 +179,7 @@ impl KeyOrder {
             matches!(m.state, MessageState::Ready | MessageState::Delayed)
                 && m.deaths.is_empty()
                 && m.redriven_by.is_none()
+                && !self.messages[&m.message_id].corrects
                 && !self.messages[&m.message_id].is_delayed
         };
         let Some(first) = messages.iter().find(is_unfinished) else {

@@ -27,6 +27,7 @@ mod bindings;
 mod capacity;
 mod consumers;
 mod copies;
+mod corrections;
 mod deal;
 mod deduplication;
 mod ending;

@@ -147,6 +147,8 @@ impl Model {
             id,
             Message {
                 expires_at,
+                bytes: message.corrected.map_or(message.bytes, |(_, bytes)| bytes),
+                corrected: None,
                 ..message
             },
         );

@@ -88,6 +88,9 @@ impl Model {
         let takes = c.takes.filter(|_| self.is_careful());
         if let Some(taken) = takes {
             self.need_taken(&c.namespace, taken)?;
+            if self.is_correction(c, taken) {
+                return self.correct_in_group(position, c, taken.at());
+            }
         }
         let replaces = matches!(takes, Some(Taken::Message(_)));
         // Judged as if it was gone.
@@ -414,6 +417,7 @@ impl Model {
                         id,
                         body: BodyRef { position, item },
                         bytes: stored.bytes,
+                        corrected: None,
                         priority: stored.priority,
                         key: stored.key,
                         place: None,

@@ -28,7 +28,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 29] = [
+pub const SCENES: [(&str, Scene); 30] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -82,6 +82,10 @@ pub const SCENES: [(&str, Scene); 29] = [
     (
         "what a group has parked goes round",
         streams::parked_go_round,
+    ),
+    (
+        "parked messages are corrected for one group",
+        streams::corrected_for_one_group,
     ),
     (
         "a group that is deleted in parts",

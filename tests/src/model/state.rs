@@ -160,6 +160,8 @@ pub struct Message {
     pub body: BodyRef,
     /// How many these are, if its publish shared its bytes evenly.
     pub bytes: u64,
+    /// If it was corrected for its group: the body in the stream, and the bytes of the correction, which credit does not count.
+    pub corrected: Option<(BodyRef, u64)>,
     /// Who has a higher one is granted first.
     pub priority: u8,
     /// Its key.

@@ -1,9 +1,10 @@
 //! What happened to one message, as far as this node's ring of events knows.
 //!
 //! A settlement is in the ring by queue and offset, without ids. So the ring is read twice: once for the places that the message had,
-//! and once for all events at these places. Others have their turn after each block.
+//! and once for all events at these places. Others have their turn after each block. In a group of a stream, a message and its
+//! correction take turns at one place.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -99,26 +100,38 @@ impl Broker {
         }
         let remembered = self.log().hub.events().remembered();
         let places = self.places(&remembered.blocks, namespace, message).await;
-        let (mut events, mut omitted) = (Vec::new(), 0);
-        let blocks = remembered.blocks.iter().rev();
+        let (mut last, mut omitted) = (VecDeque::new(), 0);
+        // The places at which another message was seen last.
+        let mut taken = BTreeSet::new();
+        let blocks = remembered.blocks.iter();
         for block in blocks.take_while(|_| !places.all.is_empty()) {
-            for event in block.events().iter().rev() {
-                for (queue, offset) in places.of(event) {
-                    if events.len() == LISTED_EVENTS_MAX {
-                        omitted += 1;
-                        continue;
+            for event in block.events() {
+                for place in places.of(event) {
+                    if event.offset_of(message) == Some(place.1) {
+                        taken.remove(&place);
+                    } else if event.has_ids() {
+                        taken.insert(place);
                     }
-                    events.push(MessageEvent {
-                        time: block.time_of(event),
-                        queue: places.names.get(&queue).cloned().unwrap_or_default(),
-                        offset,
-                        kind: self.event_kind(block, event.what),
-                    });
+                    if !taken.contains(&place) {
+                        last.push_back((block, event, place));
+                    }
+                    if last.len() > LISTED_EVENTS_MAX {
+                        last.pop_front();
+                        omitted += 1;
+                    }
                 }
             }
             yield_now().await;
         }
-        events.reverse();
+        let events = last
+            .into_iter()
+            .map(|(block, event, (queue, offset))| MessageEvent {
+                time: block.time_of(event),
+                queue: places.names.get(&queue).cloned().unwrap_or_default(),
+                offset,
+                kind: self.event_kind(block, event.what),
+            });
+        let events = events.collect();
         let now = || WallTime(self.wall_now_ms());
         Ok(MessageEvents {
             events,

@@ -73,7 +73,7 @@ impl Broker {
             && message.routing_key.is_empty()
             && let Some(last) = letter.peeked.deaths.last()
         {
-            message.routing_key = source_queue(&last.queue)?.to_owned();
+            message.routing_key = source_queue(&last.queue, queue)?.to_owned();
         }
         let message = in_place_of(letter, queue, message, replacing.keep_times)?;
         self.publish_in_place(namespace, Taken::Letter(takes), message, deadline)
@@ -116,11 +116,12 @@ impl Broker {
     }
 }
 
-/// Where the replacement of a letter goes by default. Nothing can be published to one group alone, and the others would take the
-/// replacement for a new message: its sender must ask for that.
-fn source_queue(source: &str) -> Result<&str, Problem> {
+/// Where the replacement of a letter goes by default. A group takes one only in the place of what is parked in it. Otherwise all groups
+/// would take the replacement for a new message: its sender must ask for that.
+fn source_queue<'a>(source: &'a str, letter_is_in: &str) -> Result<&'a str, Problem> {
     match split_group(source) {
         (queue, None) => Ok(queue),
+        _ if source == letter_is_in => Ok(source),
         (stream, Some(group)) => {
             let must = format!(
                 "given for a dead letter of group `{group}` of `{stream}`: name the stream to publish the new message to all its groups, \

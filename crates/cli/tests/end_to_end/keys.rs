@@ -8,6 +8,7 @@ use crate::dev::Dev;
 
 pub(crate) fn all(dev: &Dev, folder: &Path) {
     a_held_key_is_shown_with_the_commands_that_free_it(dev);
+    a_held_message_is_corrected_for_its_group_alone(dev);
     lines_have_their_keys_and_ids_in_fields(dev, folder);
     commands_of_one_key_run_in_order(dev, folder);
     a_transaction_is_done_once_or_names_what_is_wrong(dev);
@@ -77,6 +78,38 @@ fn a_held_key_is_shown_with_the_commands_that_free_it(dev: &Dev) {
         assert_eq!(head["body"], next, "after {verb}");
     }
     assert_has(&remarks(dev, "queue keys held --held"), "no key is held");
+}
+
+fn a_held_message_is_corrected_for_its_group_alone(dev: &Dev) {
+    dev.ok(&words("queue create ledger --kind stream --keep forever"));
+    for group in ["tax", "audit"] {
+        let create = format!("group create ledger {group} --from earliest --on-key-failure hold");
+        dev.ok(&words(&create));
+    }
+    for body in ["wrong", "next"] {
+        dev.ok(&["publish", "ledger", body, "--group-key", "ada"]);
+    }
+    let head = dev
+        .json(&words("receive ledger --group tax --wait 20s"))
+        .remove(0);
+    let reject = format!("settle ledger --group tax {} --reject", receipt(&head));
+    dev.ok(&words(&reject));
+    let edit = "dead edit ledger --group tax --offset 0";
+    assert_has(&remarks(dev, "queue keys ledger --group tax"), edit);
+    let told = dev.ok(&words(&format!("{edit} --body right")));
+    assert_has(&told, "stored in group `tax` of `ledger` in the place of");
+    for (group, bodies) in [("tax", "right\nnext\n"), ("audit", "wrong\nnext\n")] {
+        let consume = format!("consume ledger --group {group} --ack --raw --count 2");
+        assert_eq!(dev.ok(&words(&consume)), bodies);
+    }
+    // Both had one place in `tax`, and each has its own past.
+    let events = |id: &str| dev.ok(&["message", "events", id]);
+    let old = events(&head["message_id"].to_string());
+    let new = events(told.split(' ').nth(1).unwrap());
+    assert_has(&old, "deleted");
+    assert_eq!(old.matches("acknowledged").count(), 1, "{old}");
+    assert_has(&new, "acknowledged");
+    assert!(!new.contains("deleted"), "{new}");
 }
 
 fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {

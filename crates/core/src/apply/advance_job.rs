@@ -283,7 +283,7 @@ impl State {
     fn take_back(&mut self, step: &Step, job: JobId, at: MessageAt) -> Done {
         let queue = self.queues.get(&at.queue);
         let sent = queue.filter(|queue| {
-            let message = self.context.messages[queue.source].get(at.offset);
+            let message = queue.message(&self.context.messages, at.offset);
             let history = queue.histories(&self.context.messages).get(&at.offset);
             let group = &queue.group;
             *queue.namespace == *step.namespace

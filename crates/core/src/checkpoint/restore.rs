@@ -478,7 +478,11 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
     let (group, context) = (&mut queue.group, &mut state.context);
     let messages = &mut context.messages[queue.source];
     match part {
-        Part::Runs(at, stored) => messages.runs.load(at, &stored, messages.next_offset),
+        Part::Runs(at, stored) => match (&mut group.cursor, stored.as_slice()) {
+            (None, _) => messages.runs.load(at, &stored, messages.next_offset),
+            (Some(cursor), [one]) => one.messages() == 1 && cursor.corrections.load(at, one.first),
+            (Some(_), _) => false,
+        },
         Part::Ready(at, row, alone) => group.ready.load(at, &row, alone),
         Part::Level(number, at, row) => group.ready.load_level(number, at, &row),
         Part::Priorities(at, row) => messages.priorities.load(at, &row),

@@ -109,6 +109,12 @@ pub struct Publish {
     pub runs: Vec<PublishRun>,
     /// A message that is gone when the messages are stored: they take its place. It is looked for before anything else. Only together with `atomic`
     /// and without a producer. Not known to version 1.
+    ///
+    /// A single message on the default exchange whose routing key is the joined name of the letter's own group *corrects* the letter, for that
+    /// group alone. The letter must be parked there, else `DeadLetterNotFound`. These are `InvalidField`, in this order: another key than the
+    /// letter's, any timing, a letter that has expired, a seek that is not finished. The message gets an id, and is ready under the letter's
+    /// offset, with its time and its place in its key. It has no deliveries, failures or history of this group, and no counter changes. A
+    /// seek to it or before it brings the stream's message back. If it leaves the group as a dead letter, it cannot be sent back.
     pub takes: Option<Taken>,
     /// Makes the publish known again for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
     /// [`crate::data::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a

@@ -184,7 +184,7 @@ impl State {
             return;
         };
         let messages = &context.messages[queue.source];
-        let Some(message) = messages.get(offset) else {
+        let Some(message) = queue.message(&context.messages, offset) else {
             return context.halt("a dead letter has no run");
         };
         let (priority, key) = (messages.priority(offset), messages.keys.get(offset));

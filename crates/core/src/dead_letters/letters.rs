@@ -30,14 +30,14 @@ impl Queue {
     /// Whether this message is at this place, in any state.
     pub(crate) fn contains(&self, store: &MessageStore, at: &MessageAt) -> bool {
         // A run still tells of messages that have left.
-        let message = store[self.source].get(at.offset);
+        let message = self.message(store, at.offset);
         self.group.contains(at.offset) && message.is_some_and(|message| message.id == at.message)
     }
 
     /// How the dead letter at this place waits. None if it is not there, is none, or somebody holds it.
     pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
-        let is_it = store[self.source]
-            .get(at.offset)
+        let is_it = self
+            .message(store, at.offset)
             .is_some_and(|message| message.id == at.message);
         if !is_it || self.uncut(store, at.offset) > at.offset {
             return None;

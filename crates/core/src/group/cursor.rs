@@ -6,7 +6,7 @@
 use crate::collections::tracked::Tracked;
 use crate::data::history::History;
 use crate::data::id::{Fence, Offset};
-use crate::data::row::CursorRow;
+use crate::data::row::{CursorRow, Run};
 use crate::group::ConsumerGroup;
 
 /// See the top of the file.
@@ -14,6 +14,8 @@ pub(crate) struct Cursor {
     pub(crate) row: CursorRow,
     /// The histories of messages that were sent back to this group. They hide those that the stream has of them.
     pub(crate) histories: Tracked<Offset, History>,
+    /// The messages that were corrected for this group, each a run of one: see `queue/corrections.rs`.
+    pub(crate) corrections: Tracked<Offset, Run>,
     /// Under which keys the indexes of its stream have it.
     pub(crate) listed: Listed,
 }
@@ -34,6 +36,7 @@ impl Cursor {
         Self {
             row,
             histories: Tracked::new(),
+            corrections: Tracked::new(),
             listed: Listed::default(),
         }
     }
@@ -74,11 +77,13 @@ impl ConsumerGroup {
     pub(crate) fn first_known(&self, at: Offset) -> Option<Offset> {
         let cursor = self.cursor.as_ref();
         let history = cursor.and_then(|cursor| cursor.histories.first_in(at..));
+        let corrected = cursor.and_then(|cursor| cursor.corrections.first_in(at..));
         let found = [
             self.returned.at_or_after(at).map(|(first, _)| first),
             self.left.at_or_after(at).map(|(first, _)| first),
             self.failed.records.at_or_after(at).map(|(first, _)| first),
             history.map(|(first, _)| *first),
+            corrected.map(|(first, _)| *first),
         ];
         found.into_iter().flatten().min()
     }

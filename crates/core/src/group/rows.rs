@@ -3,8 +3,13 @@
 use alloc::vec::Vec;
 
 use crate::data::id::{Offset, QueueId};
-use crate::data::row::{Row, RowKey};
+use crate::data::row::{Row, RowKey, Run, RunSeries};
 use crate::group::ConsumerGroup;
+
+/// A group of a stream has no other runs, so its corrections are stored as these.
+fn correction_row(run: &Run) -> Row {
+    Row::Runs(alloc::vec![RunSeries::one(*run)])
+}
 
 impl ConsumerGroup {
     pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
@@ -25,6 +30,13 @@ impl ConsumerGroup {
             .flat_map(|cursor| cursor.histories.iter())
         {
             rows.push((RowKey::Deaths(queue, *at), Row::Deaths(history.clone())));
+        }
+        for (at, run) in self
+            .cursor
+            .iter()
+            .flat_map(|cursor| cursor.corrections.iter())
+        {
+            rows.push((RowKey::Runs(queue, *at), correction_row(run)));
         }
         let mut spans = |key: RowKey, row| rows.push((key, Row::Spans(row)));
         for (at, row) in self.returned.chunks.rows() {
@@ -69,6 +81,7 @@ impl ConsumerGroup {
         all(self.keys.places.chunks.stored_keys(), RowKey::FollowerSpans);
         if let Some(cursor) = &self.cursor {
             all(cursor.histories.stored_keys(), RowKey::Deaths);
+            all(cursor.corrections.stored_keys(), RowKey::Runs);
         }
         all(self.scheduled.stored_keys(), RowKey::ScheduledSpans);
         all(self.returned.chunks.stored_keys(), RowKey::ReturnedSpans);
@@ -114,6 +127,9 @@ impl ConsumerGroup {
                     RowKey::Deaths(queue, *at),
                     history.cloned().map(Row::Deaths),
                 );
+            });
+            cursor.corrections.drain_dirty(rows_left, |at, run| {
+                tell(RowKey::Runs(queue, *at), run.map(correction_row));
             });
         }
         let mut spans = |key: RowKey, row: Option<_>| tell(key, row.map(Row::Spans));

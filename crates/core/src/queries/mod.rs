@@ -276,7 +276,7 @@ impl State {
                     return (found, Some(next));
                 }
                 left -= 1;
-                let message = self.context.messages[queue.source].get(*offset);
+                let message = queue.message(&self.context.messages, *offset);
                 if let Some(message) = message.filter(|_| history.redriven_by == Some(job)) {
                     found.push(MessageAt {
                         queue: *id,

@@ -20,7 +20,8 @@ pub struct MessageRun {
 }
 
 impl State {
-    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Of a stream those that it keeps. Nothing if the queue is gone.
+    /// The first `limit` runs among the offsets `from..end` of a queue, in order. Of a stream those that it keeps; of a group those
+    /// of its stream, without its corrections. Nothing if the queue is gone.
     #[must_use]
     pub fn runs(&self, queue: QueueId, from: Offset, end: Offset, limit: usize) -> Vec<MessageRun> {
         let mut found = Vec::new();

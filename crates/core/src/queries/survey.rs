@@ -58,7 +58,14 @@ impl State {
                     ..SurveyCursor::default()
                 };
             }
-            // What a group has is told by its stream.
+            // What else a group has is told by its stream.
+            while left > 0
+                && let Some((offset, run)) = queue.next_correction(at.offset)
+            {
+                left -= 1;
+                at.offset = offset.plus(1);
+                tell(self.live_part(run, offset, offset, at.offset));
+            }
             if !at.is_in_kept && !queue.is_group() {
                 let messages = &self.context.messages[queue.source];
                 let next = |at| queue.group.state_range(at);

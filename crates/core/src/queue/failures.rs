@@ -87,7 +87,7 @@ impl Queue {
         let (offset, record) = self.group.failed.first_failing()?;
         Some(FailingView {
             offset,
-            message_id: context.messages[self.source].get(offset)?.id,
+            message_id: self.message(&context.messages, offset)?.id,
             count: record.count,
             kind: record.kind,
             reason: context.reasons.text(record.reason),

@@ -268,8 +268,10 @@ impl Queue {
         lease: &LeaseRow,
         run_part: &RunPart,
     ) -> Grant {
-        let k = first.0.saturating_sub(run_part.start.0);
-        let run = &run_part.run;
+        let (run, k) = match self.correction(first) {
+            Some(correction) => (correction, 0),
+            None => (&run_part.run, first.0.saturating_sub(run_part.start.0)),
+        };
         Grant {
             queue: self.id,
             first_offset: first,

@@ -59,11 +59,13 @@ impl Queue {
         }
     }
 
-    /// How many of `max` neighbours of one run go in one grant: a message with a history of this group goes by itself.
+    /// How many of `max` neighbours of one run go in one grant: a message with a history or a correction of this group goes by itself.
     pub(crate) fn told_together(&self, first: Offset, max: u32) -> u32 {
         let cursor = self.group.cursor.as_ref();
         let next = cursor.and_then(|cursor| cursor.histories.first_in(first..));
-        next.map_or(max, |(at, _)| saturating_u32(at.0 - first.0).clamp(1, max))
+        let corrected = self.next_correction(first).map(|(at, _)| at);
+        let next = next.map(|(at, _)| *at).into_iter().chain(corrected).min();
+        next.map_or(max, |at| saturating_u32(at.0 - first.0).clamp(1, max))
     }
 
     /// The old place of a dead letter in this group, if it can be ready there again: the stream keeps the message, it has not expired, and

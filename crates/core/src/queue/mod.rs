@@ -1,10 +1,11 @@
 //! One queue: its name, settings and counters, the source of its messages, and the [`ConsumerGroup`] that gets them.
 //!
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
-//! Start here, then read `grant`, which leases messages. `tail`, `cut` and `seek` have what is special about the group of a stream.
+//! Start here, then read `grant`, which leases messages. `tail`, `cut`, `seek` and `corrections` have what is special about the group of a stream.
 //! `keys` and `followers` keep the order of each key.
 
 pub(crate) mod capacity;
+mod corrections;
 pub(crate) mod credit;
 mod cut;
 pub(crate) mod ending;
@@ -237,6 +238,7 @@ impl Queue {
             context.halt(reason);
         }
         self.group.forget(first, end);
+        self.forget_corrections(first, end, context);
         context.deduplication.free(self.id, first, end);
         self.change_failures(first, end, context, |_| None);
     }
@@ -257,6 +259,7 @@ impl Queue {
         }
         self.group.stored_keys(&mut context.gone);
         if self.is_group() {
+            self.release_corrections(&mut context.messages);
             let held = self.leases_of_cut();
             return held.for_each(|(first, end)| self.let_go(first, end, context));
         }
@@ -271,7 +274,7 @@ impl Queue {
 
     /// Traces what becomes of a message that is still here.
     pub(crate) fn trace(&self, at: Offset, what: Happened, context: &mut ApplyContext) {
-        if let Some(message) = context.messages[self.source].get(at) {
+        if let Some(message) = self.message(&context.messages, at) {
             context.trace_message(self.id, at, message.id, what);
         }
     }

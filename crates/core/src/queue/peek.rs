@@ -74,7 +74,7 @@ impl Queue {
         (offset, state, due, delivery_count): Found,
         context: &ApplyContext,
     ) -> Option<Peeked> {
-        let message = context.messages[self.source].get(offset)?;
+        let message = self.message(&context.messages, offset)?;
         let history = self.history(&context.messages, offset);
         let mut history = history.cloned().unwrap_or_default();
         if let Some(parked) = self.group.parked.get(offset) {

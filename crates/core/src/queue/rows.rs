@@ -122,7 +122,7 @@ impl Queue {
             .is_none_or(|active| group.sessions.contains(active));
         has_active
             && match self.is_group() {
-                true => self.tail_is_ready(store),
+                true => self.tail_is_ready(store) && self.revive_corrections(store),
                 false => store[self.source].runs.all_live(),
             }
             && self.priorities_agree(store)

@@ -139,6 +139,86 @@ fn a_group_holds_and_a_dead_letter_that_comes_back_joins_its_line() {
     assert_eq!(script.drain(&h), [0]);
 }
 
+/// A publish that corrects the letter at an offset of a group, for that group.
+fn correction(script: &Script, group: &str, offset: u64, key: &str) -> Command {
+    let (queue, offset) = (script.queue(group).id, Offset(offset));
+    let message = script.state.peek(queue, None, offset, 1)[0].message_id;
+    let letter = MessageAt {
+        queue,
+        offset,
+        message,
+    };
+    keyed_with(group, key, |p| p.takes = Some(Taken::Letter(letter)))
+}
+
+/// The groups `g` and `h` of `aab`, of which `g` has held the first message and got a correction for it.
+fn with_correction(stream: QueueSettings) -> (Script, String) {
+    let (mut script, g) = with_group(stream, holding(impatient()), "aab");
+    script.run(group("h", StreamPosition::Earliest, impatient()));
+    script.work(&g, 1, REJECT, "");
+    assert_eq!(script.drain(&g), [2]);
+    script.run(correction(&script, &g, 0, "a"));
+    assert_eq!((script.live(), script.key_counts(&g)), (4, [1, 1, 0]));
+    (script, g)
+}
+
+fn first_id(script: &mut Script, group: &str, attempt: &str) -> u64 {
+    script.receive(group, 1, attempt)[0].first_message_id.0
+}
+
+#[test]
+fn a_held_message_is_corrected_in_its_place_for_its_group_alone() {
+    let (mut script, g) = with_correction(for_ever());
+    script.restart();
+    let grant = script.receive(&g, 9, "a").pop().unwrap();
+    let told = (grant.first_offset.0, grant.first_message_id.0);
+    assert_eq!((told, grant.delivery_count), ((0, 4), 1));
+    assert_eq!(grant.deaths, []);
+    assert_eq!(first_id(&mut script, &of_s("h"), "a"), 1);
+    script.end(&g, 0, REJECT);
+    script.run(correction(&script, &g, 0, "a"));
+    assert_eq!((script.live(), first_id(&mut script, &g, "b")), (4, 5));
+    script.end(&g, 0, ACK);
+    assert_eq!((script.live(), script.drain(&g)), (3, vec![1]));
+}
+
+#[test]
+fn a_correction_ends_with_a_seek_a_cut_or_its_group() {
+    let (mut script, g) = with_correction(for_ever());
+    script.run(seek("g", 0));
+    assert_eq!((script.live(), first_id(&mut script, &g, "a")), (3, 1));
+
+    let (mut script, g) = with_correction(keeping(None, Some(3), None));
+    script.run(keyed("s", "c"));
+    assert_eq!((script.live(), script.drain(&g)), (3, vec![1, 3]));
+
+    let (mut script, g) = with_correction(for_ever());
+    script.run(Command::DeleteQueue(DeleteQueue {
+        namespace: "default".into(),
+        queue: g,
+        if_empty: false,
+    }));
+    assert_eq!(script.live(), 3);
+}
+
+#[test]
+fn a_correction_in_a_group_changes_neither_key_nor_times() {
+    let (mut script, g) = with_group(for_ever(), holding(impatient()), "aa");
+    script.work(&g, 1, REJECT, "");
+    let mut delayed = correction(&script, &g, 0, "a");
+    if let Command::Publish(publish) = &mut delayed {
+        publish.runs[0].timing.delay_ms = 5;
+    }
+    let other_key = correction(&script, &g, 0, "b");
+    for (command, wrong) in [(other_key, "group_key"), (delayed, "keep_times")] {
+        let refused = script.refused(command);
+        assert!(matches!(refused, Rejection::InvalidField { field, .. } if field == wrong));
+    }
+    let waits = correction(&script, &g, 1, "a");
+    assert_eq!(script.refused(waits), Rejection::DeadLetterNotFound);
+    assert_eq!(script.key_counts(&g), [1, 0, 1]);
+}
+
 #[test]
 fn a_cut_frees_a_key_but_not_while_its_message_is_leased() {
     let stream = keeping(None, Some(4), None);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ticketrail_core::row::{Counters, Row};
 use ticketrail_core::state::State;
 use ticketrail_core::view::{MessageState, Peeked, SessionView};
-use ticketrail_core::{LeaseTime, Offset};
+use ticketrail_core::{BodyRef, LeaseTime, Offset};
 
 use super::super::normal;
 use super::super::state::{Message, Model, Queue, Standing};
@@ -255,8 +255,9 @@ impl Pair {
     fn compare_bodies(&self) -> Result<(), Difference> {
         use ticketrail_core::limits::BODY_BUCKET_INDEXES as WIDTH;
         let messages = stored(&self.model).into_iter();
-        let live: std::collections::BTreeSet<u64> =
-            messages.map(|m| m.body.position.index / WIDTH).collect();
+        let live: std::collections::BTreeSet<u64> = messages
+            .map(|(body, _)| body.position.index / WIDTH)
+            .collect();
         let last = self.core.applied_index() / WIDTH;
         for bucket in last.saturating_sub(40)..=last + 1 {
             let (first, end) = (bucket * WIDTH, bucket * WIDTH + WIDTH - 1);
@@ -272,11 +273,11 @@ impl Pair {
     /// A survey tells exactly the bodies that messages refer to.
     fn compare_survey(&self) -> Result<(), Difference> {
         let messages = stored(&self.model).into_iter();
-        let mut model: Vec<_> = messages.map(|message| message.body).collect();
+        let mut model: Vec<_> = messages.map(|(body, _)| body).collect();
         model.sort_unstable();
         let mut core = Vec::new();
         let mut tell = |run: ticketrail_core::LiveRun| {
-            core.extend((0..run.count).map(|k| ticketrail_core::BodyRef {
+            core.extend((0..run.count).map(|k| BodyRef {
                 item: run.body.item + k,
                 ..run.body
             }));
@@ -290,7 +291,8 @@ impl Pair {
         // Many queues may have a message in common, and its body is there once.
         model.dedup();
         // A group's dead letter is a copy that may be counted beside the stream's message.
-        let is_copy = |m: &&Message| m.history.deaths.iter().any(|death| death.offset.is_some());
+        let is_copy =
+            |(_, m): &(_, &Message)| m.history.deaths.iter().any(|death| death.offset.is_some());
         let copies = stored(&self.model).into_iter().filter(is_copy).count();
         let (least, most) = (model.len() as u64, (model.len() + copies) as u64);
         for core in [&self.core, &self.restored] {
@@ -302,16 +304,20 @@ impl Pair {
     }
 }
 
-/// The messages that refer to a body. Groups share those of their stream, also one that is cut and still leased.
-fn stored(model: &Model) -> Vec<&Message> {
+/// The bodies that are referred to, each with its message. Groups share those of their stream, also one that is cut and still leased.
+fn stored(model: &Model) -> Vec<(BodyRef, &Message)> {
     let (mut stored, mut leased) = (Vec::new(), BTreeMap::new());
     for queue in model.queues.values() {
         let messages = queue.messages.iter();
         match queue.group {
-            None => stored.extend(messages.chain(queue.kept())),
+            None => stored.extend(messages.chain(queue.kept()).map(|m| (m.body, m))),
             Some(group) => {
-                let cut = messages.filter(|m| model.is_cut(queue.id, m.offset));
-                leased.extend(cut.map(|m| ((group.stream, m.offset), m)));
+                let corrected = messages.clone().filter(|m| m.corrected.is_some());
+                stored.extend(corrected.map(|m| (m.body, m)));
+                for m in messages.filter(|m| model.is_cut(queue.id, m.offset)) {
+                    let body = m.corrected.map_or(m.body, |(in_stream, _)| in_stream);
+                    leased.insert((group.stream, m.offset), (body, m));
+                }
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Streams and groups. In an episode that has them, other commands are drawn as ever, and most are then fitted to what they meet.
 
 use ticketrail_core::command::{
-    Command, CreateGroup, CreateQueue, SeekGroup, Stamps, StartJob, StreamPosition, UpdateQueue,
+    Command, CreateGroup, CreateQueue, Publish, SeekGroup, Stamps, StartJob, StreamPosition, Taken,
+    Timing, UpdateQueue,
 };
 use ticketrail_core::version::STREAMS;
 use ticketrail_core::{
@@ -59,9 +60,31 @@ impl Generator {
                 for run in c.runs.iter_mut().filter(|run| run.exchange.is_empty()) {
                     to_stream(&mut run.routing_key);
                 }
+                if self.dice.one_in(6) {
+                    self.correct_in_group(model, c);
+                }
             }
             _ => {}
         }
+    }
+
+    /// Turns a publish into the correction of a message that a group has parked, if there is one.
+    fn correct_in_group(&mut self, model: &Model, c: &mut Publish) {
+        let groups = model.queues.values().filter(|queue| queue.group.is_some());
+        let letters: Vec<_> = groups.flat_map(|group| model.dead_letters(group)).collect();
+        if letters.is_empty() || c.runs.is_empty() {
+            return;
+        }
+        let letter = *self.dice.pick(&letters);
+        let group = &model.queues[&letter.queue];
+        c.runs.truncate(1);
+        let run = &mut c.runs[0];
+        (run.exchange, run.routing_key, run.count) = (String::new(), group.name.clone(), 1);
+        if !self.wrong() {
+            run.timing = Timing::default();
+        }
+        (c.namespace, c.takes) = (group.namespace.clone(), Some(Taken::Letter(letter)));
+        (c.atomic, c.producer, c.request) = (true, None, None);
     }
 
     fn prefer_group(&mut self, model: &Model, namespace: &str, name: &mut String) {

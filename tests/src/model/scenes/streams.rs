@@ -1,12 +1,14 @@
 //! Streams and groups: dead letters on their long ways back, and what takes several entries.
 
-use ticketrail_core::command::{CreateGroup, CreateQueue, DeleteQueue, SeekGroup, SettleKind};
+use ticketrail_core::command::{
+    CreateGroup, CreateQueue, DeleteQueue, MessageAt, SeekGroup, SettleKind, Taken,
+};
 use ticketrail_core::limits::{
     AGED_STREAMS_PER_ENTRY_MAX, DEFAULT_NAMESPACE, DELETED_PER_COMMAND_MAX,
 };
 use ticketrail_core::{
-    Command, DeadLetter, JobTask, Offset, OnReject, Outcome, QueueId, QueueKind, QueueSettings,
-    StreamPosition, join_group,
+    Command, DeadLetter, JobTask, MessageId, Offset, OnReject, Outcome, QueueId, QueueKind,
+    QueueSettings, StreamPosition, join_group,
 };
 
 use super::super::compare::Difference;
@@ -55,6 +57,46 @@ pub(super) fn parked_go_round() -> Played {
     assert_eq!(offsets(&stage, id), [1, 2], "parked ones stay");
     stage.publish(STREAM, 1)?;
     assert_eq!(offsets(&stage, id), [2, 4], "until they are cut");
+    stage.end()
+}
+
+/// Three parked messages are corrected for their group. One is cut while it is leased, one leaves as a dead letter, and one is replayed.
+pub(super) fn corrected_for_one_group() -> Played {
+    let mut stage = with_stream(Some(3))?;
+    let aside = stage.queue("aside", QueueSettings::default())?;
+    let settings = QueueSettings {
+        on_reject: OnReject::Park,
+        ..QueueSettings::default()
+    };
+    let (id, audit) = group(&mut stage, "audit", settings)?;
+    stage.publish(STREAM, 3)?;
+    stage.receive(&audit, 3, 0)?;
+    stage.settle_all(id, SettleKind::Reject)?;
+    let correct = |stage: &mut Stage, offset: u64| {
+        let mut correction = publish(&audit, 1, None);
+        if let Command::Publish(c) = &mut correction {
+            c.runs[0].bytes = 77;
+            c.takes = Some(Taken::Letter(MessageAt {
+                queue: id,
+                offset: Offset(offset),
+                message: MessageId(offset + 1),
+            }));
+        }
+        let outcome = stage.one(correction)?;
+        assert!(matches!(outcome, Outcome::Published { .. }), "{outcome:?}");
+        Ok::<_, Difference>(())
+    };
+    correct(&mut stage, 0)?;
+    correct(&mut stage, 1)?;
+    stage.receive(&audit, 2, 1)?;
+    stage.publish(STREAM, 1)?;
+    stage.settle_all(id, SettleKind::Reject)?;
+    correct(&mut stage, 2)?;
+    let to = Some(DeadLetter::queue("aside"));
+    stage.job(&audit, JobTask::Redrive { to })?;
+    assert_eq!(offsets(&stage, aside), [0]);
+    stage.one(seek(&audit, 1))?;
+    assert_eq!(offsets(&stage, id), [1, 2, 3]);
     stage.end()
 }
 

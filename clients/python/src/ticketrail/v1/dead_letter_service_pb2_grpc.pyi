@@ -78,6 +78,11 @@ class DeadLetterServiceStub:
     headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
     reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
 
+    With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
+    It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
+    INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
+    a seek of the group is not finished.
+
     Errors:
 
     * NOT_FOUND DEAD_LETTER_NOT_FOUND: the dead letter is no longer in the queue, or a consumer has leased it.
@@ -177,6 +182,11 @@ class DeadLetterServiceAsyncStub:
     """Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
     headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
     reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+
+    With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
+    It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
+    INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
+    a seek of the group is not finished.
 
     Errors:
 
@@ -287,6 +297,11 @@ class DeadLetterServiceServicer(metaclass=abc.ABCMeta):
         """Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
         headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
         reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+
+        With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
+        It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
+        INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
+        a seek of the group is not finished.
 
         Errors:
 

@@ -99,8 +99,13 @@ impl Event {
     /// The offset of a message, if the event names it by its id.
     pub(crate) fn offset_of(&self, message: MessageId) -> Option<Offset> {
         let nth = message.0.checked_sub(self.first_message_id.0)?;
-        let is_named = nth < u64::from(self.count) && self.first_message_id.0 != 0;
+        let is_named = nth < u64::from(self.count) && self.has_ids();
         is_named.then(|| self.first_offset.plus(nth))
+    }
+
+    /// Whether it tells the ids of its messages.
+    pub(crate) fn has_ids(&self) -> bool {
+        self.first_message_id.0 != 0
     }
 }
 

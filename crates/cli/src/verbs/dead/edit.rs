@@ -23,7 +23,9 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let source = Source::given(&args.queue, &args.in_group);
     let letter = choice::one(context, &source, &args.letter).await?;
     let of_a_group = last_death(&letter.deaths).filter(|death| !death.group.is_empty());
-    if let (None, Some(death)) = (&args.to, of_a_group) {
+    // What is parked in a group is corrected there, for that group alone.
+    let in_place = args.to.is_none() && !source.group.is_empty();
+    if let (None, Some(death), false) = (&args.to, of_a_group, in_place) {
         return Err(Failure::Usage(format!(
             "{} gave it up, and a new message cannot go to one group alone: say --to {} for all groups, or name another queue",
             Source::new(&death.queue, &death.group),
@@ -65,7 +67,11 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
     let from = last_death(&letter.deaths).map(|death| death.queue.as_str());
     let to = args.to.as_deref().or(from).unwrap_or(&args.queue);
     let (id, old_id) = (published.message_id, letter.message_id);
-    let sentence = format!("message {id} stored in `{to}` in the place of dead letter {old_id}");
+    let place = match in_place {
+        true => source.to_string(),
+        false => format!("`{to}`"),
+    };
+    let sentence = format!("message {id} stored in {place} in the place of dead letter {old_id}");
     let object = json!({ "message_id": id, "queue": to, "replaced": old_id, "replaced_offset": letter.offset });
     Ok(context.show.done(&sentence, &object)?)
 }

@@ -65,19 +65,12 @@ fn ways_on(source: &Source, held: &WaitingKey) -> String {
     let head = held.head.clone().unwrap_or_default();
     let (key, id) = (show::name(&held.key), head.message_id);
     let (name, offset) = (source.typed(), head.offset);
-    let mut lines = vec![
+    let lines = [
         format!("key `{key}` is held until you decide about message {id}:"),
         format!("  try it again:  ticketrail dead redrive {name} --offset {offset}"),
+        format!("  correct it:    ticketrail dead edit {name} --offset {offset}"),
+        format!("  do without it: ticketrail dead delete {name} --offset {offset}"),
     ];
-    // A new message cannot go to one group alone.
-    if source.group.is_empty() {
-        lines.push(format!(
-            "  correct it:    ticketrail dead edit {name} --offset {offset}"
-        ));
-    }
-    lines.push(format!(
-        "  do without it: ticketrail dead delete {name} --offset {offset}"
-    ));
     lines.join("\n")
 }
 

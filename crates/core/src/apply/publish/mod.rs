@@ -6,6 +6,7 @@
 //! their routing, so that only what is wrong in itself is named.
 
 mod capacity;
+mod correction;
 mod judge;
 mod marked;
 mod outlook;
@@ -58,6 +59,9 @@ impl State {
         let takes = command.takes.filter(|_| self.has(DEAD_LETTERS));
         if let Some(taken) = takes {
             self.check_taken(&command.namespace, taken)?;
+            if let Some((letter, new)) = self.correction_of(command) {
+                return self.correct_in_group(at, command, letter, new);
+            }
         }
         let prospect = Prospect {
             coming: Coming::in_place_of(command.takes),

@@ -460,4 +460,3 @@ fn zigzag(difference: u64) -> u64 {
 fn unzigzag(value: u64) -> u64 {
     (value >> 1) ^ (value & 1).wrapping_neg()
 }
-

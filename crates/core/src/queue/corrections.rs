@@ -1,0 +1,95 @@
+//! Messages that somebody corrected for one group of a stream. [`crate::command::Publish::takes`] has the rules.
+//!
+//! A stream does not change. So the group notes a *correction* under the message's offset: another id and other bytes. It hides the
+//! stream's message until the group is done with that offset. Key, time and place stay, and credit counts the bytes of the stream's message.
+
+use crate::context::ApplyContext;
+use crate::data::id::Offset;
+use crate::data::row::Run;
+use crate::messages::Message;
+use crate::messages::runs::EntryPart;
+use crate::messages::store::MessageStore;
+use crate::queue::Queue;
+
+impl Queue {
+    /// The message at an offset, as this queue has it. A run still tells of messages that have left.
+    pub(crate) fn message(&self, store: &MessageStore, at: Offset) -> Option<Message> {
+        let Some(run) = self.correction(at) else {
+            return store[self.source].get(at);
+        };
+        Some(Message {
+            id: run.first_message_id,
+            body: run.body,
+            published_at: run.published_at,
+            bytes: run.bytes,
+            shared: false,
+        })
+    }
+
+    #[inline]
+    pub(crate) fn correction(&self, at: Offset) -> Option<&Run> {
+        self.group.cursor.as_ref()?.corrections.get(&at)
+    }
+
+    /// The first correction at or after an offset.
+    #[inline]
+    pub(crate) fn next_correction(&self, from: Offset) -> Option<(Offset, &Run)> {
+        let (at, run) = self.group.cursor.as_ref()?.corrections.first_in(from..)?;
+        Some((*at, run))
+    }
+
+    /// Makes a parked message of a group ready at its old place, as the single message of this run. It is as if it had never been granted.
+    pub(crate) fn correct(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
+        let end = at.plus(1);
+        self.group.parked.remove(at);
+        self.group.forget(at, end);
+        self.forget_corrections(at, end, context);
+        self.change_failures(at, end, context, |_| None);
+        if let Some(cursor) = &mut self.group.cursor {
+            context.messages.live.add(&EntryPart::of(&run));
+            cursor.corrections.insert(at, run);
+        }
+        self.make_ready(at, 1, 0, context);
+    }
+
+    /// The group is done with `first..end`.
+    #[inline]
+    pub(super) fn forget_corrections(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        context: &mut ApplyContext,
+    ) {
+        while let Some(cursor) = &mut self.group.cursor
+            && let Some(at) = cursor.corrections.first_in(first..end).map(|(at, _)| *at)
+            && let Some(run) = cursor.corrections.remove(&at)
+        {
+            context.messages.live.sub(&EntryPart::of(&run));
+        }
+    }
+
+    /// The bodies of its corrections are no longer needed, since it is deleted.
+    pub(super) fn release_corrections(&self, store: &mut MessageStore) {
+        for run in self
+            .group
+            .cursor
+            .iter()
+            .flat_map(|cursor| cursor.corrections.values())
+        {
+            store.live.sub(&EntryPart::of(run));
+        }
+    }
+
+    /// Counts these bodies as there, after a restore. False if a correction is of no message that the group has.
+    pub(super) fn revive_corrections(&self, store: &mut MessageStore) -> bool {
+        let mut all = self
+            .group
+            .cursor
+            .iter()
+            .flat_map(|cursor| cursor.corrections.iter());
+        all.all(|(at, run)| {
+            store.live.add(&EntryPart::of(run));
+            self.group.contains(*at)
+        })
+    }
+}
