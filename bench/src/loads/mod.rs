@@ -346,7 +346,7 @@ impl Load {
             Self::ReplayBeside => format!(
                 "The same for at most {} s, while other clients send 1,000 messages/s through a queue. The latencies are theirs: \
                  compare them with \"Publish to receive\". The CPU includes their messages. Ticketrail slows the replay down for \
-                 their sake, to `limits.backlog_bytes_per_second`.",
+                 their sake, to what its nodes can spare.",
                 stream::BESIDE_MAX.as_secs()
             ),
             Self::Keys1 => format!(

@@ -49,6 +49,7 @@ mod start;
 mod streams;
 mod topology;
 
+pub use bodies::Strain;
 pub use broker::Broker;
 pub use broker::figures::BrokerFigures;
 pub use broker::state::Written;

@@ -1,5 +1,5 @@
 //! How fast backlogs are delivered from the disk. At full speed they take every core that they get, and new messages wait behind them. So
-//! while anything is published, backlogs share a rate. Each gets twice the rate of all publishes on top, so that it shrinks whatever comes.
+//! while anything is published, backlogs share a rate: the setting, and what `headroom` finds to spare. Each gets twice the rate of all publishes on top, so that it shrinks whatever comes.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,6 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::{Command, QueueId};
 use tokio::time::Instant;
+
+use super::headroom::{Headroom, Strain};
 
 /// A message costs as much as so many bytes of its body do.
 const MESSAGE_BYTES: u64 = 512;
@@ -34,6 +36,10 @@ struct Rates {
     published_per_second: f64,
     /// When each backlog that is being read may go on.
     due: BTreeMap<QueueId, Instant>,
+    headroom: Headroom,
+    /// Since the headroom was adjusted a backlog was read beside publishes, and one had to pause.
+    has_read: bool,
+    has_paused: bool,
 }
 
 /// What was delivered from the disk.
@@ -60,7 +66,7 @@ impl Pace {
     pub(crate) fn batch_bytes(&self, bytes_per_second: u64, now: Instant) -> Option<usize> {
         let rates = self.rates();
         rates.published_at.filter(|at| now < *at + QUIET_AFTER)?;
-        let rate = bytes_per_second as f64 + CATCH_UP * rates.published_per_second;
+        let rate = rates.shared(bytes_per_second) + CATCH_UP * rates.published_per_second;
         Some((rate * PAUSE_MIN.as_secs_f64()) as usize)
     }
 
@@ -75,11 +81,27 @@ impl Pace {
         let mut rates = self.rates();
         rates.published_at.filter(|at| now < *at + QUIET_AFTER)?;
         let from = rates.due.remove(&queue).map_or(now, |due| due.max(now));
-        let share = bytes_per_second.max(1) as f64 / (rates.due.len() + 1) as f64;
+        let share = rates.shared(bytes_per_second) / (rates.due.len() + 1) as f64;
         let rate = share + CATCH_UP * rates.published_per_second;
         let due = (from + Duration::from_secs_f64(bytes as f64 / rate)).min(now + PAUSE_MAX);
         rates.due.insert(queue, due);
-        (due >= now + PAUSE_MIN).then_some(due)
+        let pauses = due >= now + PAUSE_MIN;
+        rates.has_read = true;
+        rates.has_paused |= pauses;
+        pauses.then_some(due)
+    }
+
+    /// Whether a backlog was read beside publishes since [`Pace::adjust`].
+    pub(crate) fn is_at_work(&self) -> bool {
+        self.rates().has_read
+    }
+
+    /// Changes the rate that backlogs have on top of the setting.
+    pub(crate) fn adjust(&self, strain: Strain, bytes_per_second: u64) {
+        let mut rates = self.rates();
+        let is_wanted = rates.has_paused;
+        (rates.has_read, rates.has_paused) = (false, false);
+        rates.headroom.adjust(strain, is_wanted, bytes_per_second);
     }
 
     fn published(&self, bytes: u64, now: Instant) {
@@ -99,6 +121,13 @@ impl Pace {
 
     fn rates(&self) -> MutexGuard<'_, Rates> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Rates {
+    /// Bytes a second of all backlogs together, where the setting has so many.
+    fn shared(&self, bytes_per_second: u64) -> f64 {
+        bytes_per_second.max(1) as f64 + self.headroom.bytes_per_second
     }
 }
 

@@ -69,6 +69,8 @@ pub struct AdmissionConfig {
     pub long_polls_max: u32,
     /// What backlogs are delivered from the disk with, while anything is published.
     pub backlog_bytes_per_second: u64,
+    /// They get more while the node has time to spare.
+    pub backlog_rate_grows: bool,
 }
 
 impl Default for AdmissionConfig {
@@ -87,6 +89,7 @@ impl Default for AdmissionConfig {
             consumers_max: 16_384,
             long_polls_max: 16_384,
             backlog_bytes_per_second: 8 << 20,
+            backlog_rate_grows: true,
         }
     }
 }

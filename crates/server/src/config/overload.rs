@@ -135,6 +135,7 @@ pub(super) fn overload_limits(
             written.consumers_max,
             default.consumers_max,
         )?,
+        backlog_rate_grows: written.backlog_bytes_per_second.is_none(),
         backlog_bytes_per_second: match written.backlog_bytes_per_second {
             Some(rate) if rate < limits::BACKLOG_RATE_MIN => {
                 let must = format!("at least {}", limits::BACKLOG_RATE_MIN);

@@ -11,6 +11,7 @@ mod past;
 mod removal;
 mod running;
 mod seal;
+mod strain;
 mod wants;
 
 use std::io;

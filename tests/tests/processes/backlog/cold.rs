@@ -100,7 +100,21 @@ pub(crate) async fn with_reader<T>(
     reader: &str,
     load: impl Future<Output = T>,
 ) -> T {
-    let mut reader = command(cluster, reader);
+    while_it_runs(command(cluster, reader), load).await
+}
+
+/// The same with a reader that gets only the time which nobody else wants, as if it had a machine of its own.
+pub(crate) async fn with_distant_reader<T>(
+    cluster: &Cluster,
+    reader: &str,
+    load: impl Future<Output = T>,
+) -> T {
+    let mut idle = Command::new("chrt");
+    idle.args(["--idle", "0"]).arg(Program::Product.path());
+    while_it_runs(with_arguments(idle, cluster, reader), load).await
+}
+
+async fn while_it_runs<T>(mut reader: Command, load: impl Future<Output = T>) -> T {
     let mut reader = reader.stdout(Stdio::null()).spawn().unwrap();
     let measured = load.await;
     // SAFETY: it takes no pointers, and the child has not been waited for.
@@ -117,12 +131,15 @@ pub(crate) async fn bench(cluster: &Cluster, line: &str) -> Value {
 }
 
 fn command(cluster: &Cluster, line: &str) -> Command {
+    with_arguments(Command::new(Program::Product.path()), cluster, line)
+}
+
+fn with_arguments(mut command: Command, cluster: &Cluster, line: &str) -> Command {
     let endpoints: Vec<_> = cluster
         .ids()
         .iter()
         .map(|id| cluster.address(*id))
         .collect();
-    let mut command = Command::new(Program::Product.path());
     command
         .args(line.split_whitespace())
         .env("TICKETRAIL_ENDPOINTS", endpoints.join(","))

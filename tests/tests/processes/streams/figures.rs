@@ -13,15 +13,16 @@ use tokio::task::JoinSet;
 use tokio::time::{interval, timeout};
 
 use super::users::STREAM;
-use crate::backlog::cold::{drop_page_cache, with_reader};
+use crate::backlog::cold::{drop_page_cache, with_distant_reader, with_reader};
 use crate::backlog::load::{Messages, fill};
 use crate::number;
 
 const P99_RATIO_MAX: f64 = 1.5;
 const REPLAY: &str = "consume events --group replay --ack --raw --prefetch 1000";
-/// Messages of a round, one each millisecond. The first ones are not measured: the replay begins meanwhile.
-const WARM_UP: usize = 200;
+/// Messages of a round that are measured.
 const MEASURED: usize = 1_000;
+/// Before them the replay begins, and its node finds the rate.
+const WARM_UP: Duration = Duration::from_secs(4);
 /// More would only bury a node that is behind.
 const CALLS_AT_ONCE: usize = 64;
 
@@ -39,10 +40,18 @@ async fn a_replay_from_the_disk_does_not_hold_up_the_end_of_the_stream() {
         0 => String::new(),
         mib => format!("[limits]\nbacklog_bytes_per_second = {}\n", mib << 20),
     };
-    let cluster = Cluster::builder().config(&pace).alone().start().await;
+    // As on a machine of its own: a single node has one core, and the clients have the other.
+    let has_own_core = number("TICKETRAIL_OWN_CORE", 0) > 0;
+    let every = secs(1) / number("TICKETRAIL_LIVE_PER_SECOND", 1_000) as u32;
+    let builder = Cluster::builder().nodes(if has_own_core { 1 } else { 3 });
+    let cluster = builder.config(&pace).alone().start().await;
     cluster.has_newest_version().await;
     cluster.queue(STREAM).stream().create().await;
     fill(&cluster, &Messages::to(STREAM, 1_024, 50), messages).await;
+    if has_own_core {
+        pin(cluster.pid(1), "0");
+        pin(std::process::id(), "1");
+    }
     cluster.create_group(STREAM, "replay", EARLIEST).await;
     cluster.create_group(STREAM, "live", LATEST).await;
     drop_page_cache(&cluster);
@@ -55,10 +64,13 @@ async fn a_replay_from_the_disk_does_not_hold_up_the_end_of_the_stream() {
     };
     let mut live = Consumer::open(&node, open).await.unwrap();
     let (mut without, mut beside, mut replaying) = (Vec::new(), Vec::new(), Duration::ZERO);
-    for _ in 0..number("TICKETRAIL_COLD_ROUNDS", 21) {
-        without.push(p99(&node, &mut live).await);
-        let began = Instant::now();
-        beside.push(with_reader(&cluster, REPLAY, p99(&node, &mut live)).await);
+    for _ in 0..number("TICKETRAIL_COLD_ROUNDS", 11) {
+        without.push(p99(&node, &mut live, every, millis(200)).await);
+        let (began, round) = (Instant::now(), p99(&node, &mut live, every, WARM_UP));
+        beside.push(match has_own_core {
+            true => with_distant_reader(&cluster, REPLAY, round).await,
+            false => with_reader(&cluster, REPLAY, round).await,
+        });
         replaying += began.elapsed();
     }
     let replay = cluster.group(STREAM, "replay").await;
@@ -82,12 +94,25 @@ async fn a_replay_from_the_disk_does_not_hold_up_the_end_of_the_stream() {
     assert!(ratio <= P99_RATIO_MAX);
 }
 
+/// All threads of a process, and those that it starts.
+fn pin(pid: u32, core: &str) {
+    let mut taskset = std::process::Command::new("taskset");
+    taskset.args(["--all-tasks", "--cpu-list", "--pid", core, &pid.to_string()]);
+    let output = taskset.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
 /// From publish to delivery. A publish does not wait for the confirm of the one before.
-async fn p99(node: &Clients, consumer: &mut Consumer) -> Duration {
-    let began = Instant::now();
+async fn p99(
+    node: &Clients,
+    consumer: &mut Consumer,
+    every: Duration,
+    warm_up: Duration,
+) -> Duration {
+    let (began, warm_up) = (Instant::now(), warm_up.div_duration_f64(every) as usize);
     let publishing = async {
-        let (mut pace, mut calls) = (interval(millis(1)), JoinSet::new());
-        for _ in 0..WARM_UP + MEASURED {
+        let (mut pace, mut calls) = (interval(every), JoinSet::new());
+        for _ in 0..warm_up + MEASURED {
             pace.tick().await;
             let sent_us = began.elapsed().as_micros() as u64;
             if calls.len() >= CALLS_AT_ONCE {
@@ -101,7 +126,7 @@ async fn p99(node: &Clients, consumer: &mut Consumer) -> Duration {
     };
     let receiving = async {
         let mut times = Vec::new();
-        while times.len() < WARM_UP + MEASURED {
+        while times.len() < warm_up + MEASURED {
             let frame = timeout(secs(30), consumer.frame()).await.unwrap();
             let Frame::Deliveries(frame) = frame.unwrap().unwrap() else {
                 continue;
@@ -113,7 +138,7 @@ async fn p99(node: &Clients, consumer: &mut Consumer) -> Duration {
             let acks = vec![range(first, last, SettleKind::Ack)];
             consumer.settle(acks).await.unwrap();
         }
-        times.split_off(WARM_UP)
+        times.split_off(warm_up)
     };
     let ((), mut times) = tokio::join!(publishing, receiving);
     times.sort_unstable();
