@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use bytes::Bytes;
-use ticketrail_client::{Client, Failure};
+use ticketrail_client::{Client, Failure, Job};
 use ticketrail_proto::v1::{
     DeathReason, Delivery, MessageState, PeekedMessage, PublishItem, QueueStats, SettleKind,
     SettleOutcome,
@@ -239,8 +239,9 @@ async fn a_short_outage_is_survived(cluster: &Cluster, client: &Client) {
     queue.create().await;
     publish(client, "outage", numbered(20)).await;
     let end = Instant::now() + secs(3);
-    let work = move |_| async move {
-        match Instant::now() < end {
+    let work = move |job: Job| async move {
+        // On a busy machine it lasts longer, until the message has failed twice.
+        match Instant::now() < end || job.delivery_count() <= 2 {
             true => Err(Failure::new("the database is away")),
             false => Ok(()),
         }
