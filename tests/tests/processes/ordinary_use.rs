@@ -132,7 +132,8 @@ async fn a_slow_worker_finishes(
 }
 
 async fn who_hangs_keeps_nothing_from_others(cluster: &Cluster, client: &Client) {
-    cluster.queue("hangs").lease(secs(1)).create().await;
+    // The consumer has its share for one lease only. That must be long enough to be seen.
+    cluster.queue("hangs").lease(secs(3)).create().await;
     let mut hung = Consumer::open(&cluster.on(2), open("hangs")).await.unwrap();
     publish(client, "hangs", numbered(20)).await;
     let held = hung.deliveries(20).await.unwrap();
