@@ -68,15 +68,17 @@ async fn acknowledge(node: &Clients, queue: &str, deliveries: &[Delivery]) {
 }
 
 async fn a_look_is_no_delivery(cluster: &Cluster, client: &Client) {
-    let queue = cluster.queue("looked at").lease(millis(1_500));
+    let queue = cluster.queue("looked at").lease(secs(3));
     queue.create().await;
     publish(client, "looked at", numbered(SCREENFUL)).await;
     let viewer = Viewer::start(cluster, "looked at");
     let shown = |stats: &QueueStats| stats.in_flight == SCREENFUL as u64;
     cluster.stats_when("looked at", "a look", shown).await;
-    // Somebody waits five seconds, over three leases, and gets nothing.
-    let others = receive(&cluster.on(1), "looked at", 1).await;
-    assert_eq!(others.unwrap(), []);
+    // Somebody waits twice five seconds, over three leases, and gets nothing.
+    for _ in 0..2 {
+        let others = receive(&cluster.on(1), "looked at", 1).await;
+        assert_eq!(others.unwrap(), []);
+    }
     let said = viewer.interrupt().await;
     let told = "20 messages released to `looked at`, without using up a delivery";
     assert!(said.contains(told), "{said}");
