@@ -76,8 +76,9 @@ async fn each_message_keeps_its_time_though_the_leader_dies() {
     let leader = cluster.leader().await;
     let node = cluster.on(leader);
     let begun = Instant::now();
-    let (delay, ttl) = (secs(3), secs(2));
-    let at = secs(now().as_secs() + 5);
+    // An election and the cancellation must fit into the delay, also on a busy machine.
+    let (delay, ttl) = (secs(6), secs(2));
+    let at = secs(now().as_secs() + 10);
     let items = vec![
         item("later", "now"),
         due_at("later", "at its time".to_owned(), at),
