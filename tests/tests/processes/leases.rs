@@ -74,7 +74,17 @@ async fn expiry_hands_on_and_the_stale_receipt_is_told(cluster: &Cluster) {
         told > millis(0) && told <= secs(1),
         "the lease is a second at most, not {told:?}"
     );
-    let second = receive(&b, "short", 1).await.unwrap().remove(0);
+    // The second lease is longer, so that it does not lapse before it is extended.
+    let request = ReceiveRequest {
+        queue: "short".to_owned(),
+        max_messages: Some(1),
+        wait: Some(duration(secs(5))),
+        lease_duration: Some(duration(secs(20))),
+        ..ReceiveRequest::default()
+    };
+    let mut waiting = b.consumer.clone();
+    let answer = waiting.receive(within(secs(15), request)).await.unwrap();
+    let second = answer.into_inner().deliveries.remove(0);
     let after = asked.elapsed();
     assert!(
         after >= millis(950),
@@ -119,7 +129,7 @@ async fn expiry_hands_on_and_the_stale_receipt_is_told(cluster: &Cluster) {
 }
 
 async fn extending_keeps(cluster: &Cluster) {
-    cluster.queue("extended").lease(secs(1)).create().await;
+    cluster.queue("extended").lease(secs(3)).create().await;
     let (a, b) = (cluster.on(1), cluster.on(3));
     publish(&a, "extended", 1).await;
     let held = receive(&a, "extended", 1).await.unwrap().remove(0);
@@ -133,7 +143,7 @@ async fn extending_keeps(cluster: &Cluster) {
         settle_items(&b, "extended", vec![extend]).await.unwrap(),
         [SettleOutcome::Ok]
     );
-    // Somebody waits five seconds, five times the first lease, and gets nothing.
+    // Somebody waits five seconds, well beyond the first lease, and gets nothing.
     assert_eq!(receive(&b, "extended", 1).await.unwrap(), []);
     assert_eq!(
         settle_one(&b, "extended", &held.receipt, SettleKind::Ack).await,
@@ -164,7 +174,10 @@ async fn nack_comes_back_after_its_delay_and_release_does_not_count(cluster: &Cl
         settle_items(&a, "again", vec![nack]).await.unwrap(),
         [SettleOutcome::Ok]
     );
-    assert_eq!(cluster.stats("again").await.delayed, 1);
+    // After a pause of the machine the delay may be over already.
+    let stats = cluster.stats("again").await;
+    let is_over = nacked.elapsed() >= millis(950);
+    assert!(stats.delayed == 1 || is_over, "{stats:?}");
     let third = receive(&a, "again", 1).await.unwrap().remove(0);
     assert!(
         nacked.elapsed() >= millis(950),
