@@ -1,6 +1,5 @@
 //! The cluster of a page: `ticketrail dev`, as the pages tell their readers to start it.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -30,7 +29,7 @@ pub(crate) struct Dev {
 
 impl Dev {
     pub(crate) async fn start(folder: &Path, more: &[&str]) -> Self {
-        let base_port = base_port();
+        let base_port = ports::free_with(&PORTS);
         // It goes when the test does, however that ends, and its nodes with it.
         let mut command = Command::new("setpriv");
         command
@@ -128,14 +127,4 @@ impl Dev {
 
 fn local(port: u16) -> String {
     format!("127.0.0.1:{port}")
-}
-
-fn base_port() -> u16 {
-    loop {
-        let base = ports::free();
-        let free = |port: &u16| TcpListener::bind(("127.0.0.1", base + port)).is_ok();
-        if PORTS.iter().all(free) {
-            return base;
-        }
-    }
 }
