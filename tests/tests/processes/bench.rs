@@ -74,14 +74,14 @@ async fn its_figures_are_the_brokers() {
     let folder = tempfile::tempdir().unwrap();
     let saved = |name: &str| folder.path().join(name).display().to_string();
 
-    // For a time: whatever went through is what the broker counted.
+    // For a time: whatever went through is what the broker counted. The time outlasts a pause of the machine and an election.
     let pids: Vec<_> = cluster
         .ids()
         .into_iter()
         .map(|id| cluster.pid(id).to_string())
         .collect();
     let line = format!(
-        "e2e --duration 1s --warmup 100ms -s 200 -p 3 -c 3 --keep --pids {} --save {}",
+        "e2e --duration 3s --warmup 100ms -s 200 -p 3 -c 3 --keep --pids {} --save {}",
         pids.join(","),
         saved("a.json")
     );
@@ -103,7 +103,7 @@ async fn its_figures_are_the_brokers() {
     assert!(measured > 0 && measured <= counts.published, "{measured}");
     let seconds = run["measured"]["seconds"].as_f64().unwrap();
     let rate = run["measured"]["messages_per_second"].as_f64().unwrap();
-    assert!(seconds >= 1.0, "{seconds}");
+    assert!(seconds >= 3.0, "{seconds}");
     assert!(
         (rate * seconds / measured as f64 - 1.0).abs() < 0.01,
         "{rate} in {seconds}"
