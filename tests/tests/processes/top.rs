@@ -8,7 +8,7 @@ use std::process::Stdio;
 use serde_json::Value;
 use ticketrail_tests::cluster::consumer::{self, Consumer};
 use ticketrail_tests::cluster::producer::{item, publish};
-use ticketrail_tests::cluster::{Cluster, Producer, Program, secs};
+use ticketrail_tests::cluster::{Cluster, Producer, Program, secs, until};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
@@ -30,6 +30,24 @@ async fn once(endpoints: &str, line: &str) -> (Option<i32>, String, String) {
         text(output.stdout),
         text(output.stderr),
     )
+}
+
+/// The same by way of the leader, and who that is. A look during an election shows no certain roles, and does not count.
+async fn once_at_the_leader(cluster: &Cluster, line: &str) -> (u64, (Option<i32>, String, String)) {
+    until("a look without an election", secs(60), async || {
+        let leader = cluster.leader().await;
+        let before = cluster.view(leader).await;
+        let said = once(cluster.address(leader), line).await;
+        let after = cluster.view(leader).await;
+        let seen =
+            [before, after].map(|view| view.ok().map(|view| (view.leader_node_id, view.term)));
+        if seen[0] == seen[1] && seen[0].is_some_and(|(leads, _)| leads == leader) {
+            Ok((leader, said))
+        } else {
+            Err(seen)
+        }
+    })
+    .await
 }
 
 async fn three_looks_are_three_objects(endpoints: &str) {
@@ -89,8 +107,7 @@ async fn it_shows_nodes_and_queues_and_goes_on_when_its_node_dies() {
     publish(&clients, &batch).await;
 
     // One frame, by way of one node: all the others are found.
-    let leader = cluster.leader().await;
-    let (code, frame, errors) = once(cluster.address(leader), "").await;
+    let (leader, (code, frame, errors)) = once_at_the_leader(&cluster, "").await;
     println!("{frame}");
     assert_eq!((code, errors.as_str()), (Some(0), ""));
     assert!(frame.contains("3 of 3 nodes up"), "{frame}");
@@ -104,13 +121,13 @@ async fn it_shows_nodes_and_queues_and_goes_on_when_its_node_dies() {
         frame.find("orders") < frame.find("mail"),
         "deeper first: {frame}"
     );
-    let (_, frame, _) = once(cluster.address(leader), "--filter ai").await;
+    let (_, (_, frame, _)) = once_at_the_leader(&cluster, "--filter ai").await;
     assert!(
         frame.contains("mail") && !frame.contains("orders"),
         "{frame}"
     );
     // For programs: one object, or one for each look.
-    let (code, object, _) = once(cluster.address(leader), "--output json").await;
+    let (leader, (code, object, _)) = once_at_the_leader(&cluster, "--output json").await;
     let object: Value = serde_json::from_str(&object).unwrap();
     assert_eq!((code, &object["leader_node_id"]), (Some(0), &leader.into()));
     assert_eq!(object["nodes"].as_array().unwrap().len(), 3);
