@@ -24,6 +24,14 @@ async fn choose(browser: &Browser, words: &str) {
     browser.ask(&script).await;
 }
 
+/// By a script, since the live parts above the settings may move them away from under a mouse.
+async fn click_below(browser: &Browser, words: &str) {
+    let all = "[...document.querySelectorAll('button:enabled, summary')]";
+    let fits = format!("one.checkVisibility() && one.textContent.includes('{words}')");
+    let script = format!("{all}.some((one) => {fits} && (one.click(), true))");
+    browser.is(&script).await;
+}
+
 async fn settle(client: &Client, group: &str, count: u32, how: Settlement) {
     let got = client.receive("clicks", Wanted::up_to(count).group(group));
     let got = got.await.unwrap();
@@ -101,10 +109,10 @@ async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
 
     browser.click("Pause deliveries").await;
     browser.says("Group billing of clicks is paused").await;
-    browser.click("See and change them").await;
+    click_below(browser, "See and change them").await;
     browser.write("Lease, in seconds", "45").await;
-    browser.click("What would change?").await;
-    browser.click("Change it").await;
+    click_below(browser, "What would change?").await;
+    click_below(browser, "Change it").await;
     browser.says("Changed.").await;
     let billing = client.group("clicks", "billing").get().await.unwrap();
     let lease = billing.settings.unwrap().lease_duration;
@@ -136,6 +144,8 @@ async fn what_retention_took_needs_somebody(browser: &Browser, client: &Client) 
     client.group("clicks", MARKUP).delete().await.unwrap();
     client.publish_to("clicks", "unread").await.unwrap();
     browser.go("/streams/default/clicks").await;
+    // This sentence comes later than the button beside it, and may move it.
+    browser.says("It keeps 61 messages").await;
     browser.click("Purge").await;
     browser.says("Remove all 61 messages from clicks").await;
     browser.click("Remove them").await;
