@@ -98,7 +98,9 @@ async fn handlers_settle_by_what_they_do() {
 }
 
 async fn work_longer_than_its_lease_keeps_it(cluster: &Cluster, client: &Client) {
-    cluster.queue("slow").lease(secs(1)).create().await;
+    // It is extended each second, so it outlasts a pause of the machine and an election.
+    const LEASE: Duration = secs(3);
+    cluster.queue("slow").lease(LEASE).create().await;
     publish(client, "slow", 4).await;
     let seen = Seen::default();
     let noted = seen.clone();
@@ -107,7 +109,7 @@ async fn work_longer_than_its_lease_keeps_it(cluster: &Cluster, client: &Client)
         async move {
             // The work itself takes its time: over three leases.
             let lost = job.lease_lost();
-            match timeout(millis(3_500), lost.cancelled()).await {
+            match timeout(3 * LEASE + millis(500), lost.cancelled()).await {
                 Ok(()) => Err(Failure::new("the lease was lost")),
                 Err(_) => Ok(()),
             }
