@@ -3,7 +3,7 @@
 use std::fs;
 
 use ticketrail_client::{Client, ExchangeType, Publication, Settlement, Wanted};
-use ticketrail_tests::cluster::Cluster;
+use ticketrail_tests::cluster::{Cluster, secs, until};
 
 use super::{Copier, says};
 use crate::examples::addresses;
@@ -103,14 +103,20 @@ async fn a_dropped_message_is_logged(copier: &Copier, cluster: &Cluster) {
     let answer = copier.start(cluster, "answer", &[&queue]);
     let dropped = cluster.stats_when(&queue, "both to be dropped", |stats| stats.dropped == 2);
     dropped.await;
+    // A worker may ask for the settings after it has rejected, so they stay until the lines are there.
+    let line = |id: &u64| format!("message {id} of `{queue}` is rejected and dropped");
+    until("both to be logged", secs(60), async || {
+        let log = answer.errors();
+        let has_both = ids.iter().all(|id| log.contains(&line(id)));
+        has_both.then_some(()).ok_or(log)
+    })
+    .await;
     let park = ["queue", "update", &queue, "--on-reject", "park"];
     cluster.ok(&park).await;
     let kept = publish(cluster, &queue, &[b"why not?"]).await;
     let parked = cluster.stats_when(&queue, "one to be parked", |stats| stats.parked == 1);
     parked.await;
     let log = answer.errors();
-    let line = |id: &u64| format!("message {id} of `{queue}` is rejected and dropped");
-    assert!(ids.iter().all(|id| log.contains(&line(id))), "{log}");
     // A node that is slow to tell the settings makes that "dropped unless".
     assert!(!log.contains(&format!("{},", line(&kept[0]))), "{log}");
 }
