@@ -161,10 +161,7 @@ async fn one(
         )));
     }
     let leader = cluster.leader().await;
-    let mut victims = cluster.ids();
-    while victims.len() > 1 && dice.random_bool(0.5) {
-        victims.remove(dice.random_range(0..victims.len()));
-    }
+    let victims = choose_victims(cluster, dice, report);
     let enough =
         published.lock().expect("not poisoned").confirmed.len() + dice.random_range(10..400);
     let instant = millis(dice.random_range(0..100));
@@ -181,6 +178,19 @@ async fn one(
     *report.cuts.entry(victims.len()).or_default() += 1;
     report.of_the_leader += u32::from(victims.contains(&leader));
     restart(cluster, &victims, report).await;
+}
+
+/// One, two or all nodes. The second cut has another size than the first, so a short run has several sizes too.
+fn choose_victims(cluster: &Cluster, dice: &mut StdRng, report: &Report) -> Vec<NodeId> {
+    loop {
+        let mut victims = cluster.ids();
+        while victims.len() > 1 && dice.random_bool(0.5) {
+            victims.remove(dice.random_range(0..victims.len()));
+        }
+        if report.cuts.len() != 1 || !report.cuts.contains_key(&victims.len()) {
+            return victims;
+        }
+    }
 }
 
 async fn confirmed(published: &Mutex<Published>, enough: usize) {
