@@ -271,7 +271,8 @@ async fn the_leaders_clock_jumps_by_an_hour_under_traffic() {
 async fn syncs_that_hang_hold_up_nobody_but_their_node() {
     let seconds = env::var("TICKETRAIL_HUNG_SECONDS").ok();
     let hang = secs(seconds.map_or(3, |text| text.parse().unwrap()));
-    let cluster = Cluster::builder().program(Program::Faulty).start().await;
+    let builder = Cluster::builder().program(Program::Faulty);
+    let cluster = builder.alone().start().await;
     cluster.queue("orders").lease(secs(5)).create().await;
     let traffic = Traffic::start(&cluster, "orders", 3, 3).await;
     traffic.confirms(200).await;
