@@ -79,11 +79,11 @@ async fn a_leader_that_cannot_read_for_a_follower_that_lags_goes_on() {
     cluster.kill(away);
     publish(&cluster, "old", OLD).await;
     restart_with_reads_that_hang(&cluster).await;
-    let leader = cluster.leader().await;
     cluster.spawn(away);
-    until("the leader to read", secs(20), async || {
+    let leader = until("the leader to read", secs(20), async || {
+        let leader = cluster.leader().await;
         let hangs = cluster.log_text(leader).contains("a read hangs");
-        hangs.then_some(()).ok_or("it does not")
+        hangs.then_some(leader).ok_or("it does not")
     })
     .await;
     goes_on(&cluster, leader).await;
