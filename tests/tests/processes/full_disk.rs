@@ -172,11 +172,14 @@ async fn operators_see_why(cluster: &Cluster, full: &[u64]) {
             "the node that is short to be named",
             HEARD_WITHIN,
             async || {
-                let said = cluster.ok(look).await;
+                // During an election `health` fails.
+                let output = cluster.ticketrail(look).await;
+                let said = [output.stdout, output.stderr].concat();
+                let said = String::from_utf8_lossy(&said);
                 // Where a line ends is another matter.
                 let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
                 let names = full.iter().any(|id| said.contains(&short_of(*id)));
-                if names && said.contains(&enough) {
+                if output.status.success() && names && said.contains(&enough) {
                     Ok(())
                 } else {
                     Err(said)
