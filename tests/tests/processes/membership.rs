@@ -204,6 +204,11 @@ async fn a_lost_disk_is_replaced_under_a_new_id_and_never_under_the_old_one() {
     voters.retain(|id| *id != lost);
     cluster.voters_are(&voters).await;
 
+    // Any of them may be asked, and one that lags knows only of another disk.
+    for id in &voters {
+        cluster.serves(*id).await;
+    }
+
     // Removed now, and empty still: no.
     cluster.spawn(lost);
     let ended = cluster.ended(lost, secs(30)).await;
