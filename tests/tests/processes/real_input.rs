@@ -206,14 +206,14 @@ async fn kill_along_the_way(cluster: &Cluster, mut confirmed: watch::Receiver<us
     cluster.restart(follower).await;
     reached(3).await;
     cluster.kill_all();
-    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
-    for id in cluster.ids() {
-        cluster.serves(id).await;
-    }
     assert!(
         *confirmed.borrow() < all,
         "the kills came while messages were published"
     );
+    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
+    for id in cluster.ids() {
+        cluster.serves(id).await;
+    }
 }
 
 async fn drained(cluster: &Cluster) {
