@@ -295,7 +295,9 @@ async fn a_wrong_address_is_cured(machines: &mut Machines, bootstrap: &str) {
         .await;
     machines.says("a", &wrong).await;
     let log = machines.log("a");
-    assert!(!log.contains("is reached again"), "{log}");
+    // Node 2 may have been away, if it was slow to start.
+    let is_wrong = |line: &str| line.contains("is reached again") && line.contains(&wrong);
+    assert!(!log.lines().any(is_wrong), "{log}");
     machines.stop("c").await;
     machines.start("c", 3, bootstrap);
     machines.ok(&all, "health --wait --timeout 30s").await;
