@@ -3,7 +3,7 @@
 use serde_json::Value;
 use ticketrail_tests::cluster::producer::{batch, item, publish};
 use ticketrail_tests::cluster::{
-    Behaviour, Builder, Cluster, NodeId, Program, ports, secs, until, within,
+    Behaviour, Builder, Cluster, NodeId, Program, millis, ports, secs, until, within,
 };
 
 use crate::observability::http;
@@ -56,6 +56,16 @@ impl Watched {
             published.map(drop).map_err(|status| status.to_string())
         })
         .await;
+    }
+
+    /// Never ends. The victim may win an election, and a leader acknowledges nothing.
+    async fn keep_the_victim_from_leading(&self) {
+        loop {
+            if self.cluster.leader().await == VICTIM {
+                let _ = self.cluster.ticketrail(&["cluster", "transfer", "1"]).await;
+            }
+            tokio::time::sleep(millis(500)).await;
+        }
     }
 
     /// Waits until a verb ends so, and says this; its standard output.
@@ -160,9 +170,15 @@ async fn a_node_whose_acknowledgements_are_lost() {
         drop_answers: true,
         ..Behaviour::FINE
     });
-    watched.publish().await;
-    // The reason depends on whether entries still come.
-    watched.all_tell("").await;
+    let told = async {
+        watched.publish().await;
+        // The reason depends on whether entries still come.
+        watched.all_tell("").await;
+    };
+    tokio::select! {
+        () = told => {}
+        () = watched.keep_the_victim_from_leading() => {}
+    }
     watched.links_to_victim(Behaviour::FINE);
     watched.all_are_well().await;
 }
