@@ -165,7 +165,13 @@ async fn each_mistake_says_what_it_is_and_is_cured_by_a_restart() {
         machines.start(name, id, &bootstrap);
     }
     assert_eq!(machines.ends("c").await.code(), Some(5));
-    machines.says("c", "where `bootstrap` has node 2").await;
+    // It finds that out itself, or is told if the others have founded the cluster already.
+    let log = machines.log("c");
+    let reasons = [
+        "where `bootstrap` has node 2",
+        "two nodes have the number 2",
+    ];
+    assert!(reasons.iter().any(|why| log.contains(why)), "{log}");
     machines.start("c", 3, &bootstrap);
     machines.ok(&all, "health --wait --timeout 30s").await;
 
