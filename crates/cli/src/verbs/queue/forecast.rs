@@ -15,6 +15,8 @@ use crate::verbs::Context;
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Compaction lets the disk grow to twice the live bytes and this.
 const DISK_SLACK_BYTES: u64 = 1 << 30;
+/// What the log takes for a message that was published by itself, beside its bytes.
+const DISK_BYTES_PER_MESSAGE: u64 = 100;
 /// The memory of a kept message that was published by itself. Batches take less: see `docs/figures.md`.
 const MEMORY_BYTES_PER_MESSAGE: u64 = 24;
 /// The size of a message where no queue holds one to measure.
@@ -51,7 +53,8 @@ pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes
         show::remark(&week(settings, traffic.as_ref()));
     }
     if let Some((node_id, free)) = room
-        && let Some(needed) = kept_bytes(settings, traffic.as_ref()).map(on_disk)
+        && let Some(kept) = kept_bytes(settings, traffic.as_ref())
+        && let needed = on_disk(in_log(kept, traffic.as_ref()))
         && needed > free.saturating_add(held_bytes)
     {
         show::remark(&format!(
@@ -152,6 +155,12 @@ fn time_of(messages: u64, per_second: f64) -> Duration {
     } else {
         seconds.round()
     })
+}
+
+/// Small messages take much more than their bytes.
+fn in_log(kept_bytes: u64, traffic: Option<&Traffic>) -> u64 {
+    let messages = traffic.and_then(|traffic| kept_bytes.checked_div(traffic.message_bytes));
+    kept_bytes.saturating_add(messages.unwrap_or(0).saturating_mul(DISK_BYTES_PER_MESSAGE))
 }
 
 fn on_disk(kept_bytes: u64) -> u64 {
@@ -300,6 +309,7 @@ mod tests {
         assert_eq!(kept(Some(9), Some(5_000), Some(&orders)), Some(5_000 << 10));
         assert_eq!(kept(None, None, Some(&orders)), Some(604_800_000 << 10));
         assert_eq!(kept(Some(2), None, None), None);
+        assert_eq!(in_log(3 << 10, Some(&orders)), (3 << 10) + 300);
         assert_eq!((on_disk(10 << 30), on_disk(u64::MAX)), (21 << 30, u64::MAX));
     }
 }
