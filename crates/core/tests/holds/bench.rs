@@ -6,7 +6,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::exchange::Headers;
 use ticketrail_core::*;
 
-use crate::commands::NAMESPACE;
+use crate::commands::{NAMESPACE, delete_queue, purge};
 
 const HELD_MAX: Duration = Duration::from_millis(100);
 /// As the leader has it.
@@ -124,6 +124,12 @@ impl Bench {
                 | Outcome::Purged { rest: Some(_), .. }
                 | Outcome::LeasesEnded { more: true, .. }
         ) {}
+    }
+
+    /// Deletes a work queue as the broker does (`empty_queue`): its waiting messages are purged first.
+    pub(crate) fn purge_and_delete(&mut self, name: &str) {
+        self.repeat("delete", &purge(name));
+        self.repeat("delete", &delete_queue(name));
     }
 
     /// Lets time pass before the next entry.

@@ -29,7 +29,7 @@ fn windows_end_at_once_or_with_their_queue() {
     assert_eq!(bench.state.deduplication_ids(), 0);
     bench.apply("publish", with_ids().map(Command::Publish));
     bench.checkpoint();
-    bench.repeat("delete", &delete_queue("q"));
+    bench.purge_and_delete("q");
     assert_eq!(bench.state.deduplication_ids(), 0);
     bench.checkpoint();
     bench.report();

@@ -82,7 +82,7 @@ fn many_keys_are_purged_and_deleted() {
     assert_eq!(bench.queue("q").keys, 0);
     bench.apply("publish", keyed(size(), |n| n));
     bench.checkpoint();
-    bench.repeat("delete", &delete_queue("q"));
+    bench.purge_and_delete("q");
     bench.checkpoint();
     assert_eq!(bench.live(), 0);
     bench.report();
