@@ -33,7 +33,7 @@ fn text(event: &MessageEvent) -> String {
         Kind::DeadLettered => format!("dead-lettered to `{to}`: {why}"),
         Kind::Dropped => format!("dropped: {why}"),
         Kind::Moved => format!("moved to `{to}` by an operator"),
-        Kind::Deleted => "deleted by an operator".to_owned(),
+        Kind::Deleted => "deleted or replaced by an operator".to_owned(),
     }
 }
 

@@ -72,8 +72,26 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
         false => format!("`{to}`"),
     };
     let sentence = format!("message {id} stored in {place} in the place of dead letter {old_id}");
-    let object = json!({ "message_id": id, "queue": to, "replaced": old_id, "replaced_offset": letter.offset });
-    Ok(context.show.done(&sentence, &object)?)
+    let mut object = json!({ "message_id": id, "queue": to, "replaced": old_id, "replaced_offset": letter.offset });
+    if in_place {
+        object["group"] = source.group.as_str().into();
+    }
+    context.show.done(&sentence, &object)?;
+    if !source.group.is_empty() && !context.show.is_json() {
+        remark(context, &effect_in_group(&source, letter.offset, in_place));
+    }
+    Ok(())
+}
+
+fn effect_in_group(source: &Source, offset: u64, in_place: bool) -> String {
+    match in_place {
+        true => format!(
+            "the stream keeps the original at offset {offset}; a seek of this group discards a correction that waits"
+        ),
+        false => format!(
+            "{source} goes on without it, and so does its key; without --to a correction keeps its place"
+        ),
+    }
 }
 
 fn changes_nothing(args: &Edit) -> bool {

@@ -133,7 +133,7 @@ fn left(ended: &Job, count: u64) -> String {
             let exchange = ended.to.as_ref().map_or("", |to| to.exchange.as_str());
             let (why, first_hint) = match exchange {
                 "" => (
-                    "consumers have leased them, they have no target, or their stream has cut them"
+                    "consumers have leased them, they have no target, or their stream has cut them or has only their originals"
                         .to_owned(),
                     String::new(),
                 ),
