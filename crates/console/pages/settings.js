@@ -139,6 +139,7 @@ export function settingsForm(of, owner = "queue") {
       form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary" }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {
+      fields.catchUp();
       if (JSON.stringify(settings) === told || fields.typed() !== untouched) return;
       told = JSON.stringify(settings);
       fields.write(settings);
@@ -185,7 +186,9 @@ function settingsFields(namespace, owner) {
     return all.deduplication === "until_done" ? { ...all, deduplication_window_seconds: null } : all;
   };
   const deliveries = controls.get("max_deliveries")?.fields[0].querySelector("input");
+  let knewQueues = true;
   const effect = foreseen(element, () => {
+    knewQueues = live.connected;
     const settings = read();
     if (owner === "stream") return h("p", {}, retention(settings));
     deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
@@ -196,6 +199,10 @@ function settingsFields(namespace, owner) {
   });
   return {
     element, effect, read,
+    /** A missing target can be told only once the queues are known. */
+    catchUp() {
+      if (live.connected && !knewQueues) effect.again();
+    },
     /** All that is typed, whether or not it can be read. */
     typed: () => JSON.stringify(Array.from(element.querySelectorAll("input, select"), (/** @type {any} */ one) => [one.value, one.checked])),
     /** @param {Settings} settings */
