@@ -134,12 +134,14 @@ impl Browser {
         self.driver.wait().unwrap();
     }
 
-    /// Opens a page by its address.
+    /// Opens a page by its address, and waits until it is live or says why not. Before that, its forms know no queues.
     pub(super) async fn go(&self, path: &str) {
         self.client
             .goto(&format!("{}{path}", self.home))
             .await
             .unwrap();
+        self.is("document.getElementById('connection')?.textContent !== ''")
+            .await;
     }
 
     /// Presses the browser's Back.
