@@ -20,6 +20,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use futures::future::BoxFuture;
 use thiserror::Error;
 use ticketrail_broker::WallClockSource;
 use ticketrail_storage::disk::is_out_of_files;
@@ -182,13 +183,24 @@ pub async fn run_with(
     files::raise_limit(config.overload.connections_max as u64 + limits::FILES_BESIDE);
     let mut shutdown = pin!(shutdown);
     let running = tokio::select! {
-        running = Running::start(config, listeners, machine) => running.map_err(with_its_cause)?,
+        running = start(config, listeners, machine) => running.map_err(with_its_cause)?,
         () = &mut shutdown => return Ok(()),
     };
     tokio::select! {
         () = shutdown => running.stop().await,
         reason = running.failed() => running.abort(reason).await,
     }
+}
+
+/// The body of an `async fn` is compiled by the crate that awaits it. Without this box that is the whole node, with openraft and
+/// tonic: once more for each program and each test that runs one, and never with the optimisation of this crate.
+#[inline(never)]
+fn start(
+    config: ServerConfig,
+    listeners: Listeners,
+    machine: Machine,
+) -> BoxFuture<'static, Result<Running, RunError>> {
+    Box::pin(Running::start(config, listeners, machine))
 }
 
 /// Whichever part of the start met the limit of open files, the way out is the same.
