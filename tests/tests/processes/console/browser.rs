@@ -1,5 +1,6 @@
 //! A real browser without a window, as a test steers it.
 
+use std::fmt::Debug;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -16,6 +17,11 @@ use crate::examples::run;
 
 /// Far above what a page takes, for busy machines.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// Between two looks at a page, beside the pause of `until`. Each look costs four processes time that the page needs.
+const LOOK_LATER: Duration = Duration::from_millis(80);
+/// The browser's own controls are pages, too, which it draws anew for each address although it has no window.
+const UNSEEN: &str = "InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess,WebUIOmniboxAimPopup,\
+    WebUIOmniboxFullPopup,WebUIOmniboxPopup,WebUIReloadButton";
 /// The package that brings the rules of accessibility, as one script.
 const RULES: &str = "axe-playwright-python==0.1.8";
 /// A name that leads the browser to this machine, and that it does not take for loopback.
@@ -108,6 +114,9 @@ impl Browser {
         std::thread::spawn(move || lines.for_each(drop));
         let options = json!({ "args": [
             "--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=1200,900", "--no-proxy-server",
+            // Without a graphics card, the moving lines of the overview alone take a third of a core.
+            "--force-prefers-reduced-motion",
+            format!("--disable-features={UNSEEN}"),
             format!("--host-resolver-rules=MAP {OTHER_NAME} 127.0.0.1"),
         ] });
         let capabilities = [("goog:chromeOptions".to_owned(), options)]
@@ -218,7 +227,7 @@ impl Browser {
 
     /// Waits until the page says this.
     pub(super) async fn says(&self, words: &str) {
-        until(&format!("the page says `{words}`"), PATIENCE, async || {
+        patiently(&format!("the page says `{words}`"), async || {
             let text = self.text().await;
             if text.contains(words) {
                 Ok(())
@@ -231,11 +240,9 @@ impl Browser {
 
     /// Waits until an expression is true.
     pub(super) async fn is(&self, expression: &str) {
-        until(expression, PATIENCE, async || {
-            match self.ask(expression).await {
-                Value::Bool(true) => Ok(()),
-                other => Err((other, self.text().await)),
-            }
+        patiently(expression, async || match self.ask(expression).await {
+            Value::Bool(true) => Ok(()),
+            other => Err((other, self.text().await)),
         })
         .await;
     }
@@ -252,7 +259,7 @@ impl Browser {
             "//*[self::a or self::button or self::summary or @role='button'][contains(normalize-space(.), {0}) or @aria-label={0}]",
             quoted(words)
         );
-        until(&format!("a click on `{words}`"), PATIENCE, async || {
+        patiently(&format!("a click on `{words}`"), async || {
             let found = self.client.find(Locator::XPath(&path)).await;
             match found {
                 Ok(element) => element.click().await.map_err(|error| error.to_string()),
@@ -277,7 +284,7 @@ impl Browser {
             }
             Err(())
         };
-        let control = until(&format!("a control for {label}"), PATIENCE, shown).await;
+        let control = patiently(&format!("a control for {label}"), shown).await;
         control.clear().await.unwrap();
         control.send_keys(text).await.unwrap();
     }
@@ -360,6 +367,18 @@ impl Browser {
         let picture = self.client.screenshot().await.unwrap();
         fs::write(file, picture).unwrap();
     }
+}
+
+/// Looks at a page until the condition gives a value.
+async fn patiently<T, E: Debug>(what: &str, mut look: impl AsyncFnMut() -> Result<T, E>) -> T {
+    until(what, PATIENCE, async || {
+        let seen = look().await;
+        if seen.is_err() {
+            tokio::time::sleep(LOOK_LATER).await;
+        }
+        seen
+    })
+    .await
 }
 
 /// A text in XPath, which knows no way to write both kinds of quotes.

@@ -15,8 +15,11 @@ use crate::examples::prepared;
 use crate::python;
 
 pub(super) async fn all(browser: &Browser, client: &Client, dev: &Dev) {
+    let moving = [("prefers-reduced-motion", "no-preference")];
+    browser.prefers(&moving).await;
     it_shows_how_an_exchange_routes(browser).await;
     the_playground_shows_what_a_control_does(browser, client).await;
+    browser.prefers(&[]).await;
     its_code_does_the_same(browser, dev).await;
 }
 
