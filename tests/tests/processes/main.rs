@@ -21,6 +21,7 @@
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |
+//! | `TICKETRAIL_CONSOLE_QUEUES` | `2000` | `9000` | the queues of the story `thousands` of `console` |
 //! | `TICKETRAIL_CUT_OFF_SECONDS` | `20` | `60` | how long a node is away in `cut_off` |
 //! | `TICKETRAIL_ROLLING_RESTARTS` | `1` | `5` | rounds of `rolling` |
 //! | `TICKETRAIL_ROLLING_RATE` | `1000` | `10000` (release) | messages per second of `rolling` |
