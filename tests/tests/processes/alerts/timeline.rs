@@ -43,10 +43,14 @@ const TIMES: [&str; 2] = ["_timestamp_seconds", "process_start_time_seconds"];
 /// Reads an answer of `/metrics`, as far as the rules ask for it.
 pub(super) fn series(text: &str, rules: &str) -> Series {
     let told = text.lines().filter(|line| !line.starts_with('#'));
-    let read = |line: &str| {
-        let (series, value) = line.rsplit_once(' ')?;
+    // Most names have many series, and the rules are long.
+    let mut asked_for = BTreeMap::new();
+    let read = |line| {
+        let (series, value) = str::rsplit_once(line, ' ')?;
         let name = series.split('{').next()?;
-        let is_asked_for = rules.contains(name);
+        let is_asked_for = *asked_for
+            .entry(name)
+            .or_insert_with(|| rules.contains(name));
         Some((series.to_owned(), value.parse().ok()?)).filter(|_| is_asked_for)
     };
     told.filter_map(read).collect()
