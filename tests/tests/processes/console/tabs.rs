@@ -25,6 +25,8 @@ pub(super) async fn all(browser: &Browser, dev: &Dev) {
     let mut windows = vec![browser.window().await];
     for _ in 1..10 {
         windows.push(browser.open_window().await);
+        // Without a graphics card, drawing ten whole windows takes most of two cores.
+        browser.size(1_200, 200).await;
         browser.go(PAGE).await;
         browser.says("acknowledged").await;
     }
