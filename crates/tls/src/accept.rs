@@ -1,0 +1,270 @@
+//! A node's handshakes: with clients, and with other nodes in both directions.
+
+use std::num::NonZero;
+use std::sync::Arc;
+
+use rustls::server::{Acceptor, ClientHello, NoServerSessionStorage, ResolvesServerCert};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, ServerConfig};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::Semaphore;
+use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
+
+use crate::certificate::quoted;
+use crate::certificates::Certificates;
+use crate::connect::{builder, name_of, without_sessions};
+use crate::error::{HandshakeError, HandshakeFailure};
+use crate::identity::Identity;
+use crate::limits;
+use crate::provider::{HAS_THE_VERSIONS, provider};
+use crate::settings::{BetweenNodes, Checked};
+use crate::stream::{ReadAhead, Stream};
+
+/// What a node sends when it has accepted the certificate of another. In TLS 1.3 the handshake ends before that is known.
+const WELCOME: u8 = 1;
+
+/// Whether a connection that begins with this byte begins a TLS handshake. HTTP begins with a letter.
+#[must_use]
+pub fn begins_with_tls(first_byte: u8) -> bool {
+    first_byte == 22
+}
+
+/// What a client speaks inside of TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientProtocol {
+    /// gRPC, over HTTP/2.
+    Grpc,
+    /// HTTP/1.1.
+    Http,
+}
+
+impl ClientProtocol {
+    pub(crate) fn alpn(self) -> &'static [u8] {
+        match self {
+            Self::Grpc => b"h2",
+            Self::Http => b"http/1.1",
+        }
+    }
+}
+
+/// What another node speaks inside of TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeProtocol {
+    /// gRPC calls.
+    Calls,
+    /// An ordered pipeline.
+    Pipeline,
+}
+
+impl NodeProtocol {
+    fn alpn(self) -> &'static [u8] {
+        match self {
+            Self::Calls => b"ticketrail-calls",
+            Self::Pipeline => b"ticketrail-pipeline",
+        }
+    }
+}
+
+/// What rustls needs, made of one set of certificates.
+#[derive(Debug)]
+pub(crate) struct Configs {
+    pub(crate) checked: Checked,
+    grpc: Arc<ServerConfig>,
+    http: Arc<ServerConfig>,
+    nodes: Option<(Arc<ServerConfig>, ClientConfig)>,
+}
+
+impl Configs {
+    pub(crate) fn new(checked: Checked) -> Self {
+        let by_name = Arc::new(ByName {
+            for_clients: checked.for_clients.clone(),
+            for_nodes: checked.nodes.as_ref().map(|nodes| nodes.identity.clone()),
+        });
+        let for_clients = |protocol: ClientProtocol| {
+            let config = ServerConfig::builder_with_provider(provider())
+                .with_safe_default_protocol_versions()
+                .expect(HAS_THE_VERSIONS)
+                .with_no_client_auth()
+                .with_cert_resolver(by_name.clone());
+            serving(config, &[protocol.alpn()])
+        };
+        Self {
+            grpc: for_clients(ClientProtocol::Grpc),
+            http: for_clients(ClientProtocol::Http),
+            nodes: checked.nodes.as_ref().map(for_nodes),
+            checked,
+        }
+    }
+}
+
+fn for_nodes(nodes: &BetweenNodes) -> (Arc<ServerConfig>, ClientConfig) {
+    let own = Arc::new(SingleCertAndKey::from(Arc::clone(
+        &nodes.identity.certified,
+    )));
+    let accepting = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .expect(HAS_THE_VERSIONS)
+        .with_client_cert_verifier(Arc::new(nodes.verifier.clone()))
+        .with_cert_resolver(own.clone());
+    let protocols = [NodeProtocol::Calls.alpn(), NodeProtocol::Pipeline.alpn()];
+    let connecting = builder(nodes.verifier.clone()).with_client_cert_resolver(own);
+    (serving(accepting, &protocols), without_sessions(connecting))
+}
+
+/// Connections live long, and clients that come in crowds come from another node. So sessions are not worth their memory.
+fn serving(mut config: ServerConfig, protocols: &[&[u8]]) -> Arc<ServerConfig> {
+    config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Arc::new(config)
+}
+
+/// Shows the certificate for nodes to a client that asks for a name which only that one has. A node that joins is such a client.
+#[derive(Debug)]
+struct ByName {
+    for_clients: Identity,
+    for_nodes: Option<Identity>,
+}
+
+impl ResolvesServerCert for ByName {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let has_name = |identity: &Identity| {
+            let name = hello.server_name();
+            name.is_some_and(|name| identity.leaf().has_name(name))
+        };
+        let is_meant = |identity: &&Identity| has_name(identity) && !has_name(&self.for_clients);
+        let shown = self.for_nodes.as_ref().filter(is_meant);
+        Some(Arc::clone(&shown.unwrap_or(&self.for_clients).certified))
+    }
+}
+
+/// The turns to compute a handshake. When a node stops, thousands of clients come to the others at once. Their signatures must hold
+/// up neither the runtime, where Raft's heartbeats are, nor the handshake of a node.
+#[derive(Debug)]
+pub(crate) struct Turns {
+    of_clients: Arc<Semaphore>,
+    of_nodes: Arc<Semaphore>,
+}
+
+impl Turns {
+    pub(crate) fn new() -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+        Self {
+            of_clients: Arc::new(Semaphore::new(cores.div_ceil(2))),
+            of_nodes: Arc::new(Semaphore::new(1)),
+        }
+    }
+}
+
+impl Certificates {
+    /// Shakes hands with a client. The caller bounds the time.
+    ///
+    /// # Errors
+    /// See [`HandshakeFailure`].
+    pub async fn accept_client<S>(
+        &self,
+        stream: S,
+        protocol: ClientProtocol,
+    ) -> Result<Stream<S>, HandshakeError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let config = match protocol {
+            ClientProtocol::Grpc => Arc::clone(&self.configs().grpc),
+            ClientProtocol::Http => Arc::clone(&self.configs().http),
+        };
+        let stream = accept(stream, config, &self.turns().of_clients).await?;
+        Ok(Stream::tls(stream))
+    }
+
+    /// Shakes hands with another node, which must show the certificate of a node. The caller bounds the time.
+    ///
+    /// # Errors
+    /// See [`HandshakeFailure`].
+    pub async fn accept_node<S>(
+        &self,
+        stream: S,
+    ) -> Result<(Stream<S>, NodeProtocol), HandshakeError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let configs = self.configs();
+        let (config, _) = configs.nodes.as_ref().ok_or_else(not_between_nodes)?;
+        let mut stream = accept(stream, Arc::clone(config), &self.turns().of_nodes).await?;
+        let (_, connection) = stream.get_mut();
+        connection.set_buffer_limit(Some(limits::NODE_WRITE_BYTES));
+        let protocol = match connection.alpn_protocol() == Some(NodeProtocol::Pipeline.alpn()) {
+            true => NodeProtocol::Pipeline,
+            false => NodeProtocol::Calls,
+        };
+        stream.write_u8(WELCOME).await?;
+        stream.flush().await?;
+        Ok((Stream::tls(stream), protocol))
+    }
+
+    /// Shakes hands on a connection to another node. It returns when each has accepted the other. The caller bounds the time.
+    ///
+    /// # Errors
+    /// See [`HandshakeFailure`].
+    pub async fn connect_node<S>(
+        &self,
+        stream: S,
+        protocol: NodeProtocol,
+    ) -> Result<Stream<S>, HandshakeError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let configs = self.configs();
+        let both = configs.nodes.as_ref().zip(configs.checked.nodes.as_ref());
+        let ((_, config), nodes) = both.ok_or_else(not_between_nodes)?;
+        let mut config = config.clone();
+        config.alpn_protocols = vec![protocol.alpn().to_vec()];
+        let name = name_of(&nodes.name).expect("the settings' name is checked");
+        let connector = TlsConnector::from(Arc::new(config));
+        let mut stream = connector.connect(name, ReadAhead::new(stream)).await?;
+        let (_, connection) = stream.get_mut();
+        connection.set_buffer_limit(Some(limits::NODE_WRITE_BYTES));
+        match stream.read_u8().await {
+            Ok(_) => Ok(Stream::tls(stream)),
+            Err(error) if HandshakeError::is_about_own_certificate(&error) => {
+                let own = nodes.identity.leaf();
+                let sentence = format!(
+                    "it does not accept this node's certificate, which `{}` issued for {}: compare its `tls.ca`, `tls.node_name` and clock",
+                    own.issuer,
+                    quoted(&own.names)
+                );
+                Err(HandshakeError::new(HandshakeFailure::Refused, sentence))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+async fn accept<S>(
+    stream: S,
+    config: Arc<ServerConfig>,
+    turns: &Arc<Semaphore>,
+) -> Result<TlsStream<ReadAhead<S>>, HandshakeError>
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let gone = || HandshakeError::new(HandshakeFailure::Connection, "the connection ended");
+    // A turn is taken only with the whole hello, so a slow client holds none.
+    let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
+    let turn = Arc::clone(turns).acquire_owned().await;
+    // Work for those who gave up would make the next ones give up, too.
+    if hello.io.has_ended() {
+        return Err(gone());
+    }
+    let computed = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        hello.into_stream(config)
+    });
+    Ok(computed.await.map_err(|_| gone())?.await?)
+}
+
+fn not_between_nodes() -> HandshakeError {
+    let sentence = "this node uses no TLS with other nodes";
+    HandshakeError::new(HandshakeFailure::NotTls, sentence)
+}

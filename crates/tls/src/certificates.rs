@@ -1,0 +1,189 @@
+//! The certificates that a node uses, and their replacement while it runs.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
+
+use crate::accept::{Configs, Turns};
+use crate::certificate::Certificate;
+use crate::connect::Connector;
+use crate::error::Error;
+use crate::identity::Identity;
+use crate::settings::Settings;
+use crate::trust::Trust;
+use crate::verify::{Verifier, Wanted};
+
+/// The certificates of a node. Clones share them: after a [reload](Self::reload), every new connection uses the new ones, and open
+/// connections go on.
+#[derive(Clone, Debug)]
+pub struct Certificates(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    turns: Turns,
+}
+
+#[derive(Debug)]
+struct State {
+    in_use: Arc<Configs>,
+    /// What those were read from.
+    settings: Settings,
+    /// What the last look found instead.
+    found: Option<Result<Settings, Error>>,
+    failure: Option<Error>,
+    /// A reload has returned the failure of what was found.
+    has_told: bool,
+}
+
+/// What a node uses a certificate for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Use {
+    /// It shows it to clients.
+    Clients,
+    /// It shows it to other nodes.
+    Nodes,
+    /// It is that of the CA which issued the node's.
+    Ca,
+}
+
+/// What a look at the files has changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reload {
+    /// Nothing.
+    Unchanged,
+    /// New connections use the new certificates.
+    Replaced,
+    /// The files cannot be used, and the old certificates stay. The same failure is returned only once.
+    Failed(Error),
+}
+
+impl Certificates {
+    /// Reads and checks the certificates.
+    ///
+    /// # Errors
+    /// A text is incomplete or damaged; a key is not that of its certificate; a certificate expired more than
+    /// [`NODE_GRACE`](crate::NODE_GRACE) ago; or other nodes with the same CA would refuse it.
+    pub fn new(settings: Settings) -> Result<Self, Error> {
+        let state = State {
+            in_use: Arc::new(Configs::new(settings.check(SystemTime::now())?)),
+            settings,
+            found: None,
+            failure: None,
+            has_told: false,
+        };
+        Ok(Self(Arc::new(Shared {
+            state: Mutex::new(state),
+            turns: Turns::new(),
+        })))
+    }
+
+    /// Takes what the files contain now. Call it about once a second.
+    ///
+    /// A change counts when two looks in a row have found it, because files are copied one after the other, and a chain that is
+    /// cut between two certificates looks whole.
+    pub fn reload(&self, found: Result<Settings, Error>) -> Reload {
+        let old = {
+            let mut state = self.state();
+            if found.as_ref() == Ok(&state.settings) {
+                (state.found, state.failure) = (None, None);
+                return Reload::Unchanged;
+            }
+            if state.found.replace(found.clone()).as_ref() != Some(&found) {
+                state.has_told = false;
+                return Reload::Unchanged;
+            }
+            Arc::clone(&state.in_use)
+        };
+        // What failed is checked at each look: a certificate that is not valid yet will be.
+        let checked = found.and_then(|settings| {
+            let now = SystemTime::now();
+            let checked = settings.check(now)?;
+            checked.may_follow(&old.checked, now)?;
+            Ok((settings, Arc::new(Configs::new(checked))))
+        });
+        let mut state = self.state();
+        match checked {
+            Ok(new) => {
+                (state.settings, state.in_use) = new;
+                (state.found, state.failure) = (None, None);
+                Reload::Replaced
+            }
+            Err(failure) => {
+                state.failure = Some(failure.clone());
+                match std::mem::replace(&mut state.has_told, true) {
+                    true => Reload::Unchanged,
+                    false => Reload::Failed(failure),
+                }
+            }
+        }
+    }
+
+    /// Why the files that are there now are not used.
+    #[must_use]
+    pub fn reload_failure(&self) -> Option<Error> {
+        self.state().failure.clone()
+    }
+
+    /// The certificates in use. Each `not_after` is the earliest of its chain.
+    #[must_use]
+    pub fn in_use(&self) -> Vec<(Use, Certificate)> {
+        let checked = &self.configs().checked;
+        let shown = |identity: &Identity| Certificate {
+            not_after: identity.not_after(),
+            ..identity.leaf().clone()
+        };
+        let for_nodes = checked.nodes.as_ref().map(|nodes| shown(&nodes.identity));
+        let all = [
+            (Use::Clients, Some(shown(&checked.for_clients))),
+            (Use::Nodes, for_nodes),
+            (Use::Ca, checked.ca().cloned()),
+        ];
+        let there = |(used_for, certificate): (Use, Option<_>)| Some((used_for, certificate?));
+        all.into_iter().filter_map(there).collect()
+    }
+
+    /// Whether the node uses TLS with other nodes. A reload does not change this.
+    #[must_use]
+    pub fn is_between_nodes(&self) -> bool {
+        self.configs().checked.nodes.is_some()
+    }
+
+    /// Connects this node to the port for clients of any node, as a join or its console does.
+    #[must_use]
+    pub fn connector(&self) -> Connector {
+        Connector::of_node(self.clone())
+    }
+
+    /// How this node checks another one.
+    pub(crate) fn verifier(&self) -> Verifier {
+        let checked = &self.configs().checked;
+        match &checked.nodes {
+            Some(nodes) => nodes.verifier.clone(),
+            None => Verifier {
+                trust: checked.trust.clone().unwrap_or_else(Trust::system),
+                wanted: Wanted::HostOrCluster,
+            },
+        }
+    }
+
+    pub(crate) fn configs(&self) -> Arc<Configs> {
+        Arc::clone(&self.state().in_use)
+    }
+
+    pub(crate) fn turns(&self) -> &Turns {
+        &self.0.turns
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PartialEq for Certificates {
+    /// Whether they are clones of each other.
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Certificates {}

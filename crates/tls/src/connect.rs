@@ -1,0 +1,127 @@
+//! A client's half of the handshake.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rustls::client::{Resumption, WantsClientCert};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ConfigBuilder};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use crate::accept::ClientProtocol;
+use crate::certificates::Certificates;
+use crate::error::{Error, HandshakeError, HandshakeFailure};
+use crate::limits;
+use crate::provider::{HAS_THE_VERSIONS, provider};
+use crate::stream::{ReadAhead, Stream};
+use crate::trust::Trust;
+use crate::verify::{Verifier, Wanted};
+
+/// Opens encrypted connections to the port for clients. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Connector(Source);
+
+#[derive(Clone, Debug)]
+enum Source {
+    Client(Arc<Mutex<Verifier>>),
+    /// It trusts what the node trusts at the moment.
+    Node(Certificates),
+}
+
+impl Connector {
+    /// A connector that trusts these CAs. If they are from a file and a node is not trusted, it reads the file again for the next attempt.
+    ///
+    /// A node's certificate must be for `server_name`. Without one it must be for the host that is connected to, or for
+    /// [`CLUSTER_NAME`](crate::CLUSTER_NAME).
+    ///
+    /// # Errors
+    /// `server_name` is no DNS name or IP address.
+    pub fn new(trust: Trust, server_name: Option<&str>) -> Result<Self, Error> {
+        let wanted = match server_name {
+            Some(name) => Wanted::Name(name_of(name)?),
+            None => Wanted::HostOrCluster,
+        };
+        let verifier = Mutex::new(Verifier { trust, wanted });
+        Ok(Self(Source::Client(Arc::new(verifier))))
+    }
+
+    pub(crate) fn of_node(certificates: Certificates) -> Self {
+        Self(Source::Node(certificates))
+    }
+
+    /// Connects to `host:port` within 2 s, and shakes hands for gRPC within 10 s.
+    ///
+    /// # Errors
+    /// See [`HandshakeFailure`].
+    pub async fn connect(&self, address: &str) -> Result<Stream<TcpStream>, HandshakeError> {
+        let late = |what| HandshakeError::new(HandshakeFailure::Connection, what);
+        let stream = timeout(limits::CONNECT_WAIT_MAX, TcpStream::connect(address)).await;
+        let stream = stream.map_err(|_| late("no connection in time"))??;
+        stream.set_nodelay(true)?;
+
+        let verifier = self.verifier();
+        let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
+        let name = match &verifier.wanted {
+            Wanted::Name(name) => Ok(name.clone()),
+            Wanted::Node(name) => name_of(name),
+            // Docker makes host names that are no DNS names.
+            Wanted::HostOrCluster => name_of(host).or_else(|_| name_of(limits::CLUSTER_NAME)),
+        };
+        let name = name.expect("names are checked when they are given");
+        let mut config = without_sessions(builder(verifier).with_no_client_auth());
+        config.alpn_protocols = vec![ClientProtocol::Grpc.alpn().to_vec()];
+        let handshake = TlsConnector::from(Arc::new(config)).connect(name, ReadAhead::new(stream));
+        let shaken = timeout(limits::HANDSHAKE_WAIT_MAX, handshake).await;
+        let shaken = shaken.map_err(|_| late("it did not answer the TLS handshake in time"))?;
+        shaken
+            .map(Stream::tls)
+            .map_err(|error| self.failed(error.into()))
+    }
+
+    fn verifier(&self) -> Verifier {
+        match &self.0 {
+            Source::Client(shared) => shared
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .clone(),
+            Source::Node(certificates) => certificates.verifier(),
+        }
+    }
+
+    /// The cluster may have a new CA, which the file has got since it was read.
+    fn failed(&self, error: HandshakeError) -> HandshakeError {
+        if error.failure() == HandshakeFailure::Untrusted
+            && let Source::Client(shared) = &self.0
+            && let Some(trust) = self.verifier().trust.read_again()
+        {
+            shared.lock().unwrap_or_else(PoisonError::into_inner).trust = trust;
+            let sentence = format!("{error}; that file has changed, and the next attempt uses it");
+            return HandshakeError::new(HandshakeFailure::Connection, sentence);
+        }
+        error
+    }
+}
+
+pub(crate) fn builder(verifier: Verifier) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+    ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .expect(HAS_THE_VERSIONS)
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+}
+
+/// A resumed session would skip the check of the certificate.
+pub(crate) fn without_sessions(mut config: ClientConfig) -> ClientConfig {
+    config.resumption = Resumption::disabled();
+    config
+}
+
+pub(crate) fn name_of(text: &str) -> Result<ServerName<'static>, Error> {
+    let bare = text.trim_start_matches('[').trim_end_matches(']');
+    ServerName::try_from(bare.to_owned()).map_err(|_| {
+        Error(format!(
+            "`{text}` is no DNS name or IP address: write it without a scheme and a port"
+        ))
+    })
+}

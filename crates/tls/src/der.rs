@@ -1,0 +1,45 @@
+//! Just enough DER to read the fields of a certificate that people are shown. rustls decides whether it is trusted.
+
+pub(crate) const BOOLEAN: u8 = 0x01;
+pub(crate) const UTC_TIME: u8 = 0x17;
+pub(crate) const SEQUENCE: u8 = 0x30;
+
+/// One value.
+#[derive(Clone, Copy)]
+pub(crate) struct Value<'a> {
+    pub(crate) tag: u8,
+    pub(crate) content: &'a [u8],
+    /// With its tag and length.
+    pub(crate) whole: &'a [u8],
+}
+
+impl<'a> Value<'a> {
+    /// The values inside of this one.
+    pub(crate) fn inner(self) -> impl Iterator<Item = Value<'a>> {
+        values(self.content)
+    }
+}
+
+/// The values in these bytes, up to the first that is malformed.
+pub(crate) fn values(mut bytes: &[u8]) -> impl Iterator<Item = Value<'_>> {
+    std::iter::from_fn(move || {
+        let ([tag, first], rest) = bytes.split_first_chunk().map(|(two, rest)| (*two, rest))?;
+        let (length, rest) = match first {
+            0..=0x7f => (usize::from(first), rest),
+            0x81..=0x83 => {
+                let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
+                let add = |length: usize, digit: &u8| length << 8 | usize::from(*digit);
+                (digits.iter().fold(0, add), rest)
+            }
+            _ => return None,
+        };
+        let (content, rest) = rest.split_at_checked(length)?;
+        let whole = &bytes[..bytes.len() - rest.len()];
+        bytes = rest;
+        Some(Value {
+            tag,
+            content,
+            whole,
+        })
+    })
+}

@@ -1,0 +1,32 @@
+//! The names and numbers of this crate.
+
+use std::time::Duration;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The name that clients accept for any node, besides the host that they connect to. One channel of gRPC verifies one name for
+/// all its addresses, and a forwarded port has another host than the certificate knows.
+pub const CLUSTER_NAME: &str = "ticketrail";
+/// The name that makes a certificate that of a node, unless the settings give another.
+pub const NODE_NAME: &str = "ticketrail-node";
+/// How long nodes accept each other's certificates after these have expired. A forgotten date must not stop every confirm at once.
+pub const NODE_GRACE: Duration = Duration::from_secs(30 * DAY.as_secs());
+/// How far the clock of one node may be behind that of another that has just got a certificate.
+pub(crate) const NODE_CLOCK_SKEW: Duration = DAY;
+
+/// The largest file that is read. Debian's bundle of all public CAs has 220 KiB.
+pub(crate) const PEM_BYTES_MAX: u64 = 4 << 20;
+/// The most names of one list that a sentence quotes.
+pub(crate) const NAMES_TOLD_MAX: usize = 8;
+/// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
+pub(crate) const NAME_CHARS_MAX: usize = 253;
+
+/// How long a client waits for a TCP connection.
+pub(crate) const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a client waits for the handshake. It may wait behind thousands that connect at the same time.
+pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The bytes that one read takes from a socket. rustls alone would take 4 KiB.
+pub(crate) const READ_BYTES: usize = 64 << 10;
+/// The encrypted bytes that a connection between nodes gathers for one write.
+pub(crate) const NODE_WRITE_BYTES: usize = 256 << 10;

@@ -1,0 +1,192 @@
+//! Certificates and keys as people keep them: PEM, in a file or in the text of a setting.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use crate::certificate::Certificate;
+use crate::error::Error;
+use crate::{der, limits};
+
+const BEGIN: &str = "-----BEGIN ";
+const END: &str = "-----END ";
+const DASHES: &str = "-----";
+
+/// PEM text, and where it is from. Neither its errors nor its `Debug` show the text, which may contain a key.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Pem {
+    origin: String,
+    path: Option<PathBuf>,
+    text: String,
+}
+
+impl Pem {
+    /// Reads a file, in UTF-8 or UTF-16 and with any line ends.
+    ///
+    /// # Errors
+    /// The file cannot be read, or is no text.
+    pub fn file(path: impl AsRef<Path>) -> Result<Self, Error> {
+        let path = path.as_ref();
+        let origin = format!("`{}`", path.display());
+        let text = decode(&read(path, &origin)?).ok_or_else(|| {
+            Error(format!(
+                "{origin} is binary (DER or PKCS #12), and PEM is needed: convert it with `openssl x509 -inform der`, \
+                 `openssl pkey -inform der` or `openssl pkcs12 -nodes`"
+            ))
+        })?;
+        Ok(Self {
+            path: Some(path.to_owned()),
+            ..Self::text(origin, &text)
+        })
+    }
+
+    /// Takes a text. Sentences call it `origin`.
+    pub fn text(origin: impl Into<String>, text: &str) -> Self {
+        let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']);
+        let lines = lines.map(str::trim).filter(|line| !line.is_empty());
+        Self {
+            origin: origin.into(),
+            path: None,
+            text: lines.flat_map(|line| [line, "\n"]).collect(),
+        }
+    }
+
+    /// Takes the value of a setting or variable, which is PEM text or the path of a file.
+    ///
+    /// # Errors
+    /// As [`Self::file`]. The error begins with the name of the setting.
+    pub fn setting(name: &str, value: &str) -> Result<Self, Error> {
+        // Also a damaged text, which an error must not quote as a path.
+        if value.contains(DASHES) || value.trim().contains('\n') {
+            return Ok(Self::text(format!("`{name}`"), value));
+        }
+        let mut pem = Self::file(value).map_err(|error| Error(format!("`{name}`: {error}")))?;
+        pem.origin = format!("`{name}` ({value})");
+        Ok(pem)
+    }
+
+    /// What sentences call it.
+    #[must_use]
+    pub fn origin(&self) -> &str {
+        &self.origin
+    }
+
+    /// The text, with one `\n` after each line.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn path(&self) -> Option<&Path> {
+        self.path.as_deref()
+    }
+
+    /// Its certificates in their order; at least one.
+    ///
+    /// # Errors
+    /// It is incomplete or damaged, or has no certificate.
+    pub fn certificates(&self) -> Result<Vec<Certificate>, Error> {
+        self.check_whole()?;
+        let parse = |der: Result<CertificateDer<'_>, _>| Certificate::parse(&der.ok()?);
+        let all = CertificateDer::pem_slice_iter(self.text.as_bytes()).map(parse);
+        match all.collect::<Option<Vec<_>>>() {
+            None => Err(self.error("has a damaged certificate: copy it again")),
+            Some(all) if all.is_empty() => Err(self.lacks("certificate")),
+            Some(all) => Ok(all),
+        }
+    }
+
+    pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, Error> {
+        self.check_whole()?;
+        if self.text.contains("ENCRYPTED PRIVATE KEY") || self.text.contains("Proc-Type: 4,") {
+            return Err(self.error(
+                "has a key with a password, which nobody can type here: decrypt it with `openssl pkey -in FILE -out NEW`",
+            ));
+        }
+        match PrivateKeyDer::from_pem_slice(self.text.as_bytes()) {
+            Ok(key) => Ok(key),
+            Err(rustls::pki_types::pem::Error::NoItemsFound) => Err(self.lacks("private key")),
+            Err(_) => Err(self.error("has a damaged key: copy it again")),
+        }
+    }
+
+    /// A file that is still being written mostly ends inside of a block.
+    fn check_whole(&self) -> Result<(), Error> {
+        if self.text.is_empty() {
+            return Err(self.error("is empty: if it is being copied, wait for that to end"));
+        }
+        let ends = |line: &&str| line.starts_with(END) && line.ends_with(DASHES);
+        let begins = |line: &&str| line.starts_with('-') && !ends(line);
+        match self.text.lines().filter(begins).count() == self.text.lines().filter(ends).count() {
+            true => Ok(()),
+            false => Err(self.error(
+                "is incomplete: a `-----BEGIN` line has no `-----END` line. If it is being copied, wait for that to end; otherwise copy it again",
+            )),
+        }
+    }
+
+    fn lacks(&self, wanted: &str) -> Error {
+        let labels = self
+            .text
+            .lines()
+            .filter_map(|line| line.strip_prefix(BEGIN));
+        let mut labels: Vec<&str> = labels
+            .filter_map(|line| line.split(DASHES).next())
+            .collect();
+        labels.dedup();
+        match labels.is_empty() {
+            true => self.error(&format!(
+                "has no {wanted}: it is not PEM, which begins with `-----BEGIN`"
+            )),
+            false => self.error(&format!(
+                "has no {wanted}, only {}",
+                crate::certificate::quoted(labels)
+            )),
+        }
+    }
+
+    pub(crate) fn error(&self, what: &str) -> Error {
+        Error(format!("{} {what}", self.origin))
+    }
+}
+
+impl fmt::Debug for Pem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Pem({})", self.origin)
+    }
+}
+
+fn read(path: &Path, origin: &str) -> Result<Vec<u8>, Error> {
+    let mut bytes = Vec::new();
+    let read = File::open(path)
+        .and_then(|file| file.take(limits::PEM_BYTES_MAX + 1).read_to_end(&mut bytes));
+    match read {
+        Ok(count) if count as u64 > limits::PEM_BYTES_MAX => Err(Error(format!(
+            "{origin} has more than {} MiB, so it is no certificate or key",
+            limits::PEM_BYTES_MAX >> 20
+        ))),
+        Ok(_) => Ok(bytes),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Err(Error(format!(
+            "{origin} cannot be read: permission denied; let this process's user or group read the file and enter its folders"
+        ))),
+        Err(error) => Err(Error(format!("{origin} cannot be read: {error}"))),
+    }
+}
+
+/// `None` for DER. PowerShell's `>` writes UTF-16.
+fn decode(bytes: &[u8]) -> Option<String> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+        String::from_utf16_lossy(&units.collect::<Vec<_>>())
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)),
+        [0xfe, 0xff, rest @ ..] => Some(utf16(rest, u16::from_be_bytes)),
+        [der::SEQUENCE, ..] if std::str::from_utf8(bytes).is_err() => None,
+        _ => Some(String::from_utf8_lossy(bytes).into_owned()),
+    }
+}

@@ -1,0 +1,25 @@
+//! The cryptography. Every configuration names it: a program that links a second provider has no default one.
+
+use std::sync::{Arc, LazyLock};
+
+use rustls::CipherSuite;
+use rustls::crypto::{CryptoProvider, ring};
+
+static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    #[allow(
+        deprecated,
+        reason = "it lacks post-quantum key exchange: see docs/decisions.md"
+    )]
+    let mut provider = ring::default_provider();
+    // Every message is encrypted or decrypted six times on the nodes, and this is the cheapest suite.
+    provider
+        .cipher_suites
+        .sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    Arc::new(provider)
+});
+
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    Arc::clone(&PROVIDER)
+}
+
+pub(crate) const HAS_THE_VERSIONS: &str = "ring supports TLS 1.2 and 1.3";

@@ -1,0 +1,178 @@
+//! What a node is given, and the checks that it passes before the node uses it.
+
+use std::time::SystemTime;
+
+use crate::certificate::{Certificate, quoted};
+use crate::connect::name_of;
+use crate::error::Error;
+use crate::identity::Identity;
+use crate::limits;
+use crate::pem::Pem;
+use crate::trust::Trust;
+use crate::verify::{Verifier, Wanted, check_issuer, expired, not_valid_yet};
+
+const RESTART: &str = "If this is meant, restart the node";
+
+/// A certificate with its chain, and its key. Both may be the same text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyPair {
+    /// The certificate, and the intermediate ones.
+    pub certificate: Pem,
+    /// Its private key.
+    pub key: Pem,
+}
+
+/// The texts that a node's certificates are read from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// What clients are shown.
+    pub for_clients: KeyPair,
+    /// What other nodes are shown, if that is another certificate.
+    pub for_nodes: Option<KeyPair>,
+    /// The CAs that issue the certificates of nodes.
+    pub ca: Option<Pem>,
+    /// The name that makes a certificate that of a node. `None` if nodes use no TLS with each other.
+    pub node_name: Option<String>,
+}
+
+/// Settings that were read, and fit together.
+#[derive(Debug)]
+pub(crate) struct Checked {
+    pub(crate) for_clients: Identity,
+    pub(crate) trust: Option<Trust>,
+    pub(crate) nodes: Option<BetweenNodes>,
+}
+
+#[derive(Debug)]
+pub(crate) struct BetweenNodes {
+    pub(crate) identity: Identity,
+    pub(crate) verifier: Verifier,
+    pub(crate) name: String,
+}
+
+impl Settings {
+    /// A certificate that expired a short while ago passes: the other nodes still accept it, so the node must be able to restart.
+    pub(crate) fn check(&self, now: SystemTime) -> Result<Checked, Error> {
+        let for_clients = Identity::read(&self.for_clients)?;
+        let trust = self.ca.as_ref().map(Trust::read).transpose()?;
+        let nodes = match (&self.node_name, &trust) {
+            (Some(name), Some(trust)) => {
+                Some(self.between_nodes(name, trust, &for_clients, now)?)
+            }
+            (Some(_), None) => return Err(Error::new("TLS between nodes needs a CA")),
+            (None, _) => None,
+        };
+        if for_clients.not_after() + limits::NODE_GRACE < now {
+            let why = expired(for_clients.not_after(), now);
+            return Err(refusal(&for_clients, &format!("{why}: renew it")));
+        }
+        Ok(Checked {
+            for_clients,
+            trust,
+            nodes,
+        })
+    }
+
+    fn between_nodes(
+        &self,
+        name: &str,
+        trust: &Trust,
+        for_clients: &Identity,
+        now: SystemTime,
+    ) -> Result<BetweenNodes, Error> {
+        name_of(name)?;
+        let identity = match &self.for_nodes {
+            Some(pair) => Identity::read(pair)?,
+            None => for_clients.clone(),
+        };
+        let verifier = Verifier {
+            trust: trust.clone(),
+            wanted: Wanted::Node(name.to_owned()),
+        };
+        verifier.check(&identity.chain, None, now).map_err(|why| {
+            let advice = "Give this node a valid certificate of that CA with the name of nodes, and any intermediate certificates \
+                          after it; `ticketrail certificate` makes and renews them";
+            refusal(&identity, &format!("{why}. {advice}"))
+        })?;
+        Ok(BetweenNodes {
+            identity,
+            verifier,
+            name: name.to_owned(),
+        })
+    }
+}
+
+impl Checked {
+    fn identities(&self) -> impl Iterator<Item = &Identity> {
+        let for_nodes = self.nodes.iter().map(|nodes| &nodes.identity);
+        [&self.for_clients].into_iter().chain(for_nodes)
+    }
+
+    /// The CA that issued the node's certificate. A bundle may have others, which are on their way in or out.
+    pub(crate) fn ca(&self) -> Option<&Certificate> {
+        let path: Vec<&Certificate> = self.identities().last()?.path().collect();
+        let has_issued = |ca: &&Certificate| path.iter().any(|one| one.issuer == ca.subject);
+        let all = self.trust.as_ref()?.certificates().iter();
+        all.filter(has_issued).max_by_key(|ca| ca.not_after)
+    }
+
+    /// Whether a running node may change from `old` to these. A wrong file would show only at the next connection, maybe months later.
+    pub(crate) fn may_follow(&self, old: &Self, now: SystemTime) -> Result<(), Error> {
+        let name = |checked: &Self| checked.nodes.as_ref().map(|nodes| nodes.name.clone());
+        if name(self) != name(old) {
+            return Err(Error::new(
+                "`tls.between_nodes` or `tls.node_name` has changed, which takes a restart of the node",
+            ));
+        }
+        for (new, before) in self.identities().zip(old.identities()) {
+            if new.leaf() == before.leaf() && new.chain.len() >= before.chain.len() {
+                continue;
+            }
+            check_dates(new, now)?;
+            self.check_same_ca(new, old, before)?;
+        }
+        let (new, before) = (&self.for_clients, old.for_clients.leaf());
+        let is_for_clients = |own: &&String| Some(*own) != name(old).as_ref();
+        let kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
+        if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
+            let (found, wanted) = (quoted(&new.leaf().names), quoted(kept));
+            let why = format!("is for {found}, but clients know this node as {wanted}. {RESTART}");
+            return Err(refusal(new, &why));
+        }
+        Ok(())
+    }
+
+    /// A CA is replaced in steps, and each step has a bundle that trusts the certificates before and after it.
+    fn check_same_ca(&self, new: &Identity, old: &Self, before: &Identity) -> Result<(), Error> {
+        let trusts = |checked: &Self, identity: &Identity| {
+            let when = identity.path().map(|one| one.not_before).max();
+            let check = |(trust, when)| check_issuer(trust, &identity.chain, when).is_ok();
+            checked.trust.as_ref().zip(when).is_some_and(check)
+        };
+        let overlap = trusts(old, new) || trusts(self, before);
+        if !trusts(old, before) || (overlap && trusts(self, new)) {
+            return Ok(());
+        }
+        let (found, wanted) = (&new.leaf().issuer, &before.leaf().issuer);
+        let why = format!(
+            "was issued by `{found}`, and the one in use by another CA, `{wanted}`. Clients and nodes may not trust it yet: first \
+             give them all a bundle with both CAs. {RESTART}"
+        );
+        Err(refusal(new, &why))
+    }
+}
+
+fn check_dates(identity: &Identity, now: SystemTime) -> Result<(), Error> {
+    let (begin, end) = (identity.leaf().not_before, identity.not_after());
+    if end < now {
+        return Err(refusal(identity, &expired(end, now)));
+    }
+    match now < begin {
+        true => Err(refusal(identity, &not_valid_yet(begin, now))),
+        false => Ok(()),
+    }
+}
+
+fn refusal(identity: &Identity, why: &str) -> Error {
+    Error(format!("the certificate in {} {why}", identity.origin))
+}

@@ -1,0 +1,262 @@
+//! The rules of trust.
+//!
+//! * A client trusts a node whose certificate a trusted CA issued for the host that the client connects to, or for `ticketrail`.
+//! * A node trusts another node whose certificate its own CA issued for exactly the name of nodes. The rule is the same in both
+//!   directions, so a node's certificate needs only the usage "server authentication", which is all that many CAs grant.
+//!   Dates are lenient here: see [`limits::NODE_GRACE`].
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
+
+use crate::certificate::{Certificate, quoted, time_text};
+use crate::error::Error;
+use crate::limits;
+use crate::provider::provider;
+use crate::trust::Trust;
+
+/// Whom a certificate must name.
+#[derive(Clone, Debug)]
+pub(crate) enum Wanted {
+    /// The host that is connected to, or any node of a cluster.
+    HostOrCluster,
+    /// This name, whatever the host.
+    Name(ServerName<'static>),
+    /// A node: exactly this name.
+    Node(String),
+}
+
+/// Checks the certificate of the other side.
+#[derive(Clone, Debug)]
+pub(crate) struct Verifier {
+    pub(crate) trust: Trust,
+    pub(crate) wanted: Wanted,
+}
+
+impl Verifier {
+    /// The error is the rest of a sentence about the certificate: "was issued by …".
+    pub(crate) fn check(
+        &self,
+        chain: &[Certificate],
+        host: Option<&ServerName<'_>>,
+        now: SystemTime,
+    ) -> Result<(), String> {
+        match &self.wanted {
+            Wanted::Node(_) => check_issuer_leniently(&self.trust, chain, now),
+            _ => check_issuer(&self.trust, chain, now),
+        }
+        .map_err(|error| explain(&error, &self.trust, chain, now))?;
+        self.check_name(&chain[0], host)
+    }
+
+    fn check_name(&self, leaf: &Certificate, host: Option<&ServerName<'_>>) -> Result<(), String> {
+        let found = quoted(&leaf.names);
+        let cluster = ServerName::try_from(limits::CLUSTER_NAME).expect("it is a DNS name");
+        let wanted: Vec<&ServerName<'_>> = match &self.wanted {
+            Wanted::Node(name) if leaf.has_name(name) => return Ok(()),
+            Wanted::Node(name) => {
+                return Err(format!(
+                    "is not that of a node: it is for {found}, and a node's has the name `{name}`"
+                ));
+            }
+            Wanted::Name(name) => vec![name],
+            Wanted::HostOrCluster => host.into_iter().chain([&cluster]).collect(),
+        };
+        let is_for = |name: &&ServerName<'_>| {
+            ParsedCertificate::try_from(&leaf.der)
+                .and_then(|parsed| verify_server_name(&parsed, name))
+                .is_ok()
+        };
+        if wanted.iter().any(is_for) {
+            return Ok(());
+        }
+        let wanted = wanted.iter().map(|name| format!("`{}`", name.to_str()));
+        let wanted = wanted.collect::<Vec<_>>().join(" or ");
+        Err(format!("is for {found}, not for {wanted}"))
+    }
+
+    fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        host: Option<&ServerName<'_>>,
+        now: UnixTime,
+    ) -> Result<(), rustls::Error> {
+        let chain = [leaf].into_iter().chain(others).map(Certificate::parse);
+        let chain: Vec<Certificate> = chain
+            .collect::<Option<_>>()
+            .ok_or(CertificateError::BadEncoding)?;
+        self.check(&chain, host, system_time(now))
+            .map_err(|why| Error(format!("its certificate {why}")).into())
+    }
+}
+
+/// Whether a trusted CA has issued the first certificate for a server, and all on the way there are valid at this time.
+pub(crate) fn check_issuer(
+    trust: &Trust,
+    chain: &[Certificate],
+    now: SystemTime,
+) -> Result<(), rustls::Error> {
+    let leaf = &chain[0];
+    if trust.certificates().contains(leaf) {
+        // It is trusted itself, as `openssl req -x509` makes them. rustls would refuse it for being a CA.
+        return check_dates(leaf, now);
+    }
+    let others: Vec<CertificateDer<'_>> = chain[1..].iter().map(|one| one.der.clone()).collect();
+    let leaf = ParsedCertificate::try_from(&leaf.der)?;
+    let (roots, now) = (trust.roots(), unix_time(now));
+    verify_server_cert_signed_by_trust_anchor(&leaf, roots, &others, now, algorithms().all)
+}
+
+/// The same at the nearest time at which the chain is valid, if that is not too far from now.
+fn check_issuer_leniently(
+    trust: &Trust,
+    chain: &[Certificate],
+    now: SystemTime,
+) -> Result<(), rustls::Error> {
+    let Err(error) = check_issuer(trust, chain, now) else {
+        return Ok(());
+    };
+    let allowed = now - limits::NODE_GRACE..=now + limits::NODE_CLOCK_SKEW;
+    let times = chain.iter().flat_map(|one| {
+        let expired = Some(one.not_after).filter(|end| *end < now);
+        expired.or(Some(one.not_before).filter(|begin| *begin > now))
+    });
+    // Each try costs signatures, and the other side chooses the length of the chain.
+    let mut times = times.filter(|time| allowed.contains(time)).take(3);
+    match times.any(|time| check_issuer(trust, chain, time).is_ok()) {
+        true => Ok(()),
+        false => Err(error),
+    }
+}
+
+fn check_dates(certificate: &Certificate, now: SystemTime) -> Result<(), rustls::Error> {
+    let time = unix_time(now);
+    if now > certificate.not_after {
+        let not_after = unix_time(certificate.not_after);
+        return Err(CertificateError::ExpiredContext { time, not_after }.into());
+    }
+    if now < certificate.not_before {
+        let not_before = unix_time(certificate.not_before);
+        return Err(CertificateError::NotValidYetContext { time, not_before }.into());
+    }
+    Ok(())
+}
+
+fn explain(error: &rustls::Error, trust: &Trust, chain: &[Certificate], now: SystemTime) -> String {
+    let rustls::Error::InvalidCertificate(error) = error else {
+        return format!("is not valid: {error}");
+    };
+    match error {
+        CertificateError::ExpiredContext { not_after, .. } => expired(system_time(*not_after), now),
+        CertificateError::NotValidYetContext { not_before, .. } => {
+            not_valid_yet(system_time(*not_before), now)
+        }
+        CertificateError::InvalidPurposeContext { .. } | CertificateError::InvalidPurpose => {
+            format!(
+                "is a client's (`{}`): that of a node must allow server authentication",
+                chain[0].subject
+            )
+        }
+        _ if chain[0].is_ca && chain[0].subject != chain[0].issuer => {
+            format!("is that of a CA (`{}`), not of a node", chain[0].subject)
+        }
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => unknown(trust, chain),
+        _ if chain[0].is_ca => unknown(trust, chain),
+        other => format!("is not valid: {other}"),
+    }
+}
+
+fn unknown(trust: &Trust, chain: &[Certificate]) -> String {
+    let issuer = &chain[chain.len() - 1].issuer;
+    format!("was issued by `{issuer}`, {}", trust.instead_of(issuer))
+}
+
+pub(crate) fn expired(not_after: SystemTime, now: SystemTime) -> String {
+    let (end, now) = (time_text(not_after), time_text(now));
+    format!("expired on {end}, and this machine's clock says {now}")
+}
+
+pub(crate) fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
+    let (begin, now) = (time_text(not_before), time_text(now));
+    format!("is valid only from {begin}, and this machine's clock says {now}")
+}
+
+fn unix_time(time: SystemTime) -> UnixTime {
+    UnixTime::since_unix_epoch(time.duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
+fn system_time(time: UnixTime) -> SystemTime {
+    UNIX_EPOCH + Duration::from_secs(time.as_secs())
+}
+
+fn algorithms() -> WebPkiSupportedAlgorithms {
+    provider().signature_verification_algorithms
+}
+
+/// The proof that the other side has the key, which is the same for both traits.
+macro_rules! verify_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, rustls::Error> {
+            verify_tls12_signature(message, certificate, signed, &algorithms())
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, rustls::Error> {
+            verify_tls13_signature(message, certificate, signed, &algorithms())
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            algorithms().supported_schemes()
+        }
+    };
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        self.verify(leaf, others, Some(host), now)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+impl ClientCertVerifier for Verifier {
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
+        self.verify(leaf, others, None, now)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
