@@ -44,6 +44,12 @@ type ClusterServiceClient interface {
 	// Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
 	// node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
+	// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+	// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+	//
+	// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+	// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+	SetTlsPolicy(ctx context.Context, in *SetTlsPolicyRequest, opts ...grpc.CallOption) (*SetTlsPolicyResponse, error)
 	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
 	// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
 	// without `ended` is incomplete and unusable.
@@ -156,6 +162,15 @@ func (c *clusterServiceClient) TransferLeadership(ctx context.Context, in *Trans
 	return out, nil
 }
 
+func (c *clusterServiceClient) SetTlsPolicy(ctx context.Context, in *SetTlsPolicyRequest, opts ...grpc.CallOption) (*SetTlsPolicyResponse, error) {
+	out := new(SetTlsPolicyResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/SetTlsPolicy", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterServiceClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (ClusterService_BackupClient, error) {
 	stream, err := c.cc.NewStream(ctx, &_ClusterService_serviceDesc.Streams[1], "/ticketrail.v1.ClusterService/Backup", opts...)
 	if err != nil {
@@ -219,6 +234,12 @@ type ClusterServiceServer interface {
 	// Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
 	// node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
+	// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+	// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+	//
+	// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+	// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+	SetTlsPolicy(context.Context, *SetTlsPolicyRequest) (*SetTlsPolicyResponse, error)
 	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
 	// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
 	// without `ended` is incomplete and unusable.
@@ -256,6 +277,9 @@ func (UnimplementedClusterServiceServer) RemoveNode(context.Context, *RemoveNode
 }
 func (UnimplementedClusterServiceServer) TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method TransferLeadership not implemented")
+}
+func (UnimplementedClusterServiceServer) SetTlsPolicy(context.Context, *SetTlsPolicyRequest) (*SetTlsPolicyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method SetTlsPolicy not implemented")
 }
 func (UnimplementedClusterServiceServer) Backup(*BackupRequest, ClusterService_BackupServer) error {
 	return status.Errorf(codes.Unimplemented, "method Backup not implemented")
@@ -420,6 +444,24 @@ func _ClusterService_TransferLeadership_Handler(srv interface{}, ctx context.Con
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_SetTlsPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetTlsPolicyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).SetTlsPolicy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/SetTlsPolicy",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).SetTlsPolicy(ctx, req.(*SetTlsPolicyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ClusterService_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(BackupRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -472,6 +514,10 @@ var _ClusterService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TransferLeadership",
 			Handler:    _ClusterService_TransferLeadership_Handler,
+		},
+		{
+			MethodName: "SetTlsPolicy",
+			Handler:    _ClusterService_SetTlsPolicy_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

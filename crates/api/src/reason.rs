@@ -182,6 +182,10 @@ reasons! {
     TransferFailed = "TRANSFER_FAILED" => Aborted,
     /// The cluster remembers as many node ids as it may.
     TooManyNodes = "TOO_MANY_NODES" => ResourceExhausted,
+    /// The node accepts this call only over TLS.
+    TlsRequired = "TLS_REQUIRED" => FailedPrecondition,
+    /// Requiring TLS now would lock out a member, or the caller.
+    TlsNotReady = "TLS_NOT_READY" => FailedPrecondition,
     /// A backup was read so slowly that what it refers to is not kept any more.
     BackupTooSlow = "BACKUP_TOO_SLOW" => Aborted,
     /// Stored or sent bytes do not decode.

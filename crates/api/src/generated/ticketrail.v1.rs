@@ -62,6 +62,81 @@ pub struct GetClusterResponse {
     /// compute times such as `died_before` of a MessageFilter from this one. Releases up to 0.2.0 omit it.
     #[prost(message, optional, tag = "18")]
     pub time_now: ::core::option::Option<::prost_types::Timestamp>,
+    /// The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none.
+    #[prost(message, optional, tag = "19")]
+    pub tls: ::core::option::Option<NodeTls>,
+}
+/// The TLS of one node.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeTls {
+    /// The policy that the node enforces.
+    #[prost(enumeration = "TlsPolicy", tag = "1")]
+    pub policy: i32,
+    /// The node uses TLS with other nodes, and not only with clients.
+    #[prost(bool, tag = "2")]
+    pub between_nodes: bool,
+    /// The certificates in use, at most one for each use.
+    #[prost(message, repeated, tag = "3")]
+    pub certificates: ::prost::alloc::vec::Vec<CertificateInUse>,
+    /// The reason why the node does not use the files that are there now, as text for people. It keeps its certificates meanwhile.
+    /// Empty if there is no such reason.
+    #[prost(string, tag = "4")]
+    pub reload_failure: ::prost::alloc::string::String,
+    /// The members that this node reaches without TLS although it tried TLS.
+    #[prost(message, repeated, tag = "5")]
+    pub plain_peers: ::prost::alloc::vec::Vec<PlainPeer>,
+    /// The number of open client connections that TLS_POLICY_REQUIRE refuses. Those that only check the health do not count.
+    #[prost(uint32, tag = "6")]
+    pub plain_client_count: u32,
+}
+/// A certificate that a node uses.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CertificateInUse {
+    /// What the node uses it for.
+    #[prost(enumeration = "CertificateUse", tag = "1")]
+    pub used_for: i32,
+    /// Its subject, for people.
+    #[prost(string, tag = "2")]
+    pub subject: ::prost::alloc::string::String,
+    /// The subject of the CA that issued it, for people.
+    #[prost(string, tag = "3")]
+    pub issuer: ::prost::alloc::string::String,
+    /// The DNS names and IP addresses for which it is valid.
+    #[prost(string, repeated, tag = "4")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its serial number, in hexadecimal.
+    #[prost(string, tag = "5")]
+    pub serial_number: ::prost::alloc::string::String,
+    /// When it expires, or an intermediate certificate of its chain if that is earlier.
+    #[prost(message, optional, tag = "6")]
+    pub expires_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// When it became valid. A certificate with a short life is always near its end, which is no reason for a warning.
+    #[prost(message, optional, tag = "7")]
+    pub valid_from: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// A member that a node reaches without TLS.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlainPeer {
+    /// The member.
+    #[prost(uint64, tag = "1")]
+    pub node_id: u64,
+    /// The reason why TLS failed, as text for people.
+    #[prost(string, tag = "2")]
+    pub why: ::prost::alloc::string::String,
+}
+/// Sets the policy of all nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetTlsPolicyRequest {
+    /// The new policy.
+    #[prost(enumeration = "TlsPolicy", tag = "1")]
+    pub policy: i32,
+}
+/// The policy is committed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetTlsPolicyResponse {
+    /// The cluster had been given this policy before.
+    #[prost(bool, tag = "1")]
+    pub unchanged: bool,
 }
 /// A node refuses all publishes while it, or a node that it replicates to, is short of a resource. Receiving, settling and
 /// deleting continue, and free space.
@@ -153,6 +228,30 @@ pub struct ListClientsResponse {
     /// The total number of connections.
     #[prost(uint32, tag = "3")]
     pub client_count: u32,
+    /// The programs that have called this node without TLS since it started, the most recent first; at most 1,000. It includes those
+    /// that have disconnected and those that were refused. It leaves out health checks, and clients that `tls.plain_loopback` allows.
+    /// Empty if the node has no certificate.
+    #[prost(message, repeated, tag = "4")]
+    pub plain_clients: ::prost::alloc::vec::Vec<PlainClient>,
+}
+/// A program on one host that calls without TLS.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlainClient {
+    /// Its IP address, as the node sees it.
+    #[prost(string, tag = "1")]
+    pub host: ::prost::alloc::string::String,
+    /// Its user agent.
+    #[prost(string, tag = "2")]
+    pub program: ::prost::alloc::string::String,
+    /// The number of its connections that are open.
+    #[prost(uint32, tag = "3")]
+    pub connections: u32,
+    /// The number of calls and streams that it has started.
+    #[prost(uint64, tag = "4")]
+    pub calls: u64,
+    /// The time since its last connection ended. 0 while one is open.
+    #[prost(message, optional, tag = "5")]
+    pub gone_for: ::core::option::Option<::prost_types::Duration>,
 }
 /// A connection of a client.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -179,6 +278,9 @@ pub struct Client {
     /// clients together. Since release 0.3.0.
     #[prost(message, repeated, tag = "7")]
     pub destinations: ::prost::alloc::vec::Vec<ClientDestination>,
+    /// The connection uses TLS.
+    #[prost(bool, tag = "8")]
+    pub encrypted: bool,
 }
 /// A queue or an exchange that a connection publishes to.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -469,6 +571,81 @@ pub struct SnapshotProgress {
     /// The approximate total bytes; 0 while unknown.
     #[prost(uint64, tag = "2")]
     pub bytes_total: u64,
+}
+/// Which connections a node accepts without TLS. Where TLS is required, every other call is refused with TLS_REQUIRED. Health checks
+/// are always accepted. So are clients on loopback, unless the setting `tls.plain_loopback` is false.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum TlsPolicy {
+    /// Not valid in a request.
+    Unspecified = 0,
+    /// Clients and nodes may connect with or without TLS.
+    AllowPlain = 1,
+    /// Clients must use TLS. Nodes need not.
+    RequireForClients = 2,
+    /// Clients must use TLS, and nodes must show the certificate of a node.
+    Require = 3,
+}
+impl TlsPolicy {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "TLS_POLICY_UNSPECIFIED",
+            Self::AllowPlain => "TLS_POLICY_ALLOW_PLAIN",
+            Self::RequireForClients => "TLS_POLICY_REQUIRE_FOR_CLIENTS",
+            Self::Require => "TLS_POLICY_REQUIRE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "TLS_POLICY_UNSPECIFIED" => Some(Self::Unspecified),
+            "TLS_POLICY_ALLOW_PLAIN" => Some(Self::AllowPlain),
+            "TLS_POLICY_REQUIRE_FOR_CLIENTS" => Some(Self::RequireForClients),
+            "TLS_POLICY_REQUIRE" => Some(Self::Require),
+            _ => None,
+        }
+    }
+}
+/// What a node uses a certificate for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum CertificateUse {
+    /// Never sent.
+    Unspecified = 0,
+    /// The node shows it to clients.
+    Clients = 1,
+    /// The node shows it to other nodes. It may be the same as that for clients.
+    Nodes = 2,
+    /// The certificate authority (CA) that issued the node's certificate.
+    Ca = 3,
+}
+impl CertificateUse {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CERTIFICATE_USE_UNSPECIFIED",
+            Self::Clients => "CERTIFICATE_USE_CLIENTS",
+            Self::Nodes => "CERTIFICATE_USE_NODES",
+            Self::Ca => "CERTIFICATE_USE_CA",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CERTIFICATE_USE_UNSPECIFIED" => Some(Self::Unspecified),
+            "CERTIFICATE_USE_CLIENTS" => Some(Self::Clients),
+            "CERTIFICATE_USE_NODES" => Some(Self::Nodes),
+            "CERTIFICATE_USE_CA" => Some(Self::Ca),
+            _ => None,
+        }
+    }
 }
 /// The role of a node in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -816,6 +993,35 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+        /// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        ///
+        /// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+        /// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+        pub async fn set_tls_policy(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetTlsPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetTlsPolicyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/SetTlsPolicy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "SetTlsPolicy"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
         /// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
         /// without `ended` is incomplete and unusable.
@@ -937,6 +1143,18 @@ pub mod cluster_service_server {
             request: tonic::Request<super::TransferLeadershipRequest>,
         ) -> std::result::Result<
             tonic::Response<super::TransferLeadershipResponse>,
+            tonic::Status,
+        >;
+        /// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+        /// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        ///
+        /// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+        /// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+        async fn set_tls_policy(
+            &self,
+            request: tonic::Request<super::SetTlsPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetTlsPolicyResponse>,
             tonic::Status,
         >;
         /// Server streaming response type for the Backup method.
@@ -1380,6 +1598,51 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TransferLeadershipSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/SetTlsPolicy" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetTlsPolicySvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::SetTlsPolicyRequest>
+                    for SetTlsPolicySvc<T> {
+                        type Response = super::SetTlsPolicyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetTlsPolicyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::set_tls_policy(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetTlsPolicySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

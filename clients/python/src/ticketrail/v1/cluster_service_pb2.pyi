@@ -26,6 +26,64 @@ else:
 
 DESCRIPTOR: google.protobuf.descriptor.FileDescriptor
 
+class _TlsPolicy:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _TlsPolicyEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_TlsPolicy.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    TLS_POLICY_UNSPECIFIED: _TlsPolicy.ValueType  # 0
+    """Not valid in a request."""
+    TLS_POLICY_ALLOW_PLAIN: _TlsPolicy.ValueType  # 1
+    """Clients and nodes may connect with or without TLS."""
+    TLS_POLICY_REQUIRE_FOR_CLIENTS: _TlsPolicy.ValueType  # 2
+    """Clients must use TLS. Nodes need not."""
+    TLS_POLICY_REQUIRE: _TlsPolicy.ValueType  # 3
+    """Clients must use TLS, and nodes must show the certificate of a node."""
+
+class TlsPolicy(_TlsPolicy, metaclass=_TlsPolicyEnumTypeWrapper):
+    """Which connections a node accepts without TLS. Where TLS is required, every other call is refused with TLS_REQUIRED. Health checks
+    are always accepted. So are clients on loopback, unless the setting `tls.plain_loopback` is false.
+    """
+
+TLS_POLICY_UNSPECIFIED: TlsPolicy.ValueType  # 0
+"""Not valid in a request."""
+TLS_POLICY_ALLOW_PLAIN: TlsPolicy.ValueType  # 1
+"""Clients and nodes may connect with or without TLS."""
+TLS_POLICY_REQUIRE_FOR_CLIENTS: TlsPolicy.ValueType  # 2
+"""Clients must use TLS. Nodes need not."""
+TLS_POLICY_REQUIRE: TlsPolicy.ValueType  # 3
+"""Clients must use TLS, and nodes must show the certificate of a node."""
+global___TlsPolicy = TlsPolicy
+
+class _CertificateUse:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _CertificateUseEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_CertificateUse.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    CERTIFICATE_USE_UNSPECIFIED: _CertificateUse.ValueType  # 0
+    """Never sent."""
+    CERTIFICATE_USE_CLIENTS: _CertificateUse.ValueType  # 1
+    """The node shows it to clients."""
+    CERTIFICATE_USE_NODES: _CertificateUse.ValueType  # 2
+    """The node shows it to other nodes. It may be the same as that for clients."""
+    CERTIFICATE_USE_CA: _CertificateUse.ValueType  # 3
+    """The certificate authority (CA) that issued the node's certificate."""
+
+class CertificateUse(_CertificateUse, metaclass=_CertificateUseEnumTypeWrapper):
+    """What a node uses a certificate for."""
+
+CERTIFICATE_USE_UNSPECIFIED: CertificateUse.ValueType  # 0
+"""Never sent."""
+CERTIFICATE_USE_CLIENTS: CertificateUse.ValueType  # 1
+"""The node shows it to clients."""
+CERTIFICATE_USE_NODES: CertificateUse.ValueType  # 2
+"""The node shows it to other nodes. It may be the same as that for clients."""
+CERTIFICATE_USE_CA: CertificateUse.ValueType  # 3
+"""The certificate authority (CA) that issued the node's certificate."""
+global___CertificateUse = CertificateUse
+
 class _NodeRole:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -94,6 +152,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     NEXT_NODE_ID_FIELD_NUMBER: builtins.int
     WHY_NOT_WELL_FIELD_NUMBER: builtins.int
     TIME_NOW_FIELD_NUMBER: builtins.int
+    TLS_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -148,6 +207,10 @@ class GetClusterResponse(google.protobuf.message.Message):
         compute times such as `died_before` of a MessageFilter from this one. Releases up to 0.2.0 omit it.
         """
 
+    @property
+    def tls(self) -> global___NodeTls:
+        """The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none."""
+
     def __init__(
         self,
         *,
@@ -169,11 +232,163 @@ class GetClusterResponse(google.protobuf.message.Message):
         next_node_id: builtins.int = ...,
         why_not_well: builtins.str = ...,
         time_now: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        tls: global___NodeTls | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "publishes_refused", b"publishes_refused", "time_now", b"time_now", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "publishes_refused", b"publishes_refused", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "wall_now", b"wall_now", "why_not_well", b"why_not_well"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "publishes_refused", b"publishes_refused", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "publishes_refused", b"publishes_refused", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class NodeTls(google.protobuf.message.Message):
+    """The TLS of one node."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    POLICY_FIELD_NUMBER: builtins.int
+    BETWEEN_NODES_FIELD_NUMBER: builtins.int
+    CERTIFICATES_FIELD_NUMBER: builtins.int
+    RELOAD_FAILURE_FIELD_NUMBER: builtins.int
+    PLAIN_PEERS_FIELD_NUMBER: builtins.int
+    PLAIN_CLIENT_COUNT_FIELD_NUMBER: builtins.int
+    policy: global___TlsPolicy.ValueType
+    """The policy that the node enforces."""
+    between_nodes: builtins.bool
+    """The node uses TLS with other nodes, and not only with clients."""
+    reload_failure: builtins.str
+    """The reason why the node does not use the files that are there now, as text for people. It keeps its certificates meanwhile.
+    Empty if there is no such reason.
+    """
+    plain_client_count: builtins.int
+    """The number of open client connections that TLS_POLICY_REQUIRE refuses. Those that only check the health do not count."""
+    @property
+    def certificates(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___CertificateInUse]:
+        """The certificates in use, at most one for each use."""
+
+    @property
+    def plain_peers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PlainPeer]:
+        """The members that this node reaches without TLS although it tried TLS."""
+
+    def __init__(
+        self,
+        *,
+        policy: global___TlsPolicy.ValueType = ...,
+        between_nodes: builtins.bool = ...,
+        certificates: collections.abc.Iterable[global___CertificateInUse] | None = ...,
+        reload_failure: builtins.str = ...,
+        plain_peers: collections.abc.Iterable[global___PlainPeer] | None = ...,
+        plain_client_count: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["between_nodes", b"between_nodes", "certificates", b"certificates", "plain_client_count", b"plain_client_count", "plain_peers", b"plain_peers", "policy", b"policy", "reload_failure", b"reload_failure"]) -> None: ...
+
+global___NodeTls = NodeTls
+
+@typing.final
+class CertificateInUse(google.protobuf.message.Message):
+    """A certificate that a node uses."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    USED_FOR_FIELD_NUMBER: builtins.int
+    SUBJECT_FIELD_NUMBER: builtins.int
+    ISSUER_FIELD_NUMBER: builtins.int
+    NAMES_FIELD_NUMBER: builtins.int
+    SERIAL_NUMBER_FIELD_NUMBER: builtins.int
+    EXPIRES_AT_FIELD_NUMBER: builtins.int
+    VALID_FROM_FIELD_NUMBER: builtins.int
+    used_for: global___CertificateUse.ValueType
+    """What the node uses it for."""
+    subject: builtins.str
+    """Its subject, for people."""
+    issuer: builtins.str
+    """The subject of the CA that issued it, for people."""
+    serial_number: builtins.str
+    """Its serial number, in hexadecimal."""
+    @property
+    def names(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The DNS names and IP addresses for which it is valid."""
+
+    @property
+    def expires_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """When it expires, or an intermediate certificate of its chain if that is earlier."""
+
+    @property
+    def valid_from(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """When it became valid. A certificate with a short life is always near its end, which is no reason for a warning."""
+
+    def __init__(
+        self,
+        *,
+        used_for: global___CertificateUse.ValueType = ...,
+        subject: builtins.str = ...,
+        issuer: builtins.str = ...,
+        names: collections.abc.Iterable[builtins.str] | None = ...,
+        serial_number: builtins.str = ...,
+        expires_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        valid_from: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["expires_at", b"expires_at", "valid_from", b"valid_from"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["expires_at", b"expires_at", "issuer", b"issuer", "names", b"names", "serial_number", b"serial_number", "subject", b"subject", "used_for", b"used_for", "valid_from", b"valid_from"]) -> None: ...
+
+global___CertificateInUse = CertificateInUse
+
+@typing.final
+class PlainPeer(google.protobuf.message.Message):
+    """A member that a node reaches without TLS."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NODE_ID_FIELD_NUMBER: builtins.int
+    WHY_FIELD_NUMBER: builtins.int
+    node_id: builtins.int
+    """The member."""
+    why: builtins.str
+    """The reason why TLS failed, as text for people."""
+    def __init__(
+        self,
+        *,
+        node_id: builtins.int = ...,
+        why: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["node_id", b"node_id", "why", b"why"]) -> None: ...
+
+global___PlainPeer = PlainPeer
+
+@typing.final
+class SetTlsPolicyRequest(google.protobuf.message.Message):
+    """Sets the policy of all nodes."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    POLICY_FIELD_NUMBER: builtins.int
+    policy: global___TlsPolicy.ValueType
+    """The new policy."""
+    def __init__(
+        self,
+        *,
+        policy: global___TlsPolicy.ValueType = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["policy", b"policy"]) -> None: ...
+
+global___SetTlsPolicyRequest = SetTlsPolicyRequest
+
+@typing.final
+class SetTlsPolicyResponse(google.protobuf.message.Message):
+    """The policy is committed."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    UNCHANGED_FIELD_NUMBER: builtins.int
+    unchanged: builtins.bool
+    """The cluster had been given this policy before."""
+    def __init__(
+        self,
+        *,
+        unchanged: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["unchanged", b"unchanged"]) -> None: ...
+
+global___SetTlsPolicyResponse = SetTlsPolicyResponse
 
 @typing.final
 class PublishesRefused(google.protobuf.message.Message):
@@ -341,6 +556,7 @@ class ListClientsResponse(google.protobuf.message.Message):
     NODE_ID_FIELD_NUMBER: builtins.int
     CLIENTS_FIELD_NUMBER: builtins.int
     CLIENT_COUNT_FIELD_NUMBER: builtins.int
+    PLAIN_CLIENTS_FIELD_NUMBER: builtins.int
     node_id: builtins.int
     """The node that answers."""
     client_count: builtins.int
@@ -349,16 +565,61 @@ class ListClientsResponse(google.protobuf.message.Message):
     def clients(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Client]:
         """The 2,000 oldest connections."""
 
+    @property
+    def plain_clients(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PlainClient]:
+        """The programs that have called this node without TLS since it started, the most recent first; at most 1,000. It includes those
+        that have disconnected and those that were refused. It leaves out health checks, and clients that `tls.plain_loopback` allows.
+        Empty if the node has no certificate.
+        """
+
     def __init__(
         self,
         *,
         node_id: builtins.int = ...,
         clients: collections.abc.Iterable[global___Client] | None = ...,
         client_count: builtins.int = ...,
+        plain_clients: collections.abc.Iterable[global___PlainClient] | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["client_count", b"client_count", "clients", b"clients", "node_id", b"node_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client_count", b"client_count", "clients", b"clients", "node_id", b"node_id", "plain_clients", b"plain_clients"]) -> None: ...
 
 global___ListClientsResponse = ListClientsResponse
+
+@typing.final
+class PlainClient(google.protobuf.message.Message):
+    """A program on one host that calls without TLS."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HOST_FIELD_NUMBER: builtins.int
+    PROGRAM_FIELD_NUMBER: builtins.int
+    CONNECTIONS_FIELD_NUMBER: builtins.int
+    CALLS_FIELD_NUMBER: builtins.int
+    GONE_FOR_FIELD_NUMBER: builtins.int
+    host: builtins.str
+    """Its IP address, as the node sees it."""
+    program: builtins.str
+    """Its user agent."""
+    connections: builtins.int
+    """The number of its connections that are open."""
+    calls: builtins.int
+    """The number of calls and streams that it has started."""
+    @property
+    def gone_for(self) -> google.protobuf.duration_pb2.Duration:
+        """The time since its last connection ended. 0 while one is open."""
+
+    def __init__(
+        self,
+        *,
+        host: builtins.str = ...,
+        program: builtins.str = ...,
+        connections: builtins.int = ...,
+        calls: builtins.int = ...,
+        gone_for: google.protobuf.duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["gone_for", b"gone_for"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["calls", b"calls", "connections", b"connections", "gone_for", b"gone_for", "host", b"host", "program", b"program"]) -> None: ...
+
+global___PlainClient = PlainClient
 
 @typing.final
 class Client(google.protobuf.message.Message):
@@ -373,6 +634,7 @@ class Client(google.protobuf.message.Message):
     PUBLISHES_FIELD_NUMBER: builtins.int
     CONSUMERS_FIELD_NUMBER: builtins.int
     DESTINATIONS_FIELD_NUMBER: builtins.int
+    ENCRYPTED_FIELD_NUMBER: builtins.int
     address: builtins.str
     """The client's address as the node sees it, `host:port`."""
     program: builtins.str
@@ -381,6 +643,8 @@ class Client(google.protobuf.message.Message):
     """The number of calls and streams that it has started."""
     publishes: builtins.bool
     """It has published, or tried to."""
+    encrypted: builtins.bool
+    """The connection uses TLS."""
     @property
     def connected_for(self) -> google.protobuf.duration_pb2.Duration:
         """The age of the connection."""
@@ -405,9 +669,10 @@ class Client(google.protobuf.message.Message):
         publishes: builtins.bool = ...,
         consumers: collections.abc.Iterable[global___ClientConsumer] | None = ...,
         destinations: collections.abc.Iterable[global___ClientDestination] | None = ...,
+        encrypted: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["connected_for", b"connected_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "program", b"program", "publishes", b"publishes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "encrypted", b"encrypted", "program", b"program", "publishes", b"publishes"]) -> None: ...
 
 global___Client = Client
 

@@ -55,6 +55,11 @@ class ClusterServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipResponse.FromString,
                 )
+        self.SetTlsPolicy = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/SetTlsPolicy',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyResponse.FromString,
+                )
         self.Backup = channel.unary_stream(
                 '/ticketrail.v1.ClusterService/Backup',
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.BackupRequest.SerializeToString,
@@ -133,6 +138,17 @@ class ClusterServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SetTlsPolicy(self, request, context):
+        """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+        longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+
+        A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+        reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Backup(self, request, context):
         """Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
         node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
@@ -187,6 +203,11 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.TransferLeadership,
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipResponse.SerializeToString,
+            ),
+            'SetTlsPolicy': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetTlsPolicy,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyResponse.SerializeToString,
             ),
             'Backup': grpc.unary_stream_rpc_method_handler(
                     servicer.Backup,
@@ -337,6 +358,23 @@ class ClusterService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/TransferLeadership',
             ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipRequest.SerializeToString,
             ticketrail_dot_v1_dot_cluster__service__pb2.TransferLeadershipResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SetTlsPolicy(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/SetTlsPolicy',
+            ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.SetTlsPolicyResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -92,6 +92,17 @@ class ClusterServiceStub:
     node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
     """
 
+    SetTlsPolicy: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
+        ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse,
+    ]
+    """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+    longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+
+    A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+    reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
+    """
+
     Backup: grpc.UnaryStreamMultiCallable[
         ticketrail.v1.cluster_service_pb2.BackupRequest,
         ticketrail.v1.cluster_service_pb2.BackupResponse,
@@ -171,6 +182,17 @@ class ClusterServiceAsyncStub:
     ]
     """Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
     node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
+    """
+
+    SetTlsPolicy: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
+        ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse,
+    ]
+    """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+    longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+
+    A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+    reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
     """
 
     Backup: grpc.aio.UnaryStreamMultiCallable[
@@ -268,6 +290,19 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.TransferLeadershipResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.TransferLeadershipResponse]]:
         """Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
         node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
+        """
+
+    @abc.abstractmethod
+    def SetTlsPolicy(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse]]:
+        """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
+        longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+
+        A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
+        reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
         """
 
     @abc.abstractmethod
