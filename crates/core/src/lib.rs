@@ -78,6 +78,7 @@ pub use data::settings::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
     QueueSettings, Rate, RetryBackoff,
 };
+pub use data::tls::{TlsPolicy, TlsRule};
 pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
 pub use data::version::STATE_VERSION;
 pub use data::view::{

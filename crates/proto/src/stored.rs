@@ -26,6 +26,7 @@ mod row_key;
 mod row_parts;
 mod row_requests;
 mod settings;
+mod tls;
 
 pub use bodies::{Bodies, StoredBody, decode_bodies};
 pub use command::{Origin, StoredCommand, decode_command, encode_command};

@@ -59,7 +59,7 @@ names! {
     ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
-    RemoveMessages, CreateGroup, SeekGroup, Transact
+    RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy
 }
 
 names! {
@@ -75,7 +75,7 @@ names! {
 names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
-    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused
+    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused, TlsPolicySet
 }
 
 names! {
@@ -109,7 +109,7 @@ names! {
 }
 
 /// Rare ways through the model.
-const PLACES: [&str; 83] = [
+const PLACES: [&str; 84] = [
     "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for a full queue",
@@ -188,6 +188,7 @@ const PLACES: [&str; 83] = [
     "sent on to an alternate exchange",
     "session came back within its grace",
     "taken back",
+    "the TLS policy that it had",
     "time has come",
     "unused queue deleted",
     "unused queue in which something is still to come",

@@ -14,6 +14,7 @@ mod names;
 mod producers;
 mod queues;
 mod streams;
+mod tls;
 mod transactions;
 pub mod wild;
 mod wild_keys;
@@ -123,6 +124,8 @@ pub struct Generator {
     label_dice: Dice,
     /// So have reasons, and what operators do to single messages.
     message_dice: Dice,
+    /// So has the TLS policy.
+    tls_dice: Dice,
 }
 
 impl Generator {
@@ -181,6 +184,7 @@ impl Generator {
             bootstrapped: false,
             label_dice: Dice::new(!seed),
             message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
+            tls_dice: Dice::new(seed.rotate_left(16) ^ 1 << 62),
         }
     }
 
@@ -247,6 +251,7 @@ impl Generator {
             let operator = self.operator(model);
             commands.extend(operator.map(|command| self.with_keys(model, command)));
         }
+        commands.extend(self.tls_policy(model));
         Entry { stamps, commands }
     }
 

@@ -57,6 +57,7 @@ mod state;
 mod streams;
 mod timers;
 mod times;
+mod tls;
 mod trace;
 mod transactions;
 mod turns;
@@ -174,6 +175,7 @@ impl Model {
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),
             Command::RetireNode(c) => self.retire_node(c),
+            Command::SetTlsPolicy(c) => Ok(self.set_tls_policy(c)),
         }
     }
 

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use ticketrail_core::command::SetTlsPolicy;
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::AcceptedRange;
 use ticketrail_core::row::Counters;
@@ -54,6 +55,8 @@ pub struct Model {
     pub nodes: BTreeMap<NodeId, Option<DiskId>>,
     /// Work on dead letters.
     pub jobs: BTreeMap<JobId, JobRow>,
+    /// The commands that changed the TLS policy, oldest first.
+    pub(super) tls_changes: Vec<SetTlsPolicy>,
     pub(super) last_job: u64,
     pub(super) last_queue: u64,
     pub(super) last_exchange: u64,

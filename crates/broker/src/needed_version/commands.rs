@@ -37,6 +37,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })
         | Command::AdmitNode(AdmitNode { node: _, disk: _ })
         | Command::RetireNode(RetireNode { node: _ }) => Needs::NOTHING,
+        Command::SetTlsPolicy(SetTlsPolicy { cluster_id: _, policy }) => kinds::tls_policy(*policy),
 
         Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _ })
         // Version 1 leaves parked messages where they are.

@@ -4,11 +4,11 @@
 use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
 use ticketrail_core::version::{
     CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, STREAMS,
-    TIMES_AND_LIMITS,
+    TIMES_AND_LIMITS, TLS_POLICY,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, ExchangeType, JobTask, OnKeyFailure, OnReject,
-    Overflow, QueueKind, StreamPosition,
+    Overflow, QueueKind, StreamPosition, TlsPolicy,
 };
 use ticketrail_proto::v1::DeathReason;
 use ticketrail_proto::v1::header_value::Value;
@@ -143,5 +143,13 @@ pub(super) fn holder(holder: &Holder) -> Needs {
 pub(super) fn producer_past(past: ProducerPast) -> Needs {
     match past {
         ProducerPast::New | ProducerPast::Known => since(LASTING_NAMES, "`expected`"),
+    }
+}
+
+pub(super) fn tls_policy(policy: TlsPolicy) -> Needs {
+    match policy {
+        TlsPolicy::AllowPlain | TlsPolicy::RequireForClients | TlsPolicy::Require => {
+            since(TLS_POLICY, "a TLS policy")
+        }
     }
 }

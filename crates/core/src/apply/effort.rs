@@ -84,6 +84,7 @@ impl State {
             }
             Command::Bootstrap(_)
             | Command::SetVersion(_)
+            | Command::SetTlsPolicy(_)
             | Command::CreateNamespace(_)
             | Command::CreateQueue(_)
             | Command::CreateGroup(_)

@@ -34,6 +34,7 @@ mod retire_node;
 mod seek_group;
 mod sessions_lost;
 mod set_prefetch;
+mod set_tls_policy;
 mod set_version;
 mod settings;
 mod settle;
@@ -104,6 +105,7 @@ impl State {
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),
             Command::RetireNode(command) => self.retire_node(command),
+            Command::SetTlsPolicy(command) => Ok(self.set_tls_policy(command)),
         }
     }
 }

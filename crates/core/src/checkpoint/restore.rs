@@ -164,6 +164,7 @@ impl Restoring {
                 return true;
             }
             (RowKey::Node(id), Row::Node(row)) => return self.state.nodes.load(id, row),
+            (RowKey::TlsRule, Row::TlsRule(rule)) => return self.state.tls_rule.load((), rule),
             (RowKey::Job(id), Row::Job(row)) => return self.state.jobs.load(id, row),
             (RowKey::Requests(chunk), Row::Requests(rows)) => {
                 return self.state.requests.log.load(chunk, rows);

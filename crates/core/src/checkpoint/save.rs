@@ -50,6 +50,9 @@ impl State {
             let row = Row::Transactions(transactions.clone());
             rows.push((RowKey::Transactions(*chunk), row));
         }
+        if let Some(rule) = self.tls_rule() {
+            rows.push((RowKey::TlsRule, Row::TlsRule(rule)));
+        }
         self.context.deduplication.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.context.reasons.rows());
@@ -104,6 +107,9 @@ impl State {
         });
         self.nodes.drain_dirty(rows_left, |id, node| {
             tell_new(RowKey::Node(*id), node.map(|node| Row::Node(*node)));
+        });
+        self.tls_rule.drain_dirty(rows_left, |(), rule| {
+            tell_new(RowKey::TlsRule, rule.copied().map(Row::TlsRule));
         });
         self.jobs.drain_dirty(rows_left, |id, job| {
             tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));

@@ -1,6 +1,7 @@
-//! Commands about the cluster itself: its start, its version and its nodes.
+//! Commands about the cluster itself: its start, its version, its nodes and its TLS policy.
 
 use crate::data::id::{BootId, DiskId, NodeId};
+use crate::data::tls::TlsPolicy;
 
 /// Fixes what a cluster can never change. Done once; again with the same values is
 /// [`crate::Outcome::Done`], with others `AlreadyBootstrapped`. Until it is done, every other
@@ -59,4 +60,15 @@ pub struct AdmitNode {
 pub struct RetireNode {
     /// The id.
     pub node: NodeId,
+}
+
+/// Gives a cluster its TLS policy. If the state's [`crate::TlsRule`] has this cluster id and this policy, nothing changes. Otherwise they
+/// become the rule, with a revision that is one higher than before. The first rule has revision 1, also if it allows plain connections.
+/// Answer: `TlsPolicySet`. It is never rejected: the id need not be that of the state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetTlsPolicy {
+    /// The cluster that the policy binds.
+    pub cluster_id: u128,
+    /// The policy.
+    pub policy: TlsPolicy,
 }

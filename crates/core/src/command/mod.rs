@@ -235,6 +235,8 @@ pub enum Command {
     AdmitNode(AdmitNode),
     /// A node was removed; its id is never used again.
     RetireNode(RetireNode),
+    /// Says whether the nodes accept connections without TLS.
+    SetTlsPolicy(SetTlsPolicy),
 }
 
 impl Command {

@@ -253,6 +253,10 @@ impl Fold {
                 self.each(settlements, Self::exception);
                 self.each(items, Self::refused);
             }
+            Outcome::TlsPolicySet { changed } => {
+                self.word(21);
+                self.word(u64::from(*changed));
+            }
         }
     }
 

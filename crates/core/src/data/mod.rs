@@ -16,6 +16,7 @@ pub mod limits;
 pub mod outcome;
 pub mod row;
 pub mod settings;
+pub(crate) mod tls;
 pub mod trace;
 pub mod version;
 pub mod view;

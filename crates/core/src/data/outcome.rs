@@ -93,6 +93,11 @@ pub enum Outcome {
         /// One for each message that was named, in their order.
         outcomes: Vec<Removal>,
     },
+    /// The cluster has the TLS policy.
+    TlsPolicySet {
+        /// It had another one before, or none.
+        changed: bool,
+    },
     /// A producer is open.
     Producer {
         /// Its id.

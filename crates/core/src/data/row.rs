@@ -31,6 +31,7 @@ use crate::data::id::{
 };
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
+use crate::data::tls::TlsRule;
 
 /// Which row. The order is that of [`crate::State::rows`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -124,6 +125,8 @@ pub enum RowKey {
     FollowerSpans(QueueId, Offset),
     /// A parked message that holds its key: [`Row::Parked`].
     Held(QueueId, Offset),
+    /// The TLS policy, once one was set: [`Row::TlsRule`].
+    TlsRule,
 }
 
 /// What has labels, as the key of its own row names it.
@@ -186,6 +189,8 @@ pub enum Row {
     WindowIds(Vec<WindowId>),
     /// At least one id, ascending by offset.
     UntilDoneIds(Vec<UntilDoneId>),
+    /// The TLS policy.
+    TlsRule(TlsRule),
 }
 
 /// An exchange.

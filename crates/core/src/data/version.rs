@@ -83,3 +83,6 @@ pub const DEDUPLICATION: u32 = RELEASE_0_3_0;
 
 /// One command settles leases and publishes messages, all or nothing.
 pub const TRANSACTIONS: u32 = RELEASE_0_3_0;
+
+/// A cluster remembers whether its nodes accept connections without TLS.
+pub const TLS_POLICY: u32 = RELEASE_0_3_0;

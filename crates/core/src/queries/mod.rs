@@ -21,6 +21,7 @@ use crate::data::id::{
 };
 use crate::data::job::{JobPlace, JobRow};
 use crate::data::row::{NodeRow, RouteTarget};
+use crate::data::tls::TlsRule;
 use crate::data::view::{
     BindingFilter, BindingPlace, ExchangeView, MessageState, NamedProducer, Peeked, ProducerView,
     QueueView, SessionView,
@@ -37,6 +38,12 @@ impl State {
     /// All node ids that were ever taken, ascending.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, NodeRow)> {
         self.nodes.iter().map(|(id, row)| (*id, *row))
+    }
+
+    /// The TLS policy that was set last; none if none ever was. After [`State::take_over`] it is still that of the other cluster.
+    #[must_use]
+    pub fn tls_rule(&self) -> Option<TlsRule> {
+        self.tls_rule.get(&()).copied()
     }
 
     /// Names of all namespaces, ascending.

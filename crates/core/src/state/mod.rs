@@ -23,6 +23,7 @@ use crate::data::id::{
 };
 use crate::data::job::JobRow;
 use crate::data::row::{NodeRow, TransactionRow};
+use crate::data::tls::TlsRule;
 use crate::data::version::CREATION_TIMES;
 use crate::exchanges::{Edges, Exchange};
 use crate::queue::Queue;
@@ -59,6 +60,8 @@ pub struct State {
     pub(crate) labels: LabelRows,
     /// Node ids that were ever taken.
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
+    /// Empty until a policy is set.
+    pub(crate) tls_rule: Tracked<(), TlsRule>,
     pub(crate) producers: Tracked<ProducerId, Producer>,
     /// Producers by their last use.
     pub(crate) producer_uses: BTreeSet<(WallTime, ProducerId)>,

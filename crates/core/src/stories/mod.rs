@@ -21,4 +21,5 @@ pub(crate) mod script;
 mod single_messages;
 mod streams;
 mod times;
+mod tls_policy;
 mod transactions;

@@ -216,6 +216,13 @@ impl Generator {
     }
 
     fn rare(&mut self) -> Command {
+        if self.random.one_in(3) {
+            use TlsPolicy::{AllowPlain, Require, RequireForClients};
+            return Command::SetTlsPolicy(SetTlsPolicy {
+                cluster_id: u128::from(self.random.below(2)),
+                policy: self.random.pick(&[AllowPlain, RequireForClients, Require]),
+            });
+        }
         if self.random.one_in(2) {
             let version = self.random.below(3) as u32;
             return Command::SetVersion(SetVersion { version });

@@ -27,6 +27,7 @@ use super::exchange::{binding, binding_from};
 use super::parts::{
     client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
 };
+use super::tls::{set_tls_policy, set_tls_policy_from};
 use crate::store;
 use crate::store::command::Kind;
 
@@ -227,6 +228,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             disk_id: Some(id128(c.disk.0)),
         }),
         Command::RetireNode(c) => Kind::RetireNode(store::RetireNode { node_id: c.node.0 }),
+        Command::SetTlsPolicy(c) => Kind::SetTlsPolicy(set_tls_policy(c)),
     }
 }
 
@@ -360,6 +362,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             node: NodeId(c.node_id),
             disk: DiskId(id128_from(required(c.disk_id, "AdmitNode.disk_id")?)),
         }),
+        Kind::SetTlsPolicy(c) => Command::SetTlsPolicy(set_tls_policy_from(c)?),
         Kind::RetireNode(c) => Command::RetireNode(RetireNode {
             node: NodeId(c.node_id),
         }),

@@ -23,6 +23,7 @@ use super::row_parts::{
     reason, reason_from, stream, stream_from,
 };
 use super::row_requests::{requests, requests_from, transactions, transactions_from};
+use super::tls::{tls_rule, tls_rule_from};
 use crate::store;
 use crate::store::binding_row::To;
 use crate::store::row::Kind;
@@ -72,6 +73,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
             labels: labels(all),
         }),
         Row::Reason(text) => Kind::Reason(store::ReasonRow { text: text.clone() }),
+        Row::TlsRule(rule) => Kind::TlsRule(tls_rule(rule)),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -239,6 +241,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Transactions(row) => Row::Transactions(transactions_from(row)?),
         Kind::WindowIds(row) => Row::WindowIds(window_ids_from(&row)?),
         Kind::UntilDoneIds(row) => Row::UntilDoneIds(until_done_ids_from(&row)?),
+        Kind::TlsRule(row) => Row::TlsRule(tls_rule_from(row)?),
         Kind::Node(row) => Row::Node(NodeRow {
             disk: DiskId(id128_from(required(row.disk_id, "NodeRow.disk_id")?)),
             retired: row.retired,

@@ -48,6 +48,7 @@ const KEPT_KEY_SPANS: u8 = 42;
 const ASIDE_SPANS: u8 = 43;
 const FOLLOWER_SPANS: u8 = 44;
 const HELD: u8 = 45;
+const TLS_RULE: u8 = 46;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -109,6 +110,7 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         }
         RowKey::FollowerSpans(queue, offset) => numbers(FOLLOWER_SPANS, &[queue.0, offset.0]),
         RowKey::Held(queue, offset) => numbers(HELD, &[queue.0, offset.0]),
+        RowKey::TlsRule => vec![TLS_RULE],
     }
 }
 
@@ -122,6 +124,7 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
     let rest = &mut rest;
     let key = match *kind {
         META => RowKey::Meta,
+        TLS_RULE => RowKey::TlsRule,
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())

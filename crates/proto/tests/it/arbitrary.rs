@@ -6,6 +6,7 @@ mod repeats;
 mod rows;
 mod settings;
 mod streams;
+mod tls;
 
 use std::net::{SocketAddr, SocketAddrV6};
 use std::num::{NonZeroU64, NonZeroU128};
@@ -412,5 +413,6 @@ fn cluster() -> impl Strategy<Value = Command> {
             })
         }),
         any::<u64>().prop_map(|node| Command::RetireNode(RetireNode { node: NodeId(node) })),
+        tls::command(),
     ]
 }

@@ -193,6 +193,13 @@ fn what_no_writer_writes_is_refused_by_its_field() {
             Kind::ChangeJob(store::ChangeJob::default()),
         ),
         (
+            "SetTlsPolicy.policy",
+            Kind::SetTlsPolicy(store::SetTlsPolicy {
+                cluster_id: Some(store::Id128::default()),
+                policy: 9,
+            }),
+        ),
+        (
             "OpenProducer.expected",
             Kind::OpenProducer(store::OpenProducer {
                 fresh_id: Some(store::Id128::default()),

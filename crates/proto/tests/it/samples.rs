@@ -11,6 +11,7 @@ mod routing;
 mod rows;
 mod streams;
 mod times;
+mod tls;
 mod transactions;
 
 use bytes::Bytes;
@@ -156,6 +157,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(streams::commands());
     all.extend(keys::commands());
     all.extend(transactions::commands());
+    all.extend(tls::commands());
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

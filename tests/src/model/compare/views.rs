@@ -24,6 +24,7 @@ impl Pair {
             .nodes()
             .map(|(id, node)| (id, (!node.retired).then_some(node.disk)));
         equal("nodes", &model.nodes, &nodes.collect())?;
+        equal("TLS rule", &model.tls_rule(), &core.tls_rule())?;
         equal("producers", &model.producers.len(), &core.producers())?;
         for queue in model.queues.values() {
             if !queue.conserves() {

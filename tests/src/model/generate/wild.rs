@@ -4,8 +4,8 @@ use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, Command, CreateNamespace, CreateQueue, DeleteNamespace,
     DeleteProducer, DeleteQueue, DetachConsumer, Entry, NodeBooted, OpenProducer, ProducerPast,
     ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue, PurgeRest, Receive,
-    RetireNode, SessionsLost, SetPrefetch, SetVersion, Settle, SettleKind, SettleRange, Stamps,
-    UpdateQueue,
+    RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion, Settle, SettleKind,
+    SettleRange, Stamps, UpdateQueue,
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
@@ -14,7 +14,7 @@ use ticketrail_core::{
 };
 
 use super::super::dice::Dice;
-use super::{wild_keys, wild_labels, wild_letters, wild_routing, wild_streams};
+use super::{tls, wild_keys, wild_labels, wild_letters, wild_routing, wild_streams};
 
 /// An entry in which every field is drawn for itself.
 pub fn entry(dice: &mut Dice, version: u32) -> Entry {
@@ -234,7 +234,7 @@ pub(super) fn settle(dice: &mut Dice) -> Settle {
 }
 
 fn command(dice: &mut Dice) -> Command {
-    match dice.below(38) {
+    match dice.below(39) {
         0 => Command::Bootstrap(Bootstrap {
             cluster_id: u128::from(dice.below(2)),
             hash_seed: dice.below(2),
@@ -343,6 +343,10 @@ fn command(dice: &mut Dice) -> Command {
         27..=31 => wild_routing::command(dice),
         32..=34 => wild_streams::command(dice),
         35 | 36 => wild_keys::transaction(dice),
+        37 => Command::SetTlsPolicy(SetTlsPolicy {
+            cluster_id: number(dice).into(),
+            policy: *dice.pick(&tls::POLICIES),
+        }),
         _ => Command::Settle(settle(dice)),
     }
 }

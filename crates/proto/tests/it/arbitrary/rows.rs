@@ -7,7 +7,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::{
-    client, exchange_type, labels, letters, name, owner, repeats, rule, settings, streams,
+    client, exchange_type, labels, letters, name, owner, repeats, rule, settings, streams, tls,
 };
 
 /// Any key of a row.
@@ -18,6 +18,7 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
     let id = || prop_oneof![0_u128..300, any::<u128>()];
     prop_oneof![
         Just(RowKey::Meta),
+        Just(RowKey::TlsRule),
         name().prop_map(RowKey::Namespace),
         id().prop_map(|id| RowKey::Producer(ProducerId(id))),
         (id(), number()).prop_map(|(id, chunk)| RowKey::ProducerChunk(ProducerId(id), chunk)),
@@ -86,6 +87,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         repeats::row(),
         labels::labels().prop_map(Row::Labels).boxed(),
         name().prop_map(Row::Reason).boxed(),
+        tls::row().boxed(),
     ]
     .boxed()
 }

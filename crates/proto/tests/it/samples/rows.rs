@@ -262,6 +262,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::streams::rows());
     all.extend(super::keys::rows());
     all.extend(super::transactions::rows());
+    all.extend(super::tls::rows());
     all
 }
 

@@ -1,0 +1,23 @@
+//! Whether the nodes of a cluster accept plain connections. The state only remembers it; the nodes enforce it.
+
+/// Which connections must use TLS. A stricter policy is the greater one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum TlsPolicy {
+    /// Clients and nodes may connect with or without TLS.
+    AllowPlain,
+    /// Clients must use TLS. Nodes need not.
+    RequireForClients,
+    /// Clients must use TLS, and nodes must show the certificate of a node.
+    Require,
+}
+
+/// The policy that a cluster was given last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TlsRule {
+    /// The cluster that was given it. It does not bind one that is restored from a backup, which has another id and may have no certificates.
+    pub cluster_id: u128,
+    /// The policy.
+    pub policy: TlsPolicy,
+    /// Counts the changes, from 1. Of two rules of a cluster, the one with the higher revision is the newer.
+    pub revision: u64,
+}
