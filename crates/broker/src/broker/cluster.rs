@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ticketrail_core::{DiskId, NodeId};
+use ticketrail_core::{DiskId, NodeId, TlsPolicy, TlsRule};
 use ticketrail_proto::error::Problem;
 use ticketrail_raft::Status;
 use tokio::time::Instant;
@@ -87,6 +87,34 @@ impl Broker {
         deadline: Instant,
     ) -> Result<(), Problem> {
         self.parts.cluster.admit(node, disk, deadline).await
+    }
+
+    /// Gives this cluster a TLS policy, and says whether it had another one or none. The caller has checked that all nodes can enforce it.
+    ///
+    /// # Errors
+    /// `NOT_YET` while the cluster is being upgraded; no leader in time.
+    pub async fn set_tls_policy(
+        &self,
+        policy: TlsPolicy,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        self.parts.cluster.set_tls_policy(policy, deadline).await
+    }
+
+    /// The TLS policy that this cluster was given last, as far as this node has applied the log. Asks nobody. None if it was given
+    /// none; a restored cluster does not take that of its backup.
+    #[must_use]
+    pub fn tls_rule(&self) -> Option<TlsRule> {
+        self.parts.cluster.tls_rule()
+    }
+
+    /// The same as a linearizable read: it sees every policy that was confirmed before this call.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn read_tls_rule(&self, deadline: Instant) -> Result<Option<TlsRule>, Problem> {
+        self.log().read_barrier(deadline).await?;
+        Ok(self.tls_rule())
     }
 
     /// Notes that a peer's process was heard of, and its wall clock (0: not told).

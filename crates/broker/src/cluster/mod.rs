@@ -1,4 +1,4 @@
-//! The upkeep of the cluster: its members, their health, and the version of their programs.
+//! The upkeep of the cluster: its members, their health, the version of their programs, and their TLS policy.
 //!
 //! `members` changes who belongs to the cluster, and `health` says whether a node is well. Three tasks work without a client: `announce` founds
 //! the cluster and says that this process is here, `lost_nodes` notices processes that are gone, and `upgrade` raises the version of the state machine.
@@ -9,6 +9,7 @@ pub(crate) mod announce;
 pub(crate) mod health;
 pub(crate) mod lost_nodes;
 pub(crate) mod members;
+mod tls_policy;
 pub(crate) mod upgrade;
 pub(crate) mod view;
 

@@ -12,6 +12,7 @@ mod queues;
 mod receiving;
 mod routing;
 mod streams;
+mod tls_policy;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

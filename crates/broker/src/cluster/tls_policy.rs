@@ -1,0 +1,31 @@
+//! The TLS policy of this cluster, as the log has it. The server enforces it.
+
+use ticketrail_core::command::SetTlsPolicy;
+use ticketrail_core::{Command, Outcome, State, TlsPolicy, TlsRule};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::Cluster;
+use crate::log::submit::unexpected;
+
+impl Cluster {
+    /// Whether that changed the rule.
+    pub(crate) async fn set_tls_policy(
+        &self,
+        policy: TlsPolicy,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        let cluster_id = self.cluster_id;
+        let command = Command::SetTlsPolicy(SetTlsPolicy { cluster_id, policy });
+        match self.log.submit(&command, &[], deadline).await? {
+            (_, Outcome::TlsPolicySet { changed }) => Ok(changed),
+            (_, other) => Err(unexpected(&other)),
+        }
+    }
+
+    /// A rule that came with a backup is another cluster's, and binds nobody here.
+    pub(crate) fn tls_rule(&self) -> Option<TlsRule> {
+        let rule = self.log.replica.with_state(State::tls_rule);
+        rule.filter(|rule| rule.cluster_id == self.cluster_id)
+    }
+}
