@@ -12,9 +12,10 @@ use tracing::Instrument;
 
 use crate::client::{Client, FOR_EVER};
 use crate::convert::millis;
-use crate::error::{CONNECT_FAILED, Error, NOT_PROPOSED, Result};
+use crate::error::{Error, NOT_PROPOSED, Result};
 use crate::pool::Pick;
 use crate::retry::{Backoff, TurnedAway};
+use crate::tls::TlsFailures;
 
 /// How long the first node may take before another is asked, for calls that can be repeated. Each further attempt that is not answered in time
 /// doubles it: the node may be fine, and the request large on a slow line.
@@ -120,6 +121,7 @@ struct Attempts<'a> {
     backoff: Backoff,
     /// Endpoints that could not be connected to when they were last tried.
     unreachable: BTreeSet<usize>,
+    tls_failures: TlsFailures,
     /// The last error that a node gave: it says more than that another one is not there.
     answered: Option<Error>,
     /// The last error, whoever gave it.
@@ -143,6 +145,7 @@ impl<'a> Attempts<'a> {
             deadline,
             backoff: Backoff::default(),
             unreachable: BTreeSet::new(),
+            tls_failures: TlsFailures::default(),
             answered: None,
             last: None,
             turned_away: TurnedAway::default(),
@@ -188,7 +191,8 @@ impl<'a> Attempts<'a> {
             self.deadline = self.deadline.min(self.sent + REQUEST_ID_KNOWN_FOR);
         }
         self.timed_out += u32::from(error.code() == Code::DeadlineExceeded);
-        let is_unreachable = error.reason() == CONNECT_FAILED;
+        self.tls_failures.note(pick.index, &error);
+        let is_unreachable = error.is_unreachable();
         if is_unreachable {
             self.unreachable.insert(pick.index);
         } else {
@@ -206,7 +210,8 @@ impl<'a> Attempts<'a> {
         let in_time = now + pause < self.deadline;
         let is_down =
             self.is_all_unreachable() && now - self.started >= self.client.unreachable_max;
-        let wants_to = self.may_repeat(&error) && in_time && !is_down;
+        let is_hopeless = self.tls_failures.everywhere(shared.pool.len()).is_some();
+        let wants_to = self.may_repeat(&error) && in_time && !is_down && !is_hopeless;
         let (endpoint, reason) = (&*pick.endpoint, error.reason());
         // A connection that is refused is no load for a node, so it takes nothing from the budget.
         let again = wants_to && (next_at_once || is_unreachable || shared.budget.take(now));
@@ -225,7 +230,9 @@ impl<'a> Attempts<'a> {
 
     /// What the caller is told when there is no other attempt.
     fn over(&mut self) -> Error {
-        let error = match (self.answered.take(), self.last.take()) {
+        // A failed handshake says more than that another node is not there.
+        let last = self.tls_failures.anywhere().cloned().or(self.last.take());
+        let error = match (self.answered.take(), last) {
             (_, Some(last)) if self.is_all_unreachable() => self.client.none_answered(last),
             (Some(error), _) | (None, Some(error)) => error,
             (None, None) => Error::new(

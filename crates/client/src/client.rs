@@ -9,11 +9,12 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use crate::consumer::ConsumerBuilder;
-use crate::endpoints::{Endpoints, parse_endpoints};
-use crate::error::{Error, Result};
+use crate::endpoints::{self, Endpoints};
+use crate::error::{Error, Result, TLS_FAILED};
 use crate::pool::Pool;
 use crate::producer::ProducerBuilder;
 use crate::retry::RetryBudget;
+use crate::tls::TlsOptions;
 use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_api::v1::dead_letter_service_client::DeadLetterServiceClient;
@@ -80,6 +81,7 @@ pub struct ClientOptions {
     /// first, and follows [`timeout()`](Self::timeout()) unless it is set itself. With zero each endpoint is tried once.
     pub unreachable_max: Duration,
     is_unreachable_max_set: bool,
+    pub(crate) tls: TlsOptions,
 }
 
 impl Default for ClientOptions {
@@ -89,6 +91,7 @@ impl Default for ClientOptions {
             timeout: CALL_TIMEOUT,
             unreachable_max: UNREACHABLE_MAX,
             is_unreachable_max_set: false,
+            tls: TlsOptions::default(),
         }
     }
 }
@@ -130,7 +133,7 @@ impl ClientOptions {
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`; `CONNECT_FAILED` and its like when no node answers in time.
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `TLS_FAILED`, `TLS_REQUIRED`; `CONNECT_FAILED` and its like when no node answers in time.
     pub async fn connect<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
         let client = self.connect_lazy(endpoints)?;
         client.cluster().await?;
@@ -141,11 +144,11 @@ impl ClientOptions {
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`.
+    /// `INVALID_ENDPOINT`, `INVALID_CA`.
     pub fn connect_lazy<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
-        let endpoints = parse_endpoints(&endpoints.joined())?;
+        let endpoints = endpoints::parse(&endpoints.joined(), self.tls.is_wanted())?;
         let shared = Shared {
-            pool: Pool::new(&endpoints)?,
+            pool: Pool::new(&endpoints, self.tls.connector(&endpoints)?)?,
             budget: RetryBudget::new(Instant::now()),
             stream_budget: RetryBudget::new(Instant::now()),
             knows_newer_fields: AtomicBool::new(false),
@@ -203,7 +206,7 @@ impl Client {
         &self.namespace
     }
 
-    /// The endpoints, in their order.
+    /// The endpoints, in their order, each with its scheme.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.shared.pool.endpoints()
     }
@@ -288,6 +291,8 @@ impl Client {
         let endpoints: Vec<_> = self.endpoints().collect();
         let message = match endpoints.as_slice() {
             [_] => last.message().to_owned(),
+            // That node did answer.
+            _ if last.reason() == TLS_FAILED => last.message().to_owned(),
             all => format!(
                 "none of {} answered; the last: {}",
                 all.join(", "),

@@ -2,6 +2,11 @@
 
 use crate::error::{Error, Result};
 
+/// An endpoint cannot be read, or contradicts the options. Made by this client.
+pub(crate) const INVALID_ENDPOINT: &str = "INVALID_ENDPOINT";
+pub(crate) const HTTP: &str = "http://";
+pub(crate) const HTTPS: &str = "https://";
+
 /// The addresses of nodes: one text such as `"a:7400,b:7400"`, or any list of texts. [`parse_endpoints`] says how they are written.
 ///
 /// `Item` is inferred. It only keeps the implementations for a text apart from the one for lists.
@@ -42,27 +47,47 @@ impl Endpoints<OneText> for String {
     }
 }
 
-/// Reads a list of endpoints: `scheme://host:port`, separated by commas. The scheme may be left out
-/// (`http`), and so may everything but the port where the endpoint before gives it:
-/// `http://127.0.0.1:7400,7401,7402` names three nodes.
+/// Reads a list of endpoints: `http://host:port`, or `https://host:port` for TLS, separated by commas. A bare port uses the host
+/// before it: `http://127.0.0.1:7400,7401,7402` names three nodes.
+///
+/// All endpoints of a list have one scheme. One without a scheme has that of the others, and `http` if none has any. A client with a
+/// [CA](crate::ClientOptions::ca_file) takes `https` then, so give it the text itself and not this function's result.
 ///
 /// # Errors
 ///
-/// `INVALID_ENDPOINT` names the part that is not an endpoint, or says that the list is empty. It never quotes a password.
+/// `INVALID_ENDPOINT` names the part that is not an endpoint, or says that the list is empty or mixes the schemes. It never quotes a
+/// password.
 pub fn parse_endpoints(text: &str) -> Result<Vec<String>> {
+    parse(text, false)
+}
+
+/// `wants_tls`: the options ask for TLS, whatever the text says.
+pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
     // Before the text is split, because a password may contain commas.
     if text.contains('@') {
         return Err(invalid(
             "an endpoint contains `@`, but it takes no user name and no password",
         ));
     }
+    let parts = text.split(',').map(str::trim);
+    let parts = parts.filter(|part| !part.is_empty());
+    let has = |scheme: &str| parts.clone().any(|part| part.starts_with(scheme));
+    if has(HTTP) && has(HTTPS) {
+        return Err(Error::invalid(
+            INVALID_ENDPOINT,
+            "the endpoints mix http:// and https://, but a client uses TLS with all nodes or with none: write one scheme",
+        ));
+    }
+    if has(HTTP) && wants_tls {
+        return Err(Error::invalid(
+            INVALID_ENDPOINT,
+            "an endpoint begins with http://, which is without TLS, but a CA or a server name is given: write https://, or give neither",
+        ));
+    }
+    let scheme = scheme(wants_tls || has(HTTPS));
     let mut endpoints: Vec<String> = Vec::new();
-    for part in text
-        .split(',')
-        .map(str::trim)
-        .filter(|part| !part.is_empty())
-    {
-        let endpoint = parse_endpoint(part, endpoints.last().map(String::as_str))?;
+    for part in parts {
+        let endpoint = parse_endpoint(part, scheme, endpoints.last().map(String::as_str))?;
         if !endpoints.contains(&endpoint) {
             endpoints.push(endpoint);
         }
@@ -73,17 +98,29 @@ pub fn parse_endpoints(text: &str) -> Result<Vec<String>> {
     Ok(endpoints)
 }
 
-fn parse_endpoint(part: &str, before: Option<&str>) -> Result<String> {
+/// What an endpoint begins with.
+pub(crate) fn scheme(is_encrypted: bool) -> &'static str {
+    if is_encrypted { HTTPS } else { HTTP }
+}
+
+/// The `host:port` of an endpoint.
+pub(crate) fn address_of(endpoint: &str) -> &str {
+    endpoint
+        .split_once("://")
+        .map_or(endpoint, |(_, rest)| rest)
+}
+
+fn parse_endpoint(part: &str, scheme: &str, before: Option<&str>) -> Result<String> {
     if part.parse::<u16>().is_ok() {
         let base = before
             .and_then(|endpoint| endpoint.rsplit_once(':'))
             .ok_or_else(|| invalid(format!("`{part}` is a port without a host before it")))?;
         return Ok(format!("{}:{part}", base.0));
     }
-    let (scheme, address) = part.split_once("://").unwrap_or(("http", part));
-    if scheme != "http" {
+    let address = part.strip_prefix(scheme).unwrap_or(part);
+    if address.contains("://") {
         return Err(invalid(format!(
-            "`{}` does not begin with http://",
+            "`{}` does not begin with http:// or https://",
             shown(part)
         )));
     }
@@ -94,7 +131,7 @@ fn parse_endpoint(part: &str, before: Option<&str>) -> Result<String> {
     if !well_formed {
         return Err(invalid(format!("`{}` is not host:port", shown(part))));
     }
-    Ok(format!("{scheme}://{address}"))
+    Ok(format!("{scheme}{address}"))
 }
 
 /// The part without its options, which are where other brokers take a password: `host:6379?password=x`.
@@ -123,7 +160,7 @@ fn is_host(host: &str) -> bool {
 fn invalid(message: impl Into<String>) -> Error {
     let message = message.into();
     Error::invalid(
-        "INVALID_ENDPOINT",
+        INVALID_ENDPOINT,
         format!("{message}: write endpoints as http://host:port,http://host:port"),
     )
 }
@@ -152,6 +189,19 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(&parse_endpoints(text).unwrap(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_list_has_one_scheme() {
+        let encrypted = ["https://a:1", "https://a:2", "https://b:3"];
+        for text in ["https://a:1,2,b:3", "a:1,2,https://b:3"] {
+            assert_eq!(parse_endpoints(text).unwrap(), encrypted, "{text}");
+        }
+        assert_eq!(parse("a:1,2,b:3", true).unwrap(), encrypted);
+        for (text, wants_tls) in [("http://a:1,https://b:2", false), ("a:1,http://b:2", true)] {
+            let error = parse(text, wants_tls).unwrap_err();
+            assert_eq!(error.reason(), INVALID_ENDPOINT, "{text}");
         }
     }
 

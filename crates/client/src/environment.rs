@@ -1,11 +1,17 @@
-//! The nodes and the namespace that the environment names. The command line and the other clients read the same variables.
+//! The nodes, the namespace and the CA that the environment names. The command line and the other clients read the same variables.
+
+use ticketrail_tls::Pem;
 
 use crate::client::{Client, ClientOptions};
+use crate::endpoints;
 use crate::error::Result;
+use crate::tls::{Ca, invalid_ca};
 
 /// The first of these that is set names the nodes.
 const ENDPOINTS_VARIABLES: [&str; 2] = ["TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"];
 const NAMESPACE_VARIABLE: &str = "TICKETRAIL_NAMESPACE";
+const CA_VARIABLE: &str = "TICKETRAIL_CA";
+const SERVER_NAME_VARIABLE: &str = "TICKETRAIL_SERVER_NAME";
 /// The nodes of `ticketrail dev`.
 const ENDPOINTS_DEFAULT: &str = "127.0.0.1:7400,7401,7402";
 
@@ -17,21 +23,24 @@ impl Client {
     /// | --- | --- | --- |
     /// | the nodes | `TICKETRAIL_NODES`, else `TICKETRAIL_ENDPOINTS` | those of `ticketrail dev` |
     /// | the namespace | `TICKETRAIL_NAMESPACE` | `default` |
+    /// | the [CA](ClientOptions::ca_file), as a path or as PEM text | `TICKETRAIL_CA` | no TLS, or the system's CAs for `https://` |
+    /// | the [server name](ClientOptions::server_name) | `TICKETRAIL_SERVER_NAME` | the endpoint's host, or `ticketrail` |
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, which names the variable.
+    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable.
     pub fn from_env() -> Result<Self> {
         ClientOptions::new().connect_lazy_from_env()
     }
 }
 
 impl ClientOptions {
-    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace) in them wins over that of the environment.
+    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace), a CA or a server name in them wins over that of
+    /// the environment.
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, which names the variable.
+    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable.
     pub fn connect_lazy_from_env(self) -> Result<Client> {
         self.connect_by(|name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
     }
@@ -41,14 +50,22 @@ impl ClientOptions {
         if self.namespace.is_empty() {
             self.namespace = value_of(NAMESPACE_VARIABLE).unwrap_or_default();
         }
+        if let (None, None, Some(ca)) = (&self.tls.ca, &self.tls.connector, value_of(CA_VARIABLE)) {
+            let pem = Pem::setting(CA_VARIABLE, &ca).map_err(invalid_ca)?;
+            self.tls.ca = Some(Ca::Read(pem));
+        }
+        if self.tls.server_name.is_none() {
+            self.tls.server_name = value_of(SERVER_NAME_VARIABLE);
+        }
         let mut names = ENDPOINTS_VARIABLES.into_iter();
         let Some((name, endpoints)) = names.find_map(|name| Some((name, value_of(name)?))) else {
             return self.connect_lazy(ENDPOINTS_DEFAULT);
         };
-        self.connect_lazy(endpoints).map_err(|error| {
+        let endpoints = endpoints::parse(&endpoints, self.tls.is_wanted()).map_err(|error| {
             let message = format!("in {name}, {}", error.message());
             error.with_message(message)
-        })
+        })?;
+        self.connect_lazy(endpoints)
     }
 }
 
@@ -88,6 +105,26 @@ mod tests {
         };
         assert_eq!(namespace(ClientOptions::new()), "shop");
         assert_eq!(namespace(ClientOptions::new().namespace("mine")), "mine");
+    }
+
+    #[tokio::test]
+    async fn a_ca_or_a_server_name_turns_tls_on() {
+        let now = std::time::SystemTime::now();
+        let (_, ca) = ticketrail_tls::Ca::create(now..now).unwrap();
+        let endpoints = ("TICKETRAIL_ENDPOINTS", "a:1");
+        for (variable, expected) in [
+            ((CA_VARIABLE, ca.certificate.as_str()), "https://a:1"),
+            ((SERVER_NAME_VARIABLE, "queues.example"), "https://a:1"),
+            ((CA_VARIABLE, ""), "http://a:1"),
+        ] {
+            let (nodes, _) = read(ClientOptions::new(), &[endpoints, variable]).unwrap();
+            assert_eq!(nodes, expected);
+        }
+        let missing = [endpoints, (CA_VARIABLE, "no/ca.pem")];
+        let error = read(ClientOptions::new(), &missing).unwrap_err();
+        assert_eq!(error.reason(), "INVALID_CA");
+        assert!(error.message().contains(CA_VARIABLE), "{error}");
+        assert!(read(ClientOptions::new().ca_pem(&ca.certificate), &missing).is_ok());
     }
 
     #[tokio::test]

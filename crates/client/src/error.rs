@@ -20,6 +20,10 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The endpoint could not be connected to; nothing was done. Made by this client.
 pub(crate) const CONNECT_FAILED: &str = "CONNECT_FAILED";
+/// A node is not trusted, or does not speak TLS; nothing was done. Made by this client.
+pub(crate) const TLS_FAILED: &str = "TLS_FAILED";
+/// The CA of the options cannot be used. Made by this client.
+pub(crate) const INVALID_CA: &str = "INVALID_CA";
 /// The connection broke before the answer; the outcome is unknown. Made by this client.
 pub(crate) const CONNECTION_BROKEN: &str = "CONNECTION_BROKEN";
 /// The time for the call was over before the answer; the outcome is unknown. Made by this client.
@@ -87,8 +91,10 @@ impl Error {
     ///
     /// | reason | what happened | was it done? |
     /// | --- | --- | --- |
-    /// | `INVALID_ENDPOINT` | an endpoint cannot be read | no |
+    /// | `INVALID_ENDPOINT` | an endpoint or the server name cannot be read, or `http://` is given with a CA | no |
+    /// | `INVALID_CA` | the CA cannot be read, or has no certificate | no |
     /// | `CONNECT_FAILED` | no connection to any endpoint | no |
+    /// | `TLS_FAILED` | the TLS handshake failed; the [`metadata`](Error::metadata) `cause` is `ca`, `name`, `date`, `not_tls` or `other` | no |
     /// | `NOT_PROPOSED` | the time for the call was over before it could be sent | no |
     /// | `CONNECTION_BROKEN` | the connection broke before the answer | unknown |
     /// | `TIMED_OUT` | the time for the call was over before the answer | unknown |
@@ -165,17 +171,19 @@ impl Error {
 
     /// No node answered, or the connection broke: the error says nothing about the request.
     pub(crate) fn is_connection(&self) -> bool {
-        matches!(
-            self.reason(),
-            CONNECT_FAILED | CONNECTION_BROKEN | TIMED_OUT
-        )
+        self.is_unreachable() || matches!(self.reason(), CONNECTION_BROKEN | TIMED_OUT)
+    }
+
+    /// There was no connection to send the request on.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        matches!(self.reason(), CONNECT_FAILED | TLS_FAILED)
     }
 
     /// The node stops, is cut off from the others or is not there: nothing was done, and another node may
     /// be better.
     pub(crate) fn is_turned_away(&self) -> bool {
         let elsewhere = self.names_others() && !self.is_outcome_unknown();
-        elsewhere || matches!(self.reason(), CONNECT_FAILED | SHUTTING_DOWN)
+        elsewhere || self.is_unreachable() || self.reason() == SHUTTING_DOWN
     }
 
     /// The node said which others to ask instead.
@@ -238,6 +246,11 @@ impl Error {
 
     pub(crate) fn with_field(mut self, field: &str) -> Self {
         self.0.field = Some(field.to_owned());
+        self
+    }
+
+    pub(crate) fn with_metadata(mut self, key: &str, value: &str) -> Self {
+        self.0.metadata.insert(key.to_owned(), value.to_owned());
         self
     }
 
@@ -304,6 +317,10 @@ impl Error {
 
     /// A status without our details comes from tonic, from the network, or from a server that is not ours.
     fn from_transport(status: &Status, endpoint: &str) -> Self {
+        let handshake = find::<ticketrail_tls::HandshakeError>(status);
+        if let Some(error) = handshake.and_then(|error| crate::tls::failure(error, endpoint)) {
+            return error;
+        }
         if caused_by::<tonic::ConnectError>(status) {
             let message = format!("cannot connect to {endpoint}: {}", root_cause(status));
             return Self::new(Code::Unavailable, CONNECT_FAILED, message);

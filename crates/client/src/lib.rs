@@ -35,6 +35,36 @@
 //! Any node serves any call. A [`Client`] is cheap to clone, and clones share their connections. [`ClientOptions`] sets the namespace,
 //! and how long a call may take with all its retries.
 //!
+//! # TLS
+//!
+//! A cluster of `ticketrail init --secure` has a certificate authority (CA) of its own. Give the client its file `ticketrail-ca.pem`,
+//! with [`ClientOptions::ca_file`], or in the variable `TICKETRAIL_CA` for [`Client::from_env`].
+//!
+//! ```no_run
+//! use ticketrail_client::ClientOptions;
+//!
+//! # async fn example() -> ticketrail_client::Result<()> {
+//! let options = ClientOptions::new().ca_file("ticketrail-ca.pem");
+//! let client = options.connect("node-1:7400,node-2:7400,node-3:7400").await?;
+//! assert!(client.is_encrypted());
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | endpoint | without a CA | with a CA |
+//! | --- | --- | --- |
+//! | `host:port` | plain | TLS |
+//! | `https://host:port` | TLS, with the system's CAs | TLS |
+//! | `http://host:port` | plain | `INVALID_ENDPOINT` |
+//!
+//! A client never falls back to a plain connection. A node's certificate must be for the endpoint's host or for `ticketrail`.
+//! [`ClientOptions::server_name`] asks for another name, and turns TLS on as a CA does.
+//!
+//! After a failed handshake the client tries the other nodes. If it fails with all of them, a call returns `TLS_FAILED` at once, and so
+//! does the start of a consumer, worker or producer. One that has started tries again, as in any outage.
+//!
+//! TLS encrypts, and proves to the client who the node is. It does not log the client in.
+//!
 //! # Queues
 //!
 //! Declare your queues at each start. Declaring a queue again with the same settings does nothing.
@@ -331,6 +361,7 @@ mod random_id;
 mod receive;
 mod retry;
 mod streams;
+mod tls;
 mod topology;
 mod transaction;
 mod upgraded;

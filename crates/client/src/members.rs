@@ -119,4 +119,21 @@ impl Client {
         })
         .await
     }
+
+    /// Sets whether the nodes accept connections without TLS. Each node follows within a second.
+    ///
+    /// # Errors
+    ///
+    /// `TLS_NOT_READY` if the policy would lock out a member or this client; `NOT_YET` until all nodes run release 0.3.0;
+    /// and what any call may end with: see [`Error`](crate::Error).
+    pub async fn set_tls_policy(&self, policy: v1::TlsPolicy) -> Result<v1::SetTlsPolicyResponse> {
+        let request = v1::SetTlsPolicyRequest {
+            policy: policy.into(),
+        };
+        let what = "setting the TLS policy";
+        self.call_newer(what, Repeat::Always, request, async |channel, request| {
+            Self::cluster_service(channel).set_tls_policy(request).await
+        })
+        .await
+    }
 }

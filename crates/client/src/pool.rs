@@ -5,13 +5,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
+use ticketrail_tls::Connector;
 use tokio::time::Instant;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, Endpoint, Uri};
 
-use crate::endpoints::parse_endpoints;
+use crate::endpoints::{self, HTTP, INVALID_ENDPOINT, address_of};
 use crate::error::{Error, Result, SHUTTING_DOWN};
 use crate::program::USER_AGENT;
+use crate::tls;
 
+/// Of a plain connection. A connector has its own limits.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -33,6 +36,8 @@ const NODES_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct Pool {
     configured: Vec<String>,
+    /// None if the connections are plain. It is the same for the nodes that others tell of.
+    connector: Option<Connector>,
     /// Grows at the end only: an index stays what it is.
     nodes: RwLock<Vec<Arc<Node>>>,
     turn: AtomicUsize,
@@ -75,14 +80,15 @@ impl Drop for StreamCount {
 
 impl Pool {
     /// Connects when first used, and again whenever a connection was lost.
-    pub(crate) fn new(endpoints: &[String]) -> Result<Self> {
+    pub(crate) fn new(endpoints: &[String], connector: Option<Connector>) -> Result<Self> {
         let nodes = endpoints
             .iter()
-            .map(|endpoint| Node::new(endpoint).map(Arc::new))
+            .map(|endpoint| Node::new(endpoint, connector.as_ref()).map(Arc::new))
             .collect::<Result<_>>()?;
         let turn = AtomicUsize::new(rand::random_range(0..endpoints.len().max(1)));
         Ok(Self {
             configured: endpoints.to_vec(),
+            connector,
             nodes: RwLock::new(nodes),
             turn,
         })
@@ -90,6 +96,10 @@ impl Pool {
 
     pub(crate) fn len(&self) -> usize {
         self.nodes().len()
+    }
+
+    pub(crate) fn connector(&self) -> Option<&Connector> {
+        self.connector.as_ref()
     }
 
     /// The configured ones.
@@ -117,10 +127,7 @@ impl Pool {
     /// where that is neither left out, nor hesitates, nor has [`LEADER_STREAMS_MAX`] of them.
     pub(crate) fn leader(&self, address: &str, now: Instant) -> Option<Pick> {
         let nodes = self.nodes();
-        let is_it = |node: &Arc<Node>| {
-            let authority = node.endpoint.strip_prefix("http://");
-            authority.is_some_and(|authority| authority.eq_ignore_ascii_case(address))
-        };
+        let is_it = |node: &Arc<Node>| address_of(&node.endpoint).eq_ignore_ascii_case(address);
         let index = nodes[..self.configured.len()].iter().position(is_it)?;
         let node = &nodes[index];
         let health = node.health();
@@ -175,14 +182,17 @@ impl Pool {
         });
         let mut nodes = self.nodes.write().expect("nothing panics under this lock");
         for address in others {
-            let Ok(endpoint) = parse_endpoints(address) else {
+            // The scheme is this client's, whatever the node says.
+            let scheme = endpoints::scheme(self.connector.is_some());
+            let told = format!("{scheme}{}", address_of(address));
+            let Ok(endpoint) = endpoints::parse_endpoints(&told) else {
                 continue;
             };
             for endpoint in endpoint {
                 let known = nodes.iter().any(|node| node.endpoint == endpoint);
                 if !known
                     && nodes.len() < NODES_MAX
-                    && let Ok(node) = Node::new(&endpoint)
+                    && let Ok(node) = Node::new(&endpoint, self.connector())
                 {
                     nodes.push(Arc::new(node));
                 }
@@ -212,15 +222,14 @@ impl Pool {
 }
 
 impl Node {
-    fn new(endpoint: &str) -> Result<Self> {
-        let transport = Endpoint::from_shared(endpoint.to_owned())
-            .map_err(|error| {
-                Error::invalid(
-                    "INVALID_ENDPOINT",
-                    format!("`{endpoint}` is no endpoint: {error}"),
-                )
-            })?
-            .connect_timeout(CONNECT_TIMEOUT)
+    fn new(endpoint: &str, connector: Option<&Connector>) -> Result<Self> {
+        let uri = |text: &str| {
+            text.parse::<Uri>().map_err(|error| {
+                let message = format!("`{endpoint}` is no endpoint: {error}");
+                Error::invalid(INVALID_ENDPOINT, message)
+            })
+        };
+        let transport = Endpoint::from(uri(&format!("{HTTP}{}", address_of(endpoint)))?)
             .tcp_nodelay(true)
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
@@ -229,9 +238,13 @@ impl Node {
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .user_agent(USER_AGENT.as_str())
             .expect("the user agent is made of visible ASCII");
+        let channel = match connector {
+            Some(connector) => tls::channel(transport, uri(endpoint)?, connector.clone()),
+            None => transport.connect_timeout(CONNECT_TIMEOUT).connect_lazy(),
+        };
         Ok(Self {
             endpoint: endpoint.to_owned(),
-            channel: transport.connect_lazy(),
+            channel,
             health: Mutex::default(),
             streams: AtomicUsize::new(0),
         })
@@ -258,7 +271,7 @@ mod tests {
         let endpoints: Vec<_> = (1..=count)
             .map(|port| format!("http://127.0.0.1:{port}"))
             .collect();
-        Pool::new(&endpoints).unwrap()
+        Pool::new(&endpoints, None).unwrap()
     }
 
     #[tokio::test]
@@ -315,7 +328,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_leader_is_found_by_a_name_in_any_case() {
-        let pool = Pool::new(&["http://Node-1:7400".to_owned()]).unwrap();
+        let pool = Pool::new(&["http://Node-1:7400".to_owned()], None).unwrap();
         assert!(pool.leader("node-1:7400", Instant::now()).is_some());
     }
 
@@ -331,6 +344,16 @@ mod tests {
         assert!(!is_found());
         streams.pop();
         assert!(is_found());
+    }
+
+    #[tokio::test]
+    async fn addresses_that_nodes_tell_take_the_tls_of_the_client() {
+        let connector = Connector::new(ticketrail_tls::Trust::system(), None).unwrap();
+        let pool = Pool::new(&["https://a:1".to_owned()], Some(connector)).unwrap();
+        let now = Instant::now();
+        assert!(pool.leader("a:1", now).is_some());
+        pool.leaves(0, ["b:2", "http://b:2", "a:1"], now);
+        assert_eq!((pool.len(), &*pool.pick(now).endpoint), (2, "https://b:2"));
     }
 
     #[tokio::test]

@@ -12,18 +12,23 @@ use serde_json::Value;
 
 /// Which of our crates a crate may depend on. `core <- proto <- raft <- broker <- server <- cli`;
 /// `storage <- raft`; `api <- proto`; `api <- client <- console <- cli`; `core` and `storage` do not know each other.
+/// `tls` is for the crates that open sockets.
 const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("core", &[]),
     ("storage", &[]),
+    ("tls", &[]),
     ("api", &[]),
     ("generate", &[]),
     ("proto", &["api", "core"]),
     ("raft", &["core", "proto", "storage"]),
     ("broker", &["core", "proto", "raft"]),
-    ("server", &["core", "proto", "storage", "raft", "broker"]),
-    ("client", &["api"]),
-    ("console", &["client"]),
-    ("cli", &["proto", "client", "console", "server"]),
+    (
+        "server",
+        &["core", "proto", "storage", "raft", "broker", "tls"],
+    ),
+    ("client", &["api", "tls"]),
+    ("console", &["client", "tls"]),
+    ("cli", &["proto", "client", "console", "server", "tls"]),
 ];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
@@ -36,6 +41,9 @@ const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("tonic", &["api", "proto", "server", "client"]),
     ("clap", &["cli"]),
     ("axum", &["console"]),
+    ("rustls", &["tls"]),
+    ("tokio-rustls", &["tls"]),
+    ("rcgen", &["tls"]),
 ];
 
 /// For each package of the workspace, without the prefix: what it depends on outside of its tests.
@@ -162,7 +170,7 @@ fn the_core_is_no_std_and_depends_on_nothing() {
 }
 
 /// Each crate costs every user of the client some time to build. Raise this only for one that is worth it.
-const CLIENT_CRATES_MAX: usize = 71;
+const CLIENT_CRATES_MAX: usize = 85;
 
 #[test]
 fn the_client_builds_without_state_machine_server_and_generator() {
@@ -170,7 +178,7 @@ fn the_client_builds_without_state_machine_server_and_generator() {
     let tree = cargo(&tree.split(' ').collect::<Vec<_>>());
     let names = tree.lines().filter_map(|line| line.split(' ').next());
     let names: BTreeSet<_> = names.collect();
-    for heavy in ["ticketrail-core", "axum", "protox", "prost-build"] {
+    for heavy in ["ticketrail-core", "axum", "protox", "prost-build", "rcgen"] {
         assert!(!names.contains(heavy), "the client builds `{heavy}`");
     }
     assert!(names.len() <= CLIENT_CRATES_MAX, "{names:?}");
@@ -178,7 +186,7 @@ fn the_client_builds_without_state_machine_server_and_generator() {
 
 #[test]
 fn the_packages_of_the_client_stand_alone() {
-    for name in ["api", "client"] {
+    for name in ["api", "tls", "client"] {
         let packed = packed(name);
         for file in ["LICENSE", "README.md"] {
             assert!(packed.contains(file), "`{name}` has no {file}");

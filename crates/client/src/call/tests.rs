@@ -1,6 +1,6 @@
 use super::*;
 use crate::client::ClientOptions;
-use crate::error::{CONNECTION_BROKEN, OUTCOME_UNKNOWN};
+use crate::error::{CONNECT_FAILED, CONNECTION_BROKEN, OUTCOME_UNKNOWN};
 use std::cell::Cell;
 
 fn client(timeout: Duration) -> Client {

@@ -332,6 +332,7 @@ impl ConsumerBuilder {
     /// # Errors
     ///
     /// `QUEUE_NOT_FOUND`, `QUEUE_IS_EXCLUSIVE`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM` or `INVALID_FIELD`, at once.
+    /// `TLS_FAILED` if the handshake fails with every node.
     /// That no node answers, only with [`give_up_after`](Self::give_up_after) or without [`wait_for_ready`](Self::wait_for_ready).
     pub async fn start(self) -> Result<Consumer> {
         self.open(None).await

@@ -23,6 +23,7 @@ use crate::client::Client;
 use crate::error::{Error, Result};
 use crate::outage::Outage;
 use crate::retry::{Backoff, TurnedAway};
+use crate::tls::TlsFailures;
 
 /// How long opening a stream may take before another node is asked.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -47,6 +48,7 @@ pub(super) struct Driver {
     /// Settlements by receipt that are on their way.
     by_receipt: JoinSet<()>,
     outage: Outage,
+    tls_failures: TlsFailures,
 }
 
 /// How a stream ended.
@@ -78,6 +80,7 @@ impl Driver {
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
             outage: Outage::default(),
+            tls_failures: TlsFailures::default(),
         }
     }
 

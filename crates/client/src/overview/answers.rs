@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use ticketrail_api::v1::{GetClusterResponse, Node, PublishesRefused};
 
 use super::node::KnownNode;
+use crate::endpoints::address_of;
 use crate::error::{Error, Result};
 
 /// What one endpoint answered.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Answer {
-    /// The endpoint, `http://host:port`.
+    /// The endpoint, `http://host:port` or `https://host:port`.
     pub endpoint: String,
     /// The cluster as the node there sees it, or why there is no answer.
     pub answer: Result<GetClusterResponse>,
@@ -72,7 +73,7 @@ impl Answers {
             }
         }
         for one in self.iter() {
-            let address = one.endpoint.trim_start_matches("http://");
+            let address = address_of(&one.endpoint);
             let named = nodes.values_mut().find(|known| {
                 known.own.is_none()
                     && known

@@ -11,7 +11,7 @@ use crate::client::{Client, ClientOptions};
 /// Asks each endpoint of a client, all at the same time. One that takes longer than `timeout` is down.
 pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
     let endpoints: Vec<String> = client.endpoints().map(str::to_owned).collect();
-    let mut nodes = NodeClients::new(timeout);
+    let mut nodes = NodeClients::new(client, timeout);
     nodes.set(&endpoints);
     nodes.ask().await
 }
@@ -19,13 +19,13 @@ pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
 /// The same, and each other member that one of them tells of.
 pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
     let mut endpoints: Vec<String> = client.endpoints().map(str::to_owned).collect();
-    let mut nodes = NodeClients::new(timeout);
+    let mut nodes = NodeClients::new(client, timeout);
     nodes.set(&endpoints);
     let answers = nodes.ask().await;
     let asked: Vec<u64> = answers.seen().map(|seen| seen.answering_node_id).collect();
     let members = answers.newest().into_iter().flat_map(|seen| &seen.nodes);
     let others = members.filter(|member| !asked.contains(&member.node_id));
-    let others = others.map(|member| format!("http://{}", member.client_address));
+    let others = others.map(|member| client.endpoint_of(&member.client_address));
     let before = endpoints.len();
     endpoints.extend(others.filter(|other| !answers.iter().any(|one| one.endpoint == *other)));
     if endpoints.len() == before {
@@ -38,16 +38,16 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
 /// One client for each node, by its endpoint. Their connections last from look to look.
 #[derive(Debug)]
 pub(super) struct NodeClients {
-    timeout: Duration,
+    options: ClientOptions,
     /// As they were set, with those that are no endpoints for us.
     wanted: Vec<String>,
     clients: Vec<(String, Client)>,
 }
 
 impl NodeClients {
-    pub(super) fn new(timeout: Duration) -> Self {
+    pub(super) fn new(like: &Client, timeout: Duration) -> Self {
         Self {
-            timeout,
+            options: for_a_look(like, timeout),
             wanted: Vec::new(),
             clients: Vec::new(),
         }
@@ -62,7 +62,7 @@ impl NodeClients {
         for endpoint in endpoints {
             let client = match known.remove(endpoint) {
                 Some(client) => Ok(client),
-                None => for_a_look(self.timeout).connect_lazy([endpoint]),
+                None => self.options.clone().connect_lazy([endpoint]),
             };
             // A node may tell an address that is none for us.
             if let Ok(client) = client {
@@ -87,8 +87,9 @@ impl NodeClients {
 }
 
 /// How a client behaves that only looks: a node that is not there is not waited for, the next look tries again.
-pub(super) fn for_a_look(timeout: Duration) -> ClientOptions {
+pub(super) fn for_a_look(like: &Client, timeout: Duration) -> ClientOptions {
     ClientOptions::new()
+        .tls_of(like)
         .timeout(timeout)
         .unreachable_max(Duration::ZERO)
 }
@@ -100,7 +101,8 @@ mod tests {
     #[tokio::test]
     async fn an_address_that_is_none_is_no_news_at_each_look() {
         let told = ["http://n1:7400".to_owned(), "http://".to_owned()];
-        let mut nodes = NodeClients::new(Duration::from_secs(1));
+        let client = Client::connect_lazy(&told[0]).unwrap();
+        let mut nodes = NodeClients::new(&client, Duration::from_secs(1));
         assert!(nodes.set(&told));
         assert_eq!(nodes.endpoints().collect::<Vec<_>>(), ["http://n1:7400"]);
         assert!(!nodes.set(&told));

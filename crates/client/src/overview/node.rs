@@ -1,6 +1,6 @@
 //! What is known of a node.
 
-use ticketrail_api::v1::{DiskUse, GetClusterResponse, Node, NodeRole, SnapshotProgress};
+use ticketrail_api::v1::{DiskUse, GetClusterResponse, Node, NodeRole, NodeTls, SnapshotProgress};
 
 use crate::error::Error;
 
@@ -28,6 +28,8 @@ pub struct NodeRow {
     pub state: NodeState,
     /// See [`KnownNode::why_not_well`].
     pub why_not_well: Option<String>,
+    /// See [`KnownNode::tls`].
+    pub tls: Option<NodeTls>,
 }
 
 impl NodeRow {
@@ -50,6 +52,7 @@ impl NodeRow {
             disk_free_bytes: disk.map(|disk| disk.free_bytes),
             state: node.state(),
             why_not_well: node.why_not_well.map(str::to_owned),
+            tls: node.tls().cloned(),
         }
     }
 }
@@ -107,6 +110,11 @@ impl<'a> KnownNode<'a> {
     /// How far it is with a snapshot that it fetches, as it says itself.
     pub fn fetching(&self) -> Option<SnapshotProgress> {
         self.itself()?.fetching
+    }
+
+    /// Its TLS, as it says itself. None if it has no certificate, or did not answer.
+    pub fn tls(&self) -> Option<&'a NodeTls> {
+        self.own?.tls.as_ref()
     }
 
     /// Whether it answers, and why not.

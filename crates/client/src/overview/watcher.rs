@@ -74,9 +74,9 @@ impl Watcher {
         let configured: Vec<String> = client.endpoints().map(str::to_owned).collect();
         let namespace = client.namespace().to_owned();
         let mut watcher = Self {
-            queues: client_of_all(&namespace, &configured)?,
+            queues: client_of_all(client, &configured)?,
             namespace,
-            nodes: NodeClients::new(NODE_TIMEOUT),
+            nodes: NodeClients::new(client, NODE_TIMEOUT),
             configured,
             filter: String::new(),
             queues_max,
@@ -126,7 +126,7 @@ impl Watcher {
             seen.leader_node_id = None;
             for node in &mut seen.nodes {
                 (node.role, node.state) = (None, NodeState::Silent);
-                node.why_not_well = None;
+                (node.why_not_well, node.tls) = (None, None);
             }
             return false;
         };
@@ -144,8 +144,9 @@ impl Watcher {
         let addresses = newest
             .nodes
             .iter()
-            .map(|node| format!("http://{}", node.client_address));
-        self.know(addresses.collect())
+            .map(|node| self.queues.endpoint_of(&node.client_address));
+        let addresses = addresses.collect();
+        self.know(addresses)
     }
 
     /// Asks these nodes, too, from now on, and none that was told of and is no member any more. Says whether
@@ -159,7 +160,7 @@ impl Watcher {
         if !self.nodes.set(&wanted) {
             return false;
         }
-        if let Ok(client) = client_of_all(&self.namespace, self.nodes.endpoints()) {
+        if let Ok(client) = client_of_all(&self.queues, self.nodes.endpoints()) {
             self.queues = client;
         }
         true
@@ -294,11 +295,11 @@ impl Watcher {
 }
 
 fn client_of_all<'a>(
-    namespace: &str,
+    like: &Client,
     endpoints: impl IntoIterator<Item = &'a String>,
 ) -> Result<Client> {
-    for_a_look(QUEUE_TIMEOUT)
-        .namespace(namespace)
+    for_a_look(like, QUEUE_TIMEOUT)
+        .namespace(like.namespace())
         .connect_lazy(endpoints)
 }
 
@@ -345,6 +346,19 @@ mod tests {
         let asked: Vec<_> = watcher.nodes.endpoints().collect();
         assert_eq!(asked, ["http://n1:7400", "http://n2:7400"]);
         assert!(!watcher.note_nodes(&of_node_1(Ok(cluster()))));
+    }
+
+    #[tokio::test]
+    async fn a_watcher_has_the_tls_of_its_client() {
+        let client = Client::connect_lazy("https://n1:7400").unwrap();
+        let mut watcher = Watcher::new(&client, 10).unwrap();
+        let mut seen = cluster();
+        seen.tls = Some(Default::default());
+        watcher.note_nodes(&of_node_1(Ok(seen)));
+        let asked: Vec<_> = watcher.nodes.endpoints().collect();
+        assert_eq!(asked, ["https://n1:7400", "https://n2:7400"]);
+        let nodes = &watcher.last.nodes;
+        assert!(nodes[0].tls.is_some() && nodes[1].tls.is_none());
     }
 
     #[tokio::test]

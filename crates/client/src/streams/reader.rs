@@ -14,7 +14,7 @@ use super::StreamPosition;
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::convert::{from_proto, millis, to_proto};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TLS_FAILED};
 use crate::message::Message;
 use crate::outage::{Outage, Warning};
 use crate::retry::Backoff;
@@ -153,6 +153,10 @@ impl StreamReader {
         let queue = self.request.stream.as_str();
         loop {
             let error = match self.client.read_stream_page(self.request.clone()).await {
+                // Before the first page that is a wrong option, and no outage.
+                Err(error) if self.progress.is_none() && error.reason() == TLS_FAILED => {
+                    return Err(error);
+                }
                 Err(error) if self.follows && may_pass(&error) => error,
                 answer => {
                     if let (Ok(_), Some(time)) = (&answer, outage.ended(Instant::now())) {

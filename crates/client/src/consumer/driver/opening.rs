@@ -24,6 +24,7 @@ const FRAMES_MAX: usize = 4;
 
 impl Driver {
     pub(super) fn open_failed(&mut self, pick: &Pick, error: Error) -> End {
+        self.tls_failures.note(pick.index, &error);
         let has_tried = std::mem::replace(&mut self.has_tried, true);
         if self.options.exclusive {
             // Its queue ends with its session, and one that nobody came back to lasts for its grace.

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::Driver;
 use crate::convert::millis;
-use crate::error::{CONNECT_FAILED, Error};
+use crate::error::Error;
 use crate::outage::Warning;
 
 impl Driver {
@@ -18,8 +18,13 @@ impl Driver {
     /// How long it may go without a stream, if the last attempt failed in this way.
     pub(super) fn patience(&self, error: &Error) -> Duration {
         let client = &self.options.client;
+        let nodes = client.shared.pool.len();
+        // At the start that is a wrong option. Later it is a certificate that somebody will replace.
+        if self.opened.is_some() && self.tls_failures.everywhere(nodes).is_some() {
+            return Duration::ZERO;
+        }
         match self.fails_fast() {
-            true if error.reason() == CONNECT_FAILED => client.unreachable_max.min(client.timeout),
+            true if error.is_unreachable() => client.unreachable_max.min(client.timeout),
             true => client.timeout,
             false => self.options.give_up_after,
         }
