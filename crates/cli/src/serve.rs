@@ -8,8 +8,8 @@ use std::path::Path;
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_server::{
-    ServerConfig, WrittenConfig, WrittenConsole, WrittenLog, WrittenMetrics, has_files_to_spare,
-    standard_error,
+    ServerConfig, WrittenConfig, WrittenConsole, WrittenLog, WrittenMetrics, WrittenTls,
+    has_files_to_spare, standard_error,
 };
 use tokio::net::lookup_host;
 
@@ -83,14 +83,22 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
         return Ok(None);
     };
     let wrong = |error: std::io::Error| Failure::local(format!("console.listen {listen}"), error);
-    let client = ClientOptions::new().connect_lazy([&config.address.client])?;
+    let certificates = config.tls.as_ref().map(|tls| &tls.certificates);
+    let client = match certificates {
+        Some(certificates) => ClientOptions::new().tls_connector(certificates.connector()),
+        None => ClientOptions::new(),
+    };
+    let client = client.connect_lazy([&config.address.client])?;
     let address = lookup_host(listen).await.map_err(wrong)?.next();
     let nobody = || Failure::Local(format!("console.listen: `{listen}` has no address"));
     let options = Options {
         listen: address.ok_or_else(nobody)?,
         nodes: None,
     };
-    let console = Console::bind(client, options).await.map_err(wrong)?;
+    let mut console = Console::bind(client, options).await.map_err(wrong)?;
+    if let Some(certificates) = certificates {
+        console = console.with_certificates(certificates.clone());
+    }
     let (address, hint) = (console.address(), console.hint());
     tracing::info!(address, hint, "the console is there");
     let console = console.with_topology_file(&Format);
@@ -104,8 +112,14 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
         Some(path) => WrittenConfig::read(path).map_err(|error| usage(&error))?,
         None => WrittenConfig::default(),
     };
-    let config = written(args).or(file).validate();
-    config.map_err(|error| usage(&error))
+    let path = args.config.clone();
+    let flags = written(args);
+    let tls_flags = flags.tls.clone();
+    let mut config = flags.or(file).validate().map_err(|error| usage(&error))?;
+    if let (Some(tls), Some(path)) = (&mut config.tls, path) {
+        tls.follow_file(&path, tls_flags);
+    }
+    Ok(config)
 }
 
 /// What the flags and the environment say; clap has let the flags win.
@@ -125,6 +139,13 @@ fn written(args: Serve) -> WrittenConfig {
         accept_loss: args.accept_loss.then_some(true),
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,
+        tls: WrittenTls {
+            certificate: args.tls_certificate,
+            key: args.tls_key,
+            ca: args.tls_ca,
+            require: args.tls_require.then_some(true),
+            ..WrittenTls::default()
+        },
         console: WrittenConsole {
             listen: args.console_listen,
         },

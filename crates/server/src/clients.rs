@@ -1,6 +1,7 @@
 //! Who is connected to this node: for an operator who wants to know before a stop, or because of a client that misbehaves.
 
 mod destinations;
+mod plain;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,6 +16,10 @@ use tonic::codegen::http::header::USER_AGENT;
 
 pub(crate) use destinations::Destination;
 use destinations::Destinations;
+pub(crate) use plain::PlainClient;
+use plain::PlainClients;
+
+use crate::tls::Protection;
 
 /// Of what a client says it is.
 const PROGRAM_CHARS_MAX: usize = 100;
@@ -25,6 +30,8 @@ const PUBLISHER: &str = "/ticketrail.v1.PublisherService/";
 pub(crate) struct Clients {
     open: Mutex<BTreeMap<u64, Arc<Client>>>,
     came: AtomicU64,
+    /// Those that a policy would refuse, or does.
+    pub(crate) plain: PlainClients,
 }
 
 /// A connection of a client.
@@ -38,6 +45,16 @@ pub(crate) struct Client {
     publishes: AtomicBool,
     program: OnceLock<String>,
     destinations: Mutex<Destinations>,
+    protection: OnceLock<Protection>,
+    as_plain: Mutex<AsPlain>,
+}
+
+#[derive(Debug, Default)]
+enum AsPlain {
+    #[default]
+    Unlisted,
+    Listed(plain::Program),
+    Ended,
 }
 
 /// Keeps a connection among those that are open until it is dropped.
@@ -57,11 +74,27 @@ impl Clients {
             publishes: AtomicBool::new(false),
             program: OnceLock::new(),
             destinations: Mutex::default(),
+            protection: OnceLock::new(),
+            as_plain: Mutex::default(),
         });
         let place = self.came.fetch_add(1, Ordering::Relaxed);
         self.lock().insert(place, Arc::clone(&client));
         let clients = Arc::clone(self);
         (client, OpenClient { clients, place })
+    }
+
+    /// An exposed client makes a call that is no health check.
+    pub(crate) fn calls_plain(&self, client: &Client) {
+        let mut as_plain = client.as_plain();
+        match &*as_plain {
+            AsPlain::Unlisted => {
+                let program = (client.address.ip(), client.program().to_owned());
+                self.plain.calls(program.clone(), true);
+                *as_plain = AsPlain::Listed(program);
+            }
+            AsPlain::Listed(program) => self.plain.calls(program.clone(), false),
+            AsPlain::Ended => {}
+        }
     }
 
     /// Those that are open, the oldest first.
@@ -76,11 +109,31 @@ impl Clients {
 
 impl Drop for OpenClient {
     fn drop(&mut self) {
-        self.clients.lock().remove(&self.place);
+        let client = self.clients.lock().remove(&self.place);
+        let as_plain =
+            client.map(|client| std::mem::replace(&mut *client.as_plain(), AsPlain::Ended));
+        if let Some(AsPlain::Listed(program)) = as_plain {
+            self.clients.plain.left(&program);
+        }
     }
 }
 
 impl Client {
+    /// Its first bytes have come, and its handshake is done if it has one.
+    pub(crate) fn opened(&self, protection: Protection) {
+        // A connection is opened once.
+        let _ = self.protection.set(protection);
+    }
+
+    /// Whether it has TLS.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.protection.get() == Some(&Protection::Tls)
+    }
+
+    fn as_plain(&self) -> MutexGuard<'_, AsPlain> {
+        self.as_plain.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// It calls something.
     pub(crate) fn calls(&self, path: &str, headers: &HeaderMap) {
         self.calls.fetch_add(1, Ordering::Relaxed);

@@ -3,7 +3,7 @@
 //!
 //! `cli` calls [`run`] with a validated [`ServerConfig`]. A call of a client is read and answered in
 //! `grpc`, checked and done by `ticketrail-broker`; this crate decides nothing about messages and keeps
-//! nothing of them. What bounds a connection is in `listen`, what nodes say to each other in `peer`, what
+//! nothing of them. What bounds a connection is in `listen`, who needs TLS in `tls`, what nodes say to each other in `peer`, what
 //! watchers are told in `metrics`, every number in `limits`.
 //!
 //! Start reading at [`run`], then `grpc::publisher` for the way of a call, then `grpc::consume_stream`.
@@ -31,12 +31,13 @@ mod spans;
 pub mod standard_error;
 mod stopping;
 mod tcp_watch;
+mod tls;
 mod when_woken;
 
 pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
-    ServerConfig, Snapshots, WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog,
-    WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTracing, setting_called,
+    ServerConfig, Snapshots, TlsConfig, WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog,
+    WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing, setting_called,
 };
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;

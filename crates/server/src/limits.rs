@@ -93,7 +93,7 @@ pub(crate) const DEADLINE_MARGIN: Duration = Duration::from_millis(5);
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 /// The first frame of a stream must come within this.
 pub(crate) const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A connection must say its HTTP/2 preface and settings within this.
+/// A connection must shake hands and say its HTTP/2 preface and settings within this.
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Idle connections are pinged so often.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
@@ -310,6 +310,25 @@ pub(crate) const GONE_PAUSE: Duration = Duration::from_millis(10);
 pub(crate) const GONE_WAIT_MAX: Duration = Duration::from_millis(100);
 /// A leader must have taken forwarded commands within this.
 pub(crate) const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The files of certificates are read so often.
+pub(crate) const CERTIFICATES_LOOK: Duration = Duration::from_secs(1);
+/// The log warns so long before a certificate expires.
+pub(crate) const EXPIRY_WARN: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// It does that so often.
+pub(crate) const EXPIRY_TELL: Duration = Duration::from_secs(6 * 3_600);
+/// It tells of failed handshakes at most so often.
+pub(crate) const HANDSHAKE_FAILURE_TELL: Duration = Duration::from_secs(10);
+/// The state is looked at so often for a new TLS policy.
+pub(crate) const POLICY_LOOK: Duration = Duration::from_millis(250);
+/// How long the leader may take to confirm that a policy is the newest.
+pub(crate) const POLICY_READ_WAIT_MAX: Duration = Duration::from_secs(2);
+/// A peer that is reached without TLS is tried with it so often.
+pub(crate) const TLS_TRY_AGAIN: Duration = Duration::from_secs(5);
+/// How long a node may take to try TLS with all others: more than [`PEER_CONNECT_WAIT_MAX`].
+pub(crate) const CHECK_TLS_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Programs that call without TLS, in one answer.
+pub(crate) const PLAIN_CLIENTS_TOLD_MAX: usize = 1_000;
 
 /// The largest request that is decoded for batches of up to `batch_bytes`: above our own limits, so
 /// that a request that breaks one of those is told which.

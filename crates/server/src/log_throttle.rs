@@ -16,7 +16,8 @@ impl LogThrottle {
         self.again_after(limits::ENTER_TELL, tell)
     }
 
-    fn again_after(&mut self, pause: Duration, tell: impl FnOnce()) -> bool {
+    /// The same with a pause of the caller's.
+    pub(crate) fn again_after(&mut self, pause: Duration, tell: impl FnOnce()) -> bool {
         let now = Instant::now();
         let due = self
             .0

@@ -12,6 +12,7 @@ use crate::peer::Peers;
 use crate::quorum_loss::QuorumLoss;
 use crate::spans::Spans;
 use crate::stopping::{Stopping, Streams};
+use crate::tls::Encryption;
 
 /// What all services of this process share.
 pub(crate) struct Node {
@@ -43,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) last_backup: LastBackup,
     /// Who is connected.
     pub(crate) clients: Arc<Clients>,
+    /// Its TLS.
+    pub(crate) encryption: Encryption,
 }
 
 /// A [`Node`], shared.

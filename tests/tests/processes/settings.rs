@@ -21,12 +21,15 @@ const EXAMPLE: &str = "deploy/ticketrail.example.toml";
 const BEGIN: &str = "<!-- settings: begin -->\n";
 const END: &str = "<!-- settings: end -->";
 /// Flags of `serve` that are no settings of a node.
-const NO_SETTINGS: [&str; 7] = [
+const NO_SETTINGS: [&str; 10] = [
+    "--ca",
     "--config",
+    "--context",
     "--endpoints",
     "--help",
     "--namespace",
     "--output",
+    "--server-name",
     "--timeout",
     "--version",
 ];
@@ -270,7 +273,7 @@ fn flags() -> BTreeMap<String, (String, String)> {
         }
         let variable = line
             .strip_prefix("[env: ")
-            .map(|rest| rest.trim_end_matches("=]"));
+            .map(|rest| rest.trim_end_matches(['=', ']']));
         if let Some(variable) = variable.filter(|_| !NO_SETTINGS.contains(&flag)) {
             flags.insert(setting_of(flag), (flag.to_owned(), variable.to_owned()));
         }
@@ -282,7 +285,9 @@ fn setting_of(flag: &str) -> String {
     let words = flag.trim_start_matches("--").replace('-', "_");
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
-        Some((section @ ("console" | "log" | "metrics"), rest)) => format!("{section}.{rest}"),
+        Some((section @ ("console" | "log" | "metrics" | "tls"), rest)) => {
+            format!("{section}.{rest}")
+        }
         _ => words,
     }
 }

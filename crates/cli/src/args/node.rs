@@ -30,8 +30,8 @@ pub(crate) struct Dev {
 /// Each setting can also come from the environment or from the file of --config. A flag overrides the environment, and the
 /// environment overrides the file.
 ///
-/// The key in the file is the name of the flag with underscores, such as `node_id`. Four flags have their keys in sections:
-/// --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in `[metrics]`, and --log-format and --log-level are
+/// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
+/// --tls-ca is `ca` in `[tls]`, --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in `[metrics]`, and --log-format and --log-level are
 /// `format` and `filter` in `[log]`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Serve {
@@ -41,7 +41,7 @@ pub(crate) struct Serve {
     /// The address to serve clients on
     #[arg(long, env = "TICKETRAIL_LISTEN", value_name = "ADDR")]
     pub(crate) listen: Option<String>,
-    /// The address to serve other nodes on. Clients must not be able to reach it
+    /// The address to serve other nodes on. Until TLS is required, whoever reaches it counts as a node
     #[arg(long, env = "TICKETRAIL_PEER_LISTEN", value_name = "ADDR")]
     pub(crate) peer_listen: Option<String>,
     /// The folder for the log and the state
@@ -87,15 +87,42 @@ pub(crate) struct Serve {
     /// Whether clients may fetch the protos by gRPC reflection [default: true]
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub(crate) reflection: Option<bool>,
-    /// A TOML file with these settings and further ones, in the sections `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
+    /// A TOML file with these settings and further ones, in the sections `[tls]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
     /// `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
+    /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_CERTIFICATE",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub(crate) tls_certificate: Option<String>,
+    /// A PEM file with its private key [default: the file of --tls-certificate]
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_KEY",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub(crate) tls_key: Option<String>,
+    /// A PEM file with the certificate authorities that issue the certificates of nodes
+    #[arg(
+        long,
+        env = "TICKETRAIL_TLS_CA",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub(crate) tls_ca: Option<String>,
+    /// Refuse plain connections, until `ticketrail cluster tls` sets a policy
+    #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
+    pub(crate) tls_require: bool,
     /// The address to serve the console on. If other machines can reach it, visitors need the token that the log shows [default:
     /// off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]
     pub(crate) console_listen: Option<String>,
-    /// The address to serve metrics and health on, over plain HTTP [default: off]
+    /// The address to serve metrics and health on, over plain HTTP and, with a certificate, HTTPS [default: off]
     #[arg(long, env = "TICKETRAIL_METRICS_LISTEN", value_name = "ADDR")]
     pub(crate) metrics_listen: Option<String>,
     /// The format of log lines [default: text]

@@ -60,6 +60,7 @@ fn endpoints(list: &str) -> Result<Vec<String>, ConfigError> {
         let bare = text
             .trim()
             .trim_start_matches("http://")
+            .trim_start_matches("https://")
             .trim_end_matches('/');
         let must = "a list of `host:port` with commas";
         is_address(bare)

@@ -3,8 +3,9 @@
 use super::WrittenConfig;
 
 /// The sections of the file; settings at its top have none.
-const SECTIONS: [&str; 9] = [
+const SECTIONS: [&str; 10] = [
     "",
+    "tls",
     "limits",
     "storage",
     "snapshots",

@@ -10,6 +10,7 @@ use tonic::transport::Uri;
 use super::entrance::{Entrance, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
 use super::snapshots::Snapshots;
+use super::tls::TlsConfig;
 use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics, WrittenStop};
 use crate::limits;
 
@@ -42,6 +43,8 @@ pub struct ServerConfig {
     pub entrance: Entrance,
     /// Where others reach this node.
     pub address: PeerAddress,
+    /// Its TLS; none without a certificate.
+    pub tls: Option<TlsConfig>,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Bytes of settled messages that may stay because others in the same file do.
@@ -103,6 +106,9 @@ pub enum ConfigError {
     /// A setting is missing.
     #[error("`{0}` is missing: give it as a flag or in the configuration file")]
     Missing(&'static str),
+    /// A certificate, a key or a CA cannot be used.
+    #[error(transparent)]
+    Tls(ticketrail_tls::Error),
     /// A setting is out of its bounds.
     #[error("`{setting}` must be {must}, not `{found}`")]
     Invalid {
@@ -210,6 +216,7 @@ impl WrittenConfig {
             cluster_id,
             entrance,
             address,
+            tls: self.tls.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: dead_bytes_max(self.storage.dead_bytes_max)?,

@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, WrittenSnapshots, WrittenTracing};
+use super::{ConfigError, WrittenSnapshots, WrittenTls, WrittenTracing};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`WrittenConfig::or`] lays them over each other.
@@ -13,7 +13,7 @@ pub struct WrittenConfig {
     pub node_id: Option<u64>,
     /// Address for clients, `host:port` (required).
     pub listen: Option<String>,
-    /// Address for the other nodes, `host:port`. Nodes trust their peers, so keep clients away from it
+    /// Address for the other nodes, `host:port`. Until TLS is required, whoever reaches it counts as a node
     /// (required).
     pub peer_listen: Option<String>,
     /// Folder for all data of this node (required).
@@ -47,6 +47,9 @@ pub struct WrittenConfig {
     /// Address at which other nodes reach this node, `host:port`. For a node that joins or has moved; a first
     /// member takes it from `bootstrap` (default `peer_listen`).
     pub peer_advertise: Option<String>,
+    /// Encryption, and the proof that a node is one. [TLS](tls.md) explains it.
+    #[serde(default)]
+    pub tls: WrittenTls,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: WrittenLimits,
@@ -105,7 +108,8 @@ pub struct WrittenLog {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WrittenMetrics {
-    /// Address of `/metrics`, `/healthz` and `/readyz`, over plain HTTP: `host:port` (default off).
+    /// Address of `/metrics`, `/healthz` and `/readyz`, `host:port`. It serves plain HTTP, and with `[tls]`
+    /// also HTTPS (default off).
     pub listen: Option<String>,
     /// Number of queues that have their own series. The oldest queues get them, and all others are summed up.
     /// As many streams and as many groups get series, too (default 1,000; 0 to 20,000).
@@ -201,7 +205,16 @@ impl WrittenConfig {
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        toml::from_str(text).map_err(|error| error.to_string())
+        toml::from_str(text).map_err(|error: toml::de::Error| {
+            if !text.contains("-----BEGIN") {
+                return error.to_string();
+            }
+            // The error would quote its line or its value, which may be a key.
+            let before = error.span().and_then(|span| text.get(..span.start));
+            let line = before.unwrap_or_default().matches('\n').count() + 1;
+            let message = error.message().split(" \"").next().unwrap_or_default();
+            format!("line {line}: {message}. If the file is incomplete, copy it again")
+        })
     }
 
     /// This, and where it says nothing, what `other` says.
@@ -222,6 +235,7 @@ impl WrittenConfig {
             accept_loss: self.accept_loss.or(other.accept_loss),
             advertise: self.advertise.or(other.advertise),
             peer_advertise: self.peer_advertise.or(other.peer_advertise),
+            tls: self.tls.or(other.tls),
             storage: WrittenStorage {
                 dead_bytes_max: self.storage.dead_bytes_max.or(other.storage.dead_bytes_max),
             },

@@ -26,4 +26,4 @@ mod topology;
 mod transaction;
 
 pub(crate) use health::{health, watch as watch_health};
-pub(crate) use server::{peer_server, routes};
+pub(crate) use server::{only_nodes, peer_server, routes};

@@ -12,12 +12,14 @@ use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
 use ticketrail_proto::v1::stream_service_server::StreamServiceServer;
 use ticketrail_proto::v1::topology_service_server::TopologyServiceServer;
 use ticketrail_proto::v1::transaction_service_server::TransactionServiceServer;
+use tonic::Request;
+use tonic::service::Interceptor;
 use tonic::transport::Server;
 use tonic::transport::server::Router;
 use tonic_health::pb::health_server::{Health, HealthServer};
 use tower::layer::util::{Identity, Stack};
 
-use super::call::CallLayer;
+use super::call::{CallLayer, protection_of};
 use super::cluster::Cluster;
 use super::consumer::Consumer;
 use super::dead_letters::DeadLetters;
@@ -30,6 +32,7 @@ use super::transaction::Transactions;
 use crate::limits;
 use crate::node::SharedNode;
 use crate::run::RunError;
+use crate::tls::{Encryption, Party, Protection};
 
 /// All public services, with reflection where it is wished.
 pub(crate) fn routes(
@@ -52,6 +55,8 @@ pub(crate) fn routes(
             admission: Arc::clone(node.broker.admission()),
             request_bytes_max: request_max,
             quorum_loss: node.quorum_loss.clone(),
+            encryption: node.encryption.clone(),
+            clients: Arc::clone(&node.clients),
         })
         .add_service(service!(PublisherServiceServer, Publisher))
         .add_service(service!(ConsumerServiceServer, Consumer))
@@ -89,6 +94,16 @@ pub(crate) fn peer_server() -> Server {
         limits::PEER_STREAM_WINDOW_BYTES,
         limits::PEER_CONNECTION_WINDOW_BYTES,
     )
+}
+
+/// Refuses the plain calls of other nodes where TLS is required, before their messages are read.
+pub(crate) fn only_nodes(encryption: Encryption) -> impl Interceptor + Clone {
+    move |request: Request<()>| match protection_of(&request) != Protection::Tls
+        && encryption.refuses_plain(Party::Node)
+    {
+        true => Err(Party::Node.tls_required().into_status()),
+        false => Ok(request),
+    }
 }
 
 fn server(stream_window_bytes: u32, connection_window_bytes: u32) -> Server {

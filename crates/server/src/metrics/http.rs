@@ -1,4 +1,4 @@
-//! The listener: plain HTTP/1.1, few connections, short requests.
+//! The listener: HTTP/1.1 with or without TLS, few connections, short requests.
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
@@ -24,6 +24,7 @@ use super::{Connections, Watched};
 use crate::host::files::Caller;
 use crate::limits;
 use crate::listen::{Door, accept};
+use crate::tls::Encryption;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 
@@ -42,6 +43,7 @@ pub(crate) async fn serve(
     listener: TcpListener,
     counts: Arc<Connections>,
     started: Started,
+    encryption: Encryption,
     stop: CancellationToken,
 ) {
     let mut connections = JoinSet::new();
@@ -54,6 +56,7 @@ pub(crate) async fn serve(
         clients: None,
         caller: Caller::Scraper,
         lent: None,
+        encryption,
     };
     let mut accepted = Box::pin(accept(listener, stop.clone(), door));
     loop {

@@ -14,7 +14,7 @@ use ticketrail_proto::peer::{
 };
 use ticketrail_raft::{Member, PeerAddress};
 use tokio::time::timeout;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use super::Peers;
@@ -56,10 +56,7 @@ impl Peers {
         address: &str,
         welcome: Option<DiskId>,
     ) -> Result<Greeting, String> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|error| format!("`{address}` is no address: {error}"))?
-            .connect_timeout(limits::PEER_CONNECT_WAIT_MAX);
-        let client = PeerServiceClient::new(endpoint.connect_lazy());
+        let client = self.client_at(address)?;
         self.hello_to(client, target, welcome).await
     }
 
@@ -67,10 +64,7 @@ impl Peers {
     ///
     /// Release 0.1.0 refuses such a question, and is another process.
     pub(crate) async fn is_reached_at(&self, address: &str) -> Result<bool, String> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|error| format!("`{address}` is no address: {error}"))?
-            .connect_timeout(limits::PEER_CONNECT_WAIT_MAX);
-        let mut client = PeerServiceClient::new(endpoint.connect_lazy());
+        let mut client = self.client_at(address)?;
         let request = HelloRequest {
             header: Some(self.me().header_to(self.me().node)),
             disk_id: disk_bytes(self.disk()),

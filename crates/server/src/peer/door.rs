@@ -2,25 +2,21 @@
 
 use std::io;
 
-use futures::future::BoxFuture;
-use futures::stream::{self, BoxStream, FuturesUnordered, Stream, StreamExt};
+use futures::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use super::PeerEndpoint;
 use super::wire::{self, Kind};
-use crate::limits;
-use crate::listen::Guarded;
+use crate::listen::Accepted;
 use crate::log_throttle::LogThrottle;
 
 /// The connections that speak gRPC. Pipelines end when this is dropped.
 pub(crate) fn without_pipelines(
-    connections: impl Stream<Item = io::Result<Guarded>> + Send + 'static,
+    connections: impl Stream<Item = io::Result<Accepted>> + Send + 'static,
     endpoint: PeerEndpoint,
-) -> impl Stream<Item = io::Result<Guarded>> {
+) -> impl Stream<Item = io::Result<Accepted>> {
     let door = Door {
         connections: connections.boxed(),
-        silent: FuturesUnordered::new(),
         pipelines: JoinSet::new(),
         told: LogThrottle::default(),
         endpoint,
@@ -32,9 +28,7 @@ pub(crate) fn without_pipelines(
 }
 
 struct Door {
-    connections: BoxStream<'static, io::Result<Guarded>>,
-    /// Each says by its first byte what it is; who is slow to say it holds up nobody.
-    silent: FuturesUnordered<BoxFuture<'static, Option<(u8, Guarded)>>>,
+    connections: BoxStream<'static, io::Result<Accepted>>,
     pipelines: JoinSet<io::Result<()>>,
     told: LogThrottle,
     endpoint: PeerEndpoint,
@@ -42,20 +36,14 @@ struct Door {
 
 impl Door {
     /// The next connection that is no pipeline.
-    async fn next(&mut self) -> Option<io::Result<Guarded>> {
+    async fn next(&mut self) -> Option<io::Result<Accepted>> {
         loop {
             tokio::select! {
                 connection = self.connections.next() => match connection? {
-                    Ok(connection) => self.silent.push(Box::pin(first_byte(connection))),
-                    Err(error) => return Some(Err(error)),
-                },
-                Some(spoke) = self.silent.next(), if !self.silent.is_empty() => match spoke {
-                    Some((wire::FIRST_BYTE, connection)) => {
+                    Ok(connection) if connection.is_pipeline() => {
                         self.pipelines.spawn(serve(self.endpoint.clone(), connection));
                     }
-                    Some((_, connection)) => return Some(Ok(connection)),
-                    // It went without a word.
-                    None => {}
+                    other => return Some(other),
                 },
                 Some(ended) = self.pipelines.join_next(), if !self.pipelines.is_empty() => match ended {
                     Ok(Ok(())) => {}
@@ -69,15 +57,7 @@ impl Door {
     }
 }
 
-async fn first_byte(connection: Guarded) -> Option<(u8, Guarded)> {
-    let mut byte = [0];
-    let peeked = connection.socket().peek(&mut byte);
-    let peeked = timeout(limits::HANDSHAKE_WAIT_MAX, peeked).await;
-    let spoke = matches!(peeked, Ok(Ok(1)));
-    spoke.then_some((byte[0], connection))
-}
-
-async fn serve(endpoint: PeerEndpoint, mut connection: Guarded) -> io::Result<()> {
+async fn serve(endpoint: PeerEndpoint, mut connection: Accepted) -> io::Result<()> {
     wire::watch_over(connection.socket())?;
     match Kind::accept(&mut connection).await? {
         Kind::Entries => endpoint.append(connection).await,

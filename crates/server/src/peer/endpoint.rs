@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status};
 use super::peers::Peers;
 use super::wire;
 use crate::limits;
-use crate::listen::Guarded;
+use crate::listen::Accepted;
 
 /// The answering half: `ticketrail.peer.v1.PeerService`.
 #[derive(Clone)]
@@ -67,16 +67,19 @@ impl PeerEndpoint {
     }
 
     /// Serves a pipeline of entries to its end.
-    pub(super) async fn append(self, connection: Guarded) -> io::Result<()> {
+    pub(super) async fn append(self, connection: Accepted) -> io::Result<()> {
         let (mut requests, mut answers) =
             wire::messages::<_, AppendEntriesRequest, AppendEntriesResponse>(connection);
         // Pushed, and so first polled, in the order in which they came: that is their order in Raft.
         let mut working = InOrder::default();
         let mut from = None;
+        // Not the same as bytes in the write buffer: TLS takes them out of it, and keeps what the socket has no room for.
+        let mut is_flushed = true;
         let ended = loop {
             tokio::select! {
                 biased;
                 Some(answer) = working.next() => {
+                    is_flushed = false;
                     let fed = match answer {
                         Ok(answer) => answers.feed(answer).await,
                         Err(refusal) => Err(io::Error::other(refusal)),
@@ -85,7 +88,8 @@ impl PeerEndpoint {
                         break fed;
                     }
                 }
-                sent = answers.flush(), if !answers.write_buffer().is_empty() => {
+                sent = answers.flush(), if !is_flushed => {
+                    is_flushed = true;
                     if sent.is_err() {
                         break sent;
                     }
@@ -152,7 +156,7 @@ impl PeerEndpoint {
     }
 
     /// Serves a pipeline of forwarded commands to its end.
-    pub(super) async fn take_forwards(self, connection: Guarded) -> io::Result<()> {
+    pub(super) async fn take_forwards(self, connection: Accepted) -> io::Result<()> {
         let (mut requests, mut answers) =
             wire::messages::<_, ForwardRequest, ForwardResponse>(connection);
         while let Some(request) = requests.next().await {
@@ -277,6 +281,13 @@ impl PeerService for PeerEndpoint {
         request: Request<peer::ReportWorkersRequest>,
     ) -> Result<Response<peer::ReportWorkersResponse>, Status> {
         Ok(Response::new(self.workers(request.into_inner()).await?))
+    }
+
+    async fn check_tls(
+        &self,
+        request: Request<peer::CheckTlsRequest>,
+    ) -> Result<Response<peer::CheckTlsResponse>, Status> {
+        Ok(Response::new(self.tls_readiness(request.get_ref()).await?))
     }
 
     async fn offer_snapshot(

@@ -8,6 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{Broker, Forward, Link, LinkError, PeerProcess, Urgency};
 use ticketrail_core::{BootId, DiskId, NodeId};
+use ticketrail_proto::error::Reason;
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{
     AppendEntriesRequest, AppendEntriesResponse, ForwardRequest, ForwardResponse, Header,
@@ -16,9 +17,10 @@ use ticketrail_proto::peer::{
 use ticketrail_raft::{Member, PeerRequest, PeerResponse, Transport, TransportError};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::dial::Dialer;
 use super::header::Me;
 use super::join_barrier::JoinBarrier;
 use super::pause::Pause;
@@ -26,6 +28,8 @@ use super::pipeline::{PeerPipeline, PipelineError, describe};
 use super::wire::Kind;
 use crate::limits;
 use crate::log_throttle::LogThrottles;
+use crate::members::reason_of;
+use crate::tls::Encryption;
 
 /// Reads this node's wall clock: UTC, milliseconds since 1970.
 pub(crate) type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
@@ -46,11 +50,12 @@ struct Shared {
     strangers: LogThrottles,
     /// Where this node serves its metrics, for those who ask.
     metrics_address: Option<String>,
+    encryption: Encryption,
 }
 
 /// The way to one peer.
 struct PeerLink {
-    address: String,
+    dialer: Arc<Dialer>,
     client: PeerServiceClient<Channel>,
     entries: PeerPipeline<AppendEntriesRequest, AppendEntriesResponse>,
     forwards: PeerPipeline<ForwardRequest, ForwardResponse>,
@@ -74,6 +79,7 @@ impl Peers {
         disk: DiskId,
         wall_clock: WallClock,
         metrics_address: Option<String>,
+        encryption: Encryption,
     ) -> Self {
         let (broker, links) = (RwLock::default(), RwLock::default());
         Self(Arc::new(Shared {
@@ -85,7 +91,28 @@ impl Peers {
             links,
             strangers: LogThrottles::default(),
             metrics_address,
+            encryption,
         }))
+    }
+
+    /// This node's TLS.
+    pub(crate) fn encryption(&self) -> &Encryption {
+        &self.0.encryption
+    }
+
+    /// What opens the connections to each other member.
+    pub(super) fn dialers(&self) -> Vec<(NodeId, Arc<Dialer>)> {
+        let links = self.0.links.read().unwrap_or_else(PoisonError::into_inner);
+        links
+            .iter()
+            .map(|(node, link)| (*node, Arc::clone(&link.dialer)))
+            .collect()
+    }
+
+    /// To ask whoever answers at an address.
+    pub(super) fn client_at(&self, address: &str) -> Result<PeerServiceClient<Channel>, String> {
+        let dialer = Dialer::new(address, self.0.encryption.clone());
+        Ok(PeerServiceClient::new(dialer.channel(&dialer.endpoint()?)))
     }
 
     /// Nodes that have no business here, as far as the log tells of them.
@@ -171,11 +198,11 @@ impl Peers {
     /// The first address that is none; the others are learnt all the same.
     pub(crate) fn set_addresses(&self, addresses: &BTreeMap<NodeId, String>) -> Result<(), String> {
         let mut links = self.0.links.write().unwrap_or_else(PoisonError::into_inner);
-        links.retain(|node, link| addresses.get(node) == Some(&link.address));
+        links.retain(|node, link| addresses.get(node) == Some(&link.dialer.address));
         let mut result = Ok(());
         for (node, address) in addresses {
             if *node != self.0.me.node && !links.contains_key(node) {
-                match PeerLink::new(address) {
+                match PeerLink::new(address, self.0.encryption.clone()) {
                     Ok(link) => drop(links.insert(*node, Arc::new(link))),
                     Err(error) => result = result.and(Err(error)),
                 }
@@ -246,7 +273,11 @@ impl Peers {
         };
         // A process that dies closes its connections and its listener one after the other.
         for _ in 0..limits::GONE_TRIES {
-            let dialled = timeout(limits::GONE_WAIT_MAX, TcpStream::connect(&link.address)).await;
+            let dialled = timeout(
+                limits::GONE_WAIT_MAX,
+                TcpStream::connect(&link.dialer.address),
+            )
+            .await;
             match dialled {
                 Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return true,
                 Ok(Ok(_)) => tokio::time::sleep(limits::GONE_PAUSE).await,
@@ -298,26 +329,25 @@ impl Peers {
 }
 
 impl PeerLink {
-    fn new(address: &str) -> Result<Self, String> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|error| format!("`{address}` is no address of a peer: {error}"))?
-            .connect_timeout(limits::PEER_CONNECT_WAIT_MAX)
-            .tcp_nodelay(true)
+    fn new(address: &str, encryption: Encryption) -> Result<Self, String> {
+        let dialer = Dialer::new(address, encryption);
+        let endpoint = dialer
+            .endpoint()?
             .initial_stream_window_size(limits::PEER_STREAM_WINDOW_BYTES)
             .initial_connection_window_size(limits::PEER_CONNECTION_WINDOW_BYTES)
             .http2_keep_alive_interval(limits::PEER_KEEPALIVE)
             .keep_alive_timeout(limits::PEER_KEEPALIVE)
             .keep_alive_while_idle(true);
-        let client = PeerServiceClient::new(endpoint.connect_lazy())
+        let client = PeerServiceClient::new(dialer.channel(&endpoint))
             .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
         let pause = Arc::new(Pause::new(address));
         Ok(Self {
-            address: address.to_owned(),
             client,
-            entries: PeerPipeline::start(address, Kind::Entries, Arc::clone(&pause)),
-            forwards: PeerPipeline::start(address, Kind::Forwards, Arc::clone(&pause)),
+            entries: PeerPipeline::start(Arc::clone(&dialer), Kind::Entries, Arc::clone(&pause)),
+            forwards: PeerPipeline::start(Arc::clone(&dialer), Kind::Forwards, Arc::clone(&pause)),
             forwards_answered: AtomicU64::new(0),
+            dialer,
             pause,
             seen: Mutex::default(),
         })
@@ -452,7 +482,7 @@ fn is_unreachable(status: &Status) -> bool {
     matches!(
         status.code(),
         Code::Unavailable | Code::Unknown | Code::Cancelled
-    )
+    ) || reason_of(status) == Some(Reason::TlsRequired)
 }
 
 fn pipeline_error(target: NodeId, error: PipelineError) -> TransportError {

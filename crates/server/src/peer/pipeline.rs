@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use futures::{SinkExt, StreamExt};
 use prost::Message;
-use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
+use super::dial::{Dialer, Dialled};
 use super::pause::Pause;
 use super::wire::{self, Kind};
 use crate::limits;
@@ -51,11 +51,11 @@ impl<A> Waiting<A> {
 
 impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
     /// A pipeline and its task, which ends when the pipeline is dropped.
-    pub(super) fn start(address: &str, kind: Kind, pause: Arc<Pause>) -> Self {
+    pub(super) fn start(dialer: Arc<Dialer>, kind: Kind, pause: Arc<Pause>) -> Self {
         let (calls, waiting) = mpsc::channel(limits::PEER_CALLS_MAX);
         tokio::spawn(
             Carrier {
-                address: address.to_owned(),
+                dialer,
                 kind,
                 calls: waiting,
                 pause,
@@ -102,7 +102,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> PeerPipeline<Q, A> {
 }
 
 struct Carrier<Q, A> {
-    address: String,
+    dialer: Arc<Dialer>,
     kind: Kind,
     calls: mpsc::Receiver<Call<Q, A>>,
     pause: Arc<Pause>,
@@ -117,7 +117,7 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
                 self.refuse(first, &why);
                 continue;
             }
-            let opening = wire::open(&self.address, self.kind);
+            let opening = wire::open(&self.dialer, self.kind);
             let opened = match timeout(limits::PEER_CONNECT_WAIT_MAX, opening).await {
                 Ok(opened) => opened.map_err(|error| error.to_string()),
                 Err(_) => Err("no connection in time".to_owned()),
@@ -159,14 +159,17 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
     }
 
     /// Carries requests until the connection ends. Whether any was answered.
-    async fn carry(&mut self, first: Call<Q, A>, stream: TcpStream) -> bool {
+    async fn carry(&mut self, first: Call<Q, A>, stream: Dialled) -> bool {
         let (mut answers, mut requests) = wire::messages::<_, A, Q>(stream);
         let mut next = Some(first);
         let mut unanswered: VecDeque<Waiting<A>> = VecDeque::new();
         let mut answered = false;
+        // Not the same as bytes in the write buffer: TLS takes them out of it, and keeps what the socket has no room for.
+        let mut is_flushed = true;
         let why = loop {
             if let Some(Call { request, waiting }) = next.take() {
                 unanswered.push_back(waiting);
+                is_flushed = false;
                 // The budget allows it: it only waits to be sent.
                 if let Err(error) = requests.feed(request).await {
                     break error.to_string();
@@ -194,8 +197,11 @@ impl<Q: Message + 'static, A: Message + Default + 'static> Carrier<Q, A> {
                     Some(call) => next = Some(call),
                     None => return answered,
                 },
-                sent = requests.flush(), if unsent > 0 => match sent {
-                    Ok(()) => wire::shrink(&mut requests),
+                sent = requests.flush(), if !is_flushed => match sent {
+                    Ok(()) => {
+                        is_flushed = true;
+                        wire::shrink(&mut requests);
+                    }
                     Err(error) => break error.to_string(),
                 },
             }
@@ -219,6 +225,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::tls::Encryption;
 
     type Forwards = PeerPipeline<ForwardRequest, ForwardResponse>;
 
@@ -226,8 +233,8 @@ mod tests {
     async fn pipeline() -> (Forwards, TcpListener) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let pipeline =
-            PeerPipeline::start(&address, Kind::Forwards, Arc::new(Pause::new(&address)));
+        let dialer = Dialer::new(&address, Encryption::default());
+        let pipeline = PeerPipeline::start(dialer, Kind::Forwards, Arc::new(Pause::new(&address)));
         (pipeline, listener)
     }
 

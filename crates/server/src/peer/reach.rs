@@ -5,7 +5,7 @@ use ticketrail_core::{BootId, DiskId, NodeId};
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{HelloRequest, HelloResponse};
 use tokio::time::timeout;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 use super::Peers;
 use super::ask::{disk_bytes, disk_from};
@@ -69,10 +69,7 @@ impl Peers {
 
     /// Who answers at an address as this node of this cluster; it may be the one that asks.
     pub(crate) async fn occupant(&self, node: NodeId, address: &str) -> Result<Occupant, String> {
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|error| format!("`{address}` is no address: {error}"))?
-            .connect_timeout(limits::PEER_CONNECT_WAIT_MAX);
-        let client = PeerServiceClient::new(endpoint.connect_lazy());
+        let client = self.client_at(address)?;
         let answer = self.knock(client, node, false).await?;
         Ok(Occupant {
             boot: BootId(answer.header.map_or(0, |header| header.boot_id)),

@@ -10,14 +10,16 @@ use std::marker::PhantomData;
 use bytes::{BufMut, BytesMut};
 use prost::Message;
 use socket2::{SockRef, TcpKeepalive};
+use ticketrail_tls::NodeProtocol;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::net::TcpStream;
 use tokio_util::codec::{Decoder, Encoder, FramedRead, FramedWrite, LengthDelimitedCodec};
 
+use super::dial::{Dialer, Dialled};
 use crate::limits;
 
 /// What an opening begins with; HTTP/2's preface begins with a `P`.
-pub(super) const FIRST_BYTE: u8 = b'T';
+pub(crate) const FIRST_BYTE: u8 = b'T';
 /// An opening without the pipeline.
 const MAGIC: [u8; 7] = *b"TRLANE1";
 
@@ -47,16 +49,17 @@ impl Kind {
         let kind = kinds.into_iter().find(|kind| kind.opening() == opening);
         let kind = kind.ok_or_else(|| invalid("not the opening of a pipeline"))?;
         stream.write_all(&opening).await?;
+        stream.flush().await?;
         Ok(kind)
     }
 }
 
 /// Opens a pipeline to a peer. An error: nobody serves it.
-pub(super) async fn open(address: &str, kind: Kind) -> io::Result<TcpStream> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    watch_over(&stream)?;
+pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
+    let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
+    watch_over(stream.socket())?;
     stream.write_all(&kind.opening()).await?;
+    stream.flush().await?;
     let mut repeated = [0; 8];
     stream.read_exact(&mut repeated).await?;
     match repeated == kind.opening() {

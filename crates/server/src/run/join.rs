@@ -12,14 +12,15 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_raft::{PeerAddress, Replica};
 use tokio::time::{Instant, sleep, timeout};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use super::RunError;
 use crate::limits;
 use crate::log_throttle::LogThrottle;
 use crate::members::reason_of;
-use crate::peer::Peers;
+use crate::peer::{Peers, channel_to_client_port};
+use crate::tls::{Encryption, Party};
 
 /// Says, in the data folder, that the node is still to become a voter: one that an operator demotes
 /// later is not promoted again by a restart.
@@ -38,12 +39,15 @@ pub(super) struct Joining {
 }
 
 /// The identity of the cluster that is to be joined, from the first member that answers.
-pub(super) async fn cluster_id(endpoints: &[String]) -> Result<u128, RunError> {
+pub(super) async fn cluster_id(
+    endpoints: &[String],
+    encryption: &Encryption,
+) -> Result<u128, RunError> {
     let mut told = LogThrottle::default();
     loop {
         for endpoint in endpoints {
             let answer = async {
-                let mut client = client(endpoint)?;
+                let mut client = client(endpoint, encryption)?;
                 let asked = client.get_cluster(v1::GetClusterRequest {});
                 Ok::<_, Status>(timed(asked).await?.into_inner().cluster_id)
             };
@@ -55,6 +59,9 @@ pub(super) async fn cluster_id(endpoints: &[String]) -> Result<u128, RunError> {
                         return Err(RunError::Start(message));
                     }
                 },
+                Err(status) if reason_of(&status) == Some(Reason::TlsRequired) => {
+                    return Err(RunError::Start(not_without_tls(endpoint, encryption)));
+                }
                 Err(status) => {
                     told.again(|| {
                         tracing::info!(
@@ -70,13 +77,25 @@ pub(super) async fn cluster_id(endpoints: &[String]) -> Result<u128, RunError> {
     }
 }
 
+fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
+    let why = match encryption.certificates(Party::Client) {
+        Some(_) => "the handshake with it failed, as the log says above",
+        None => "this node has no certificate",
+    };
+    format!(
+        "this node cannot join: the cluster at `{endpoint}` requires TLS, and {why}. A node needs a certificate of the cluster's CA: \
+         `ticketrail init --join --secure` writes its settings"
+    )
+}
+
 /// The identity of the cluster that has this node among its members, if one of those who serve clients there says so at once.
 pub(super) async fn cluster_of(
     endpoints: impl Iterator<Item = &str>,
     node: NodeId,
+    encryption: &Encryption,
 ) -> Option<u128> {
     let asked = endpoints.map(|endpoint| async move {
-        let mut client = client(endpoint).ok()?;
+        let mut client = client(endpoint, encryption).ok()?;
         let asked = client.get_cluster(v1::GetClusterRequest {});
         let answer = timeout(limits::HELLO_WAIT_MAX, asked).await.ok()?.ok()?;
         let seen = answer.into_inner();
@@ -111,7 +130,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     // Each welcome tells where the members are now, which a node that waits for a snapshot learns in no other way.
     let mut is_told = false;
     loop {
-        if !until_done(replica, &joining.endpoints, me, "join the cluster", add).await {
+        if !until_done(replica, peers, &joining.endpoints, "join the cluster", add).await {
             return;
         }
         peers.join_barrier().open();
@@ -126,7 +145,15 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
         let request = v1::PromoteNodeRequest { node_id: me.0 };
         async move { timed(client.promote_node(in_time(request))).await.map(drop) }
     };
-    if until_done(replica, &joining.endpoints, me, "become a voter", promote).await {
+    if until_done(
+        replica,
+        peers,
+        &joining.endpoints,
+        "become a voter",
+        promote,
+    )
+    .await
+    {
         tracing::info!("this node votes");
         if let Err(error) = tokio::fs::remove_file(&to_vote).await {
             tracing::warn!(%error, file = %to_vote.display(), "a file that says that this node is to vote stays");
@@ -171,11 +198,12 @@ async fn note(folder: &Path, file: &Path) -> io::Result<()> {
 /// Asks the members in turn until one answers OK; `false` when none ever will, which fails the replica.
 async fn until_done<F: Future<Output = Result<(), Status>>>(
     replica: &Replica,
+    peers: &Peers,
     endpoints: &[String],
-    me: NodeId,
     what: &str,
     ask: impl Fn(ClusterServiceClient<Channel>) -> F,
 ) -> bool {
+    let (me, encryption) = (peers.me().node, peers.encryption());
     let mut told = LogThrottle::default();
     loop {
         // Also those that this node has got to know: the others may be gone by now.
@@ -183,7 +211,7 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
         let known = members.iter().filter(|(node, _)| **node != me);
         let known = known.map(|(_, member)| &member.address.client);
         for endpoint in endpoints.iter().chain(known) {
-            let asked = async { ask(client(endpoint)?).await };
+            let asked = async { ask(client(endpoint, encryption)?).await };
             let Err(status) = asked.await else {
                 tracing::info!(node = %me, "done: {what}");
                 return true;
@@ -219,13 +247,12 @@ async fn timed<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, St
     answer.unwrap_or_else(|_| Err(Status::unavailable("no answer in time")))
 }
 
-fn client(endpoint: &str) -> Result<ClusterServiceClient<Channel>, Status> {
-    let url = match endpoint.contains("://") {
-        true => endpoint.to_owned(),
-        false => format!("http://{endpoint}"),
-    };
-    let endpoint = Endpoint::from_shared(url)
-        .map_err(|error| Status::invalid_argument(error.to_string()))?
-        .connect_timeout(limits::PEER_CONNECT_WAIT_MAX);
-    Ok(ClusterServiceClient::new(endpoint.connect_lazy()))
+fn client(
+    endpoint: &str,
+    encryption: &Encryption,
+) -> Result<ClusterServiceClient<Channel>, Status> {
+    let channel = channel_to_client_port(endpoint, encryption);
+    Ok(ClusterServiceClient::new(
+        channel.map_err(Status::invalid_argument)?,
+    ))
 }

@@ -12,21 +12,25 @@ use super::{RunError, join, known_members};
 use crate::config::{Entrance, ServerConfig};
 use crate::limits;
 use crate::peer::Peers;
+use crate::tls::Encryption;
 
 /// The cluster that the folder belongs to, or that shall be made in it. What was wrong in the settings of a node that has not taken part
 /// in anything yet is forgotten: its folder becomes that of the node that they name now.
-pub(super) async fn cluster_id(config: &ServerConfig) -> Result<u128, RunError> {
+pub(super) async fn cluster_id(
+    config: &ServerConfig,
+    encryption: &Encryption,
+) -> Result<u128, RunError> {
     let folder = config.data_dir.join("log");
     if !folder.is_dir() {
-        return wanted(config, None).await;
+        return wanted(config, encryption, None).await;
     }
     let disk = OsDisk::new(&folder)
         .map_err(|error| RunError::Start(format!("`{}`: {error}", folder.display())))?;
     let Some(found) = identity::read(&disk)? else {
-        return wanted(config, None).await;
+        return wanted(config, encryption, None).await;
     };
     if !identity::has_taken_part(&disk)? {
-        let cluster_id = wanted(config, Some(found.cluster_id)).await?;
+        let cluster_id = wanted(config, encryption, Some(found.cluster_id)).await?;
         let owner = Identity {
             cluster_id,
             node_id: config.node.0,
@@ -47,7 +51,11 @@ pub(super) async fn cluster_id(config: &ServerConfig) -> Result<u128, RunError> 
 }
 
 /// The cluster that the settings name. `before`: which they named when the node was started before.
-async fn wanted(config: &ServerConfig, before: Option<u128>) -> Result<u128, RunError> {
+async fn wanted(
+    config: &ServerConfig,
+    encryption: &Encryption,
+    before: Option<u128>,
+) -> Result<u128, RunError> {
     let given = config.cluster_id;
     match &config.entrance {
         Entrance::Bootstrap(bootstrap) if given.is_some() => Ok(bootstrap.cluster_id),
@@ -56,11 +64,11 @@ async fn wanted(config: &ServerConfig, before: Option<u128>) -> Result<u128, Run
             let others = bootstrap.members.iter();
             let others = others.filter(|(node, _)| **node != config.node);
             let others = others.map(|(_, address)| address.client.as_str());
-            let founded = join::cluster_of(others, config.node).await;
+            let founded = join::cluster_of(others, config.node, encryption).await;
             Ok(founded.unwrap_or(bootstrap.cluster_id))
         }
         Entrance::Join { endpoints, .. } => {
-            let found = join::cluster_id(endpoints).await?;
+            let found = join::cluster_id(endpoints, encryption).await?;
             match given.filter(|given| *given != found) {
                 Some(given) => Err(RunError::JoinsOther { found, given }),
                 None => Ok(found),

@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
+use tonic::service::interceptor::InterceptedService;
 
 use super::enter::{Way, enter};
 use super::join::Joining;
@@ -35,6 +36,7 @@ use crate::peer::{Me, PeerEndpoint, Peers, without_pipelines};
 use crate::quorum_loss::QuorumLoss;
 use crate::spans::Spans;
 use crate::stopping::{Stopping, Streams};
+use crate::tls::{self, Encryption, PolicyFile};
 
 /// A node that runs.
 pub(super) struct Running {
@@ -60,15 +62,24 @@ impl Running {
     ) -> Result<Self, RunError> {
         let (stop_peers, mut peer_tasks) = (CancellationToken::new(), JoinSet::new());
         let (scrapers, started) = (Arc::<Connections>::default(), Started::default());
+        let encryption = Encryption::new(config.tls.clone());
+        // From the first moment: a node that waits to join may wait for a right certificate.
+        let reload = tls::reload_certificates(encryption.clone());
+        peer_tasks.spawn(until(stop_peers.clone(), reload));
         // Like the others bound before anything else; and served, since what comes now may take long.
         if let Some(address) = &config.metrics.listen {
             let listener = super::bind(address).await?;
             let counts = Arc::clone(&scrapers);
-            let serve =
-                crate::metrics::serve(listener, counts, Arc::clone(&started), stop_peers.clone());
+            let serve = crate::metrics::serve(
+                listener,
+                counts,
+                Arc::clone(&started),
+                encryption.clone(),
+                stop_peers.clone(),
+            );
             peer_tasks.spawn(serve);
         }
-        let cluster_id = cluster_id(&config).await?;
+        let cluster_id = cluster_id(&config, &encryption).await?;
         let past = past::read(&config, cluster_id);
         let me = Me {
             cluster_id,
@@ -103,10 +114,18 @@ impl Running {
             );
         }
 
+        let policy_file = PolicyFile::open(&config.data_dir, cluster_id, &encryption);
+        let policy_file = policy_file.map_err(RunError::Start)?;
         let spans = Spans::start(config.otlp_endpoint.as_deref(), me.node);
         let spans = spans.map_err(RunError::Start)?;
         let wall_clock = Arc::clone(&machine.wall_clock);
-        let peers = Peers::new(me, folders.disk_id(), wall_clock, metrics_address(&config));
+        let peers = Peers::new(
+            me,
+            folders.disk_id(),
+            wall_clock,
+            metrics_address(&config),
+            encryption.clone(),
+        );
         let (first_members, way) = way(&config);
         let mut members = known_members::read(&config.data_dir);
         if let Some(known) = members.get(&me.node) {
@@ -159,6 +178,7 @@ impl Running {
             data: Mutex::default(),
             last_backup: LastBackup::of(&config.data_dir),
             clients: Arc::default(),
+            encryption,
         });
         let mut running = Self {
             node,
@@ -173,6 +193,7 @@ impl Running {
         };
         running.measure(config.data_dir.clone());
         running.follow_members(config.data_dir.clone());
+        running.follow_tls(policy_file);
         let own_address = OwnAddress::of(&config);
         let watched = Watched::new(
             Arc::clone(&running.node),
@@ -217,10 +238,16 @@ impl Running {
 
     fn tell_address(&mut self, own: OwnAddress) {
         let tell = own.tell(self.node.broker.clone(), self.peers.clone());
-        let stop = self.stop_peers.clone();
-        self.peer_tasks.spawn(async move {
-            stop.run_until_cancelled(tell).await;
-        });
+        self.peer_tasks.spawn(until(self.stop_peers.clone(), tell));
+    }
+
+    fn follow_tls(&mut self, file: PolicyFile) {
+        let (encryption, broker) = (self.node.encryption.clone(), self.node.broker.clone());
+        let follow = tls::follow_policy(encryption, broker, file);
+        self.peer_tasks
+            .spawn(until(self.stop_peers.clone(), follow));
+        let retry = self.peers.clone().retry_tls();
+        self.peer_tasks.spawn(until(self.stop_peers.clone(), retry));
     }
 
     fn follow_members(&mut self, data_dir: PathBuf) {
@@ -258,6 +285,7 @@ impl Running {
             greeting_wait: limits::HANDSHAKE_WAIT_MAX,
             admission: Some(admission),
             counts: Arc::clone(&watched.clients),
+            encryption: self.node.encryption.clone(),
         };
         let peer_door = Door {
             caller: Caller::Peer,
@@ -274,8 +302,9 @@ impl Running {
         let peer_service = PeerServiceServer::new(endpoint)
             .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
+        let only_nodes = grpc::only_nodes(self.node.encryption.clone());
         let peers = grpc::peer_server()
-            .add_service(peer_service)
+            .add_service(InterceptedService::new(peer_service, only_nodes))
             .serve_with_incoming_shutdown(connections, self.stop_peers.clone().cancelled_owned());
         self.peer_tasks.spawn(ended("peers", peers));
 
@@ -399,6 +428,10 @@ fn metrics_address(config: &ServerConfig) -> Option<String> {
     let (_, port) = listen.rsplit_once(':')?;
     let (host, _) = config.address.peer.rsplit_once(':')?;
     Some(format!("{host}:{port}"))
+}
+
+async fn until(stop: CancellationToken, task: impl Future<Output = ()>) {
+    stop.run_until_cancelled(task).await;
 }
 
 /// Runs a server to its end, which is only told.

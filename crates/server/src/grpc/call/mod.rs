@@ -21,15 +21,17 @@ use tower::{Layer, Service};
 
 use self::kind::{is_standard, kind_of};
 use self::unread::in_pieces;
-use crate::clients::Client;
+use crate::clients::{Client, Clients};
 use crate::limits;
 use crate::listen::Connection;
 use crate::metrics::Calls;
 use crate::node::Node;
 use crate::quorum_loss::QuorumLoss;
+use crate::tls::{Encryption, Party, Protection};
 
 pub(crate) use counted::MessageShares;
 
+const HEALTH: &str = "/grpc.health.v1.Health/";
 const STATUS: &str = "grpc-status";
 const DETAILS: &str = "grpc-status-details-bin";
 const MESSAGE: &str = "grpc-message";
@@ -60,6 +62,12 @@ impl Deadline {
 pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<SocketAddr> {
     let connection = request.extensions().get::<Connection>();
     connection.map(|connection| connection.from)
+}
+
+/// What protects the connection of a call.
+pub(crate) fn protection_of<T>(request: &tonic::Request<T>) -> Protection {
+    let connection = request.extensions().get::<Connection>();
+    connection.map_or_else(Protection::default, |connection| connection.protection)
 }
 
 /// What is known of the client of a call.
@@ -93,6 +101,29 @@ pub(crate) struct CallLayer {
     pub(crate) request_bytes_max: usize,
     /// Calls that wait when it begins are told, so that their clients ask another node.
     pub(crate) quorum_loss: QuorumLoss,
+    pub(crate) encryption: Encryption,
+    pub(crate) clients: Arc<Clients>,
+}
+
+impl CallLayer {
+    /// Notes who calls, and refuses a plain call where TLS is required. Kubernetes checks the health only in plain.
+    fn check_caller(&self, request: &Request<Body>) -> Result<(), Problem> {
+        let Some(connection) = request.extensions().get::<Connection>() else {
+            return Ok(());
+        };
+        let path = request.uri().path();
+        let is_exposed = connection.protection == Protection::Exposed && !path.starts_with(HEALTH);
+        if let Some(client) = &connection.client {
+            client.calls(path, request.headers());
+            if is_exposed {
+                self.clients.calls_plain(client);
+            }
+        }
+        match is_exposed && self.encryption.refuses_plain(Party::Client) {
+            true => Err(Party::Client.tls_required()),
+            false => Ok(()),
+        }
+    }
 }
 
 impl<S> Layer<S> for CallLayer {
@@ -132,6 +163,7 @@ where
             admission,
             request_bytes_max,
             quorum_loss,
+            ..
         } = &self.layer;
         let call = calls.begin(request.uri().path());
         let kind = kind_of(request.uri().path());
@@ -143,8 +175,9 @@ where
             let body = call.watch(&parts.headers, body);
             return Box::pin(async move { Ok(Response::from_parts(parts, body)) });
         }
-        if let Some(kind) = kind
-            && let Err(problem) = admission.check_call(kind)
+        let admitted = self.layer.check_caller(&request);
+        if let Err(problem) =
+            admitted.and_then(|()| kind.map_or(Ok(()), |kind| admission.check_call(kind)))
         {
             let (parts, body) = problem.into_status().into_http::<Body>().into_parts();
             let body = call.watch(&parts.headers, body);
@@ -152,9 +185,6 @@ where
         }
         let (parts, body) = request.into_parts();
         let connection = parts.extensions.get::<Connection>();
-        if let Some(client) = connection.and_then(|connection| connection.client.as_ref()) {
-            client.calls(parts.uri.path(), &parts.headers);
-        }
         let connection = connection.map(|connection| &connection.publish);
         let (body, shares) = counted::count(kind, body, admission, connection, *request_bytes_max);
         let mut request = Request::from_parts(parts, body);

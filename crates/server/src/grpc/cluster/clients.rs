@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use ticketrail_core::State;
 use ticketrail_proto::v1;
 
-use crate::clients::Destination;
+use crate::clients::{Destination, PlainClient};
 use crate::grpc::convert::{self, duration_to_proto};
 use crate::limits;
 use crate::node::Node;
@@ -34,11 +34,23 @@ pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
         publishes: client.publishes(),
         consumers: consumers.remove(&client.address).unwrap_or_default(),
         destinations: destinations(client.destinations()),
+        encrypted: client.is_encrypted(),
     });
     v1::ListClientsResponse {
         node_id: node.id.0,
         clients: clients.collect(),
         client_count,
+        plain_clients: node.clients.plain.list().into_iter().map(plain).collect(),
+    }
+}
+
+fn plain(client: PlainClient) -> v1::PlainClient {
+    v1::PlainClient {
+        host: client.host.to_string(),
+        program: client.program,
+        connections: client.connections,
+        calls: client.calls,
+        gone_for: Some(duration_to_proto(client.gone_for)),
     }
 }
 

@@ -8,18 +8,20 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use ticketrail_broker::{ClusterView, MembersRequest, Unwell, has_quorum};
-use ticketrail_core::{NodeId, WallTime};
+use ticketrail_core::{NodeId, TlsPolicy, WallTime};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_server::ClusterService;
 use ticketrail_raft::{Member, Status as Replicated};
 use tonic::{Request, Response, Status};
 
 use self::members::Watched;
-use super::call::Deadline;
+use super::call::{Deadline, protection_of};
 use super::convert::{self, duration_to_proto};
 use super::stream::Frames;
 use crate::members::Wanted;
 use crate::node::SharedNode;
+use crate::tls;
 
 /// `ticketrail.v1.ClusterService`.
 pub(crate) struct Cluster(pub(crate) SharedNode);
@@ -112,6 +114,28 @@ impl ClusterService for Cluster {
         }))
     }
 
+    async fn set_tls_policy(
+        &self,
+        request: Request<v1::SetTlsPolicyRequest>,
+    ) -> Result<Response<v1::SetTlsPolicyResponse>, Status> {
+        let policy = match request.get_ref().policy() {
+            v1::TlsPolicy::AllowPlain => TlsPolicy::AllowPlain,
+            v1::TlsPolicy::RequireForClients => TlsPolicy::RequireForClients,
+            v1::TlsPolicy::Require => TlsPolicy::Require,
+            v1::TlsPolicy::Unspecified => {
+                let must =
+                    "TLS_POLICY_ALLOW_PLAIN, TLS_POLICY_REQUIRE_FOR_CLIENTS or TLS_POLICY_REQUIRE";
+                return Err(Problem::invalid_field("policy", must).into());
+            }
+        };
+        let caller = protection_of(&request);
+        let (_, deadline) = self.0.taken(request)?;
+        let changed = tls::set_policy(&self.0, policy, caller, deadline).await?;
+        Ok(Response::new(v1::SetTlsPolicyResponse {
+            unchanged: !changed,
+        }))
+    }
+
     type BackupStream = Frames<v1::BackupResponse>;
 
     async fn backup(
@@ -157,6 +181,7 @@ impl Cluster {
             publishes_refused: self.publishes_refused(),
             next_node_id: view.next_node.0,
             why_not_well: words(self.0.health().unwell),
+            tls: self.0.tls_report(),
         }
     }
 

@@ -12,7 +12,13 @@ const LEADER: NodeId = NodeId(2);
 async fn peers() -> (Peers, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let peers = Peers::new(me(NodeId(1)), DiskId(1), Arc::new(|| 1_000), None);
+    let peers = Peers::new(
+        me(NodeId(1)),
+        DiskId(1),
+        Arc::new(|| 1_000),
+        None,
+        Encryption::default(),
+    );
     let addresses = BTreeMap::from([(LEADER, address)]);
     peers.set_addresses(&addresses).unwrap();
     (peers, listener)

@@ -1,0 +1,231 @@
+//! The first bytes of a connection: they say whether it is TLS, which each port takes beside plain connections.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use futures::stream::{self, BoxStream, StreamExt};
+use ticketrail_tls::{
+    Certificates, ClientProtocol, HandshakeError, NodeProtocol, Stream, begins_with_tls,
+};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
+use tonic::transport::server::Connected;
+
+use super::guarded::Guarded;
+use super::{Connection, Door};
+use crate::host::files::Caller;
+use crate::peer::PIPELINE_FIRST_BYTE;
+use crate::tls::{Encryption, Party, Protection};
+
+/// The HTTP/2 preface and an empty SETTINGS frame: the least that a client says at first. A peer's pipeline says more, too.
+const GREETING_BYTES: usize = 24 + 9;
+
+/// A connection that is ready for its protocol. It ends if the other side does not greet in time.
+pub(crate) struct Accepted {
+    stream: Stream<Guarded>,
+    greeting: Option<Greeting>,
+    connection: Connection,
+    is_pipeline: bool,
+}
+
+struct Greeting {
+    bytes_left: usize,
+    deadline: Pin<Box<Sleep>>,
+}
+
+/// Opens each connection in a task of its own, so that a slow one holds up nobody. The tasks end when the stream is dropped.
+pub(super) fn open_all(
+    connections: BoxStream<'static, Guarded>,
+    door: Door,
+) -> BoxStream<'static, Accepted> {
+    if door.caller != Caller::Peer && door.encryption.certificates(Party::Client).is_none() {
+        let plain = move |guarded| {
+            Accepted::new(
+                Stream::plain(guarded),
+                Protection::Exempt,
+                Instant::now() + door.greeting_wait,
+            )
+        };
+        return connections.map(plain).boxed();
+    }
+    let opening = (connections, JoinSet::new(), door);
+    let next = |(mut connections, mut tasks, door): (
+        BoxStream<'static, Guarded>,
+        JoinSet<Option<Accepted>>,
+        Door,
+    )| async move {
+        loop {
+            tokio::select! {
+                guarded = connections.next() => {
+                    let deadline = Instant::now() + door.greeting_wait;
+                    let opened = open(guarded?, door.caller, door.encryption.clone(), deadline);
+                    tasks.spawn(async move { timeout_at(deadline, opened).await.ok().flatten() });
+                }
+                Some(opened) = tasks.join_next() => if let Ok(Some(accepted)) = opened {
+                    return Some((accepted, (connections, tasks, door)));
+                },
+            }
+        }
+    };
+    stream::unfold(opening, next).boxed()
+}
+
+/// `None` if it went without a word, or is refused.
+async fn open(
+    mut guarded: Guarded,
+    caller: Caller,
+    encryption: Encryption,
+    deadline: Instant,
+) -> Option<Accepted> {
+    let first_byte = guarded.first_byte().await?;
+    let from = guarded.connection.from;
+    let party = match caller {
+        Caller::Peer => Party::Node,
+        Caller::Client | Caller::Scraper => Party::Client,
+    };
+    if begins_with_tls(first_byte)
+        && let Some(certificates) = encryption.certificates(party)
+    {
+        let shaken = handshake(guarded, caller, certificates).await;
+        let failed =
+            |error: &HandshakeError| encryption.handshake_failed(party, &from.to_string(), error);
+        let (stream, is_pipeline) = shaken.inspect_err(failed).ok()?;
+        return Some(Accepted {
+            is_pipeline,
+            ..Accepted::new(stream, Protection::Tls, deadline)
+        });
+    }
+
+    let protection = match caller {
+        Caller::Scraper => Protection::Exempt,
+        Caller::Client | Caller::Peer => encryption.without_tls(party, from.ip()),
+    };
+    if protection == Protection::Exposed {
+        guarded.also_ends_with(encryption.end_of_exposed(party));
+    }
+    let mut accepted = Accepted::new(Stream::plain(guarded), protection, deadline);
+    accepted.is_pipeline = party == Party::Node && first_byte == PIPELINE_FIRST_BYTE;
+    if party == Party::Node && encryption.refuses_plain(party) {
+        if accepted.is_pipeline {
+            return None;
+        }
+        // Its calls are told why they are refused. But it never counts as having greeted, so it keeps no place of a node.
+        accepted.greeting.as_mut()?.bytes_left = usize::MAX;
+    }
+    Some(accepted)
+}
+
+/// The encrypted connection, and whether it is a pipeline.
+async fn handshake(
+    guarded: Guarded,
+    caller: Caller,
+    certificates: &Certificates,
+) -> Result<(Stream<Guarded>, bool), HandshakeError> {
+    let protocol = match caller {
+        Caller::Client => ClientProtocol::Grpc,
+        Caller::Scraper => ClientProtocol::Http,
+        Caller::Peer => {
+            let (stream, protocol) = certificates.accept_node(guarded).await?;
+            return Ok((stream, protocol == NodeProtocol::Pipeline));
+        }
+    };
+    Ok((certificates.accept_client(guarded, protocol).await?, false))
+}
+
+impl Accepted {
+    fn new(stream: Stream<Guarded>, protection: Protection, deadline: Instant) -> Self {
+        let connection = Connection {
+            protection,
+            ..stream.get_ref().connection.clone()
+        };
+        if let Some(client) = &connection.client {
+            client.opened(protection);
+        }
+        let greeting = Greeting {
+            bytes_left: GREETING_BYTES,
+            deadline: Box::pin(sleep_until(deadline)),
+        };
+        Self {
+            stream,
+            greeting: Some(greeting),
+            connection,
+            is_pipeline: false,
+        }
+    }
+
+    /// Whether it is a pipeline of another node, and not gRPC.
+    pub(crate) fn is_pipeline(&self) -> bool {
+        self.is_pipeline
+    }
+
+    /// The connection itself, to set its options.
+    pub(crate) fn socket(&self) -> &TcpStream {
+        self.stream.get_ref().socket()
+    }
+}
+
+impl AsyncRead for Accepted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if let Some(greeting) = &mut self.greeting
+            && greeting.deadline.as_mut().poll(cx).is_ready()
+        {
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
+        let before = buf.filled().len();
+        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        if let Some(greeting) = &mut self.greeting {
+            greeting.bytes_left = greeting
+                .bytes_left
+                .saturating_sub(buf.filled().len() - before);
+            if greeting.bytes_left == 0 {
+                self.greeting = None;
+            }
+        }
+        read
+    }
+}
+
+impl AsyncWrite for Accepted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
+
+impl Connected for Accepted {
+    type ConnectInfo = Connection;
+
+    fn connect_info(&self) -> Self::ConnectInfo {
+        self.connection.clone()
+    }
+}

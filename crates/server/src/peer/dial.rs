@@ -1,0 +1,270 @@
+//! Opens this node's connections to other nodes.
+//!
+//! A node with certificates always tries TLS first. While the policy allows it, it then falls back to a plain connection, so that a
+//! cluster can get its certificates node by node. A node without TLS just closes a connection that begins with a handshake.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+
+use hyper_util::rt::TokioIo;
+use ticketrail_tls::{HandshakeError, HandshakeFailure, NodeProtocol, Stream};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tonic::transport::{Channel, Endpoint};
+use tower::service_fn;
+
+use crate::limits;
+use crate::tls::{Encryption, Party};
+use crate::when_woken::WhenWoken;
+
+/// Opens the connections to one node's port for nodes.
+pub(super) struct Dialer {
+    pub(super) address: String,
+    encryption: Encryption,
+    fallback: Mutex<Option<Fallback>>,
+}
+
+/// The plain connections that were opened because TLS failed.
+struct Fallback {
+    why: String,
+    end: CancellationToken,
+}
+
+/// A connection to another node.
+pub(super) struct Dialled {
+    stream: Stream<TcpStream>,
+    /// Of a fallback. This side ends it, too: whoever is at the other end need not be a node.
+    end: Option<WhenWoken<WaitForCancellationFutureOwned>>,
+}
+
+impl Dialer {
+    pub(super) fn new(address: &str, encryption: Encryption) -> Arc<Self> {
+        Arc::new(Self {
+            address: address.to_owned(),
+            encryption,
+            fallback: Mutex::default(),
+        })
+    }
+
+    /// The settings of a channel, for [`Self::channel`].
+    pub(super) fn endpoint(&self) -> Result<Endpoint, String> {
+        endpoint(&self.address)
+    }
+
+    /// A channel for gRPC, which connects when it is used.
+    pub(super) fn channel(self: &Arc<Self>, endpoint: &Endpoint) -> Channel {
+        let dialer = Arc::clone(self);
+        endpoint.connect_with_connector_lazy(service_fn(move |_| {
+            let dialer = Arc::clone(&dialer);
+            async move {
+                in_time(dialer.dial(NodeProtocol::Calls))
+                    .await
+                    .map(TokioIo::new)
+            }
+        }))
+    }
+
+    /// Opens a connection. The caller bounds the time.
+    pub(super) async fn dial(&self, protocol: NodeProtocol) -> io::Result<Dialled> {
+        let (stream, end) = match self.with_tls(protocol).await? {
+            Attempt::Done(stream) => (stream, None),
+            Attempt::Failed(error) => {
+                let end = self.encryption.end_of_exposed(Party::Node);
+                if self.encryption.refuses_plain(Party::Node) {
+                    return Err(refused(&error));
+                }
+                let stream = Stream::plain(connect(&self.address).await?);
+                (stream, Some(self.fall_back(&error, end)))
+            }
+        };
+        let end = end.map(|end| WhenWoken::new(end.cancelled_owned()));
+        Ok(Dialled { stream, end })
+    }
+
+    /// Tries a handshake, and nothing else.
+    pub(super) async fn try_tls(&self) -> Result<(), String> {
+        match in_time(self.with_tls(NodeProtocol::Calls)).await {
+            Ok(Attempt::Done(_)) => Ok(()),
+            Ok(Attempt::Failed(error)) => Err(error.to_string()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Why this node has fallen back to plain connections, if it has.
+    pub(super) fn why_plain(&self) -> Option<String> {
+        let fallback = self.fallback();
+        let fallback = fallback
+            .as_ref()
+            .filter(|fallback| !fallback.end.is_cancelled());
+        fallback.map(|fallback| fallback.why.clone())
+    }
+
+    /// A connection that has TLS if this node has.
+    async fn with_tls(&self, protocol: NodeProtocol) -> io::Result<Attempt> {
+        let stream = connect(&self.address).await.inspect_err(|error| {
+            if error.kind() == io::ErrorKind::ConnectionRefused {
+                self.end_fallback();
+            }
+        })?;
+        let Some(certificates) = self.encryption.certificates(Party::Node) else {
+            return Ok(Attempt::Done(Stream::plain(stream)));
+        };
+        Ok(match certificates.connect_node(stream, protocol).await {
+            Ok(stream) => {
+                self.end_fallback();
+                Attempt::Done(stream)
+            }
+            Err(error) => {
+                note_failure(&self.encryption, Party::Node, &self.address, &error);
+                Attempt::Failed(error)
+            }
+        })
+    }
+
+    /// The token of all plain connections to this peer; `end` if this is the first.
+    fn fall_back(&self, error: &HandshakeError, end: CancellationToken) -> CancellationToken {
+        let why = error.to_string();
+        let mut fallback = self.fallback();
+        let before = fallback.take().filter(|before| !before.end.is_cancelled());
+        let end = before.map_or(end, |before| before.end);
+        fallback.insert(Fallback { why, end }).end.clone()
+    }
+
+    fn end_fallback(&self) {
+        if let Some(fallback) = self.fallback().take() {
+            fallback.end.cancel();
+        }
+    }
+
+    fn fallback(&self) -> MutexGuard<'_, Option<Fallback>> {
+        self.fallback.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+enum Attempt {
+    Done(Stream<TcpStream>),
+    Failed(HandshakeError),
+}
+
+/// A channel to a member's port for clients, by the same rule.
+pub(crate) fn channel_to_client_port(
+    address: &str,
+    encryption: &Encryption,
+) -> Result<Channel, String> {
+    let (endpoint, address, encryption) =
+        (endpoint(address)?, address.to_owned(), encryption.clone());
+    Ok(endpoint.connect_with_connector_lazy(service_fn(move |_| {
+        let dialled = dial_client_port(address.clone(), encryption.clone());
+        async move { in_time(dialled).await.map(TokioIo::new) }
+    })))
+}
+
+async fn dial_client_port(
+    address: String,
+    encryption: Encryption,
+) -> io::Result<Stream<TcpStream>> {
+    if let Some(certificates) = encryption.certificates(Party::Client) {
+        let error = match certificates.connector().connect(&address).await {
+            Ok(stream) => return Ok(stream),
+            Err(error) => error,
+        };
+        note_failure(&encryption, Party::Client, &address, &error);
+        if error.failure() == HandshakeFailure::Connection {
+            return Err(io::Error::other(error));
+        }
+        if encryption.refuses_plain(Party::Client) {
+            return Err(refused(&error));
+        }
+    }
+    Ok(Stream::plain(connect(&address).await?))
+}
+
+/// A node without TLS is no failure while the policy of that port allows plain connections.
+fn note_failure(encryption: &Encryption, port: Party, address: &str, error: &HandshakeError) {
+    if error.failure() != HandshakeFailure::NotTls || encryption.refuses_plain(port) {
+        encryption.handshake_failed(Party::Node, address, error);
+    }
+}
+
+fn refused(error: &HandshakeError) -> io::Error {
+    io::Error::other(format!("TLS is required, but {error}"))
+}
+
+/// With `http`, whatever the connection has: tonic would want to shake the hands of `https` itself.
+fn endpoint(address: &str) -> Result<Endpoint, String> {
+    Endpoint::from_shared(format!("http://{address}"))
+        .map_err(|error| format!("`{address}` is no address: {error}"))
+}
+
+async fn connect(address: &str) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+async fn in_time<T>(connecting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let connected = timeout(limits::PEER_CONNECT_WAIT_MAX, connecting).await;
+    connected.unwrap_or_else(|_| Err(io::Error::other("no connection in time")))
+}
+
+impl Dialled {
+    /// The connection itself, to set its options.
+    pub(super) fn socket(&self) -> &TcpStream {
+        self.stream.get_ref()
+    }
+
+    fn stream(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut Stream<TcpStream>>> {
+        match self
+            .end
+            .as_mut()
+            .is_some_and(|end| Pin::new(end).poll(cx).is_ready())
+        {
+            true => Err(io::Error::other("this plain connection gives way to TLS")),
+            false => Ok(Pin::new(&mut self.stream)),
+        }
+    }
+}
+
+impl AsyncRead for Dialled {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.stream(cx)?.poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Dialled {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.stream(cx)?.poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.stream(cx)?.poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,223 @@
+//! The node's TLS: whom it accepts without it, and the tasks that keep certificates and policy current. `ticketrail-tls` shakes the hands.
+//!
+//! A connection that the policy could refuse is *exposed*. It gets a token when it begins, which is cancelled when the policy becomes stricter.
+//! `listen::opening` accepts connections, and `peer::dial` opens them.
+
+mod change;
+mod policy_file;
+mod report;
+mod watch;
+
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ticketrail_core::TlsPolicy;
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_tls::{Certificates, HandshakeError, HandshakeFailure};
+use tokio_util::sync::CancellationToken;
+
+use crate::config::TlsConfig;
+use crate::limits;
+use crate::log_throttle::LogThrottle;
+
+pub(crate) use change::{set_policy, why_not_ready};
+pub(crate) use policy_file::PolicyFile;
+pub(crate) use watch::{follow_policy, reload_certificates};
+
+/// The TLS of this node; by default it has none. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Encryption(Option<Arc<Shared>>);
+
+/// Who is at the other end of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Party {
+    Client,
+    Node,
+}
+
+/// What protects a connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Protection {
+    Tls,
+    /// It is plain, and no policy refuses it: it is on loopback, or this node has no certificate.
+    #[default]
+    Exempt,
+    /// It is plain, and only the policy allows that.
+    Exposed,
+}
+
+#[derive(Debug)]
+struct Shared {
+    config: TlsConfig,
+    between_nodes: bool,
+    state: Mutex<State>,
+    /// By [`Party`].
+    handshake_failures: [AtomicU64; 2],
+}
+
+#[derive(Debug)]
+struct State {
+    policy: TlsPolicy,
+    /// By [`Party`], like the next.
+    exposed: [CancellationToken; 2],
+    told: [LogThrottle; 2],
+}
+
+impl Party {
+    fn is_refused_plain_by(self, policy: TlsPolicy) -> bool {
+        match self {
+            Self::Client => policy >= TlsPolicy::RequireForClients,
+            Self::Node => policy == TlsPolicy::Require,
+        }
+    }
+
+    /// What its plain calls are answered.
+    pub(crate) fn tls_required(self) -> Problem {
+        let message = match self {
+            Self::Client => {
+                "this cluster requires TLS, and this connection is plain: connect with `https://`, and give the client the \
+                 certificate of the cluster's CA, which its operator has"
+            }
+            Self::Node => {
+                "this cluster requires TLS between nodes, and this connection is plain: a node needs a certificate of the \
+                 cluster's CA in `[tls]`; clients connect to the node's other port"
+            }
+        };
+        Problem::new(Reason::TlsRequired, message)
+    }
+}
+
+impl Encryption {
+    /// With the policy of the settings.
+    pub(crate) fn new(config: Option<TlsConfig>) -> Self {
+        let encryption = Self(config.map(|config| {
+            Arc::new(Shared {
+                between_nodes: config.certificates.is_between_nodes(),
+                config,
+                state: Mutex::new(State {
+                    policy: TlsPolicy::AllowPlain,
+                    exposed: Default::default(),
+                    told: Default::default(),
+                }),
+                handshake_failures: Default::default(),
+            })
+        }));
+        if encryption.config().is_some_and(|config| config.require) {
+            encryption.enforce(TlsPolicy::Require);
+        }
+        encryption
+    }
+
+    fn config(&self) -> Option<&TlsConfig> {
+        Some(&self.0.as_ref()?.config)
+    }
+
+    /// The certificates, if this node uses TLS with that party.
+    pub(crate) fn certificates(&self, party: Party) -> Option<&Certificates> {
+        let shared = self.0.as_ref()?;
+        (party == Party::Client || shared.between_nodes).then_some(&shared.config.certificates)
+    }
+
+    /// The strictest policy that this node's certificates allow.
+    fn strictest(&self) -> TlsPolicy {
+        match &self.0 {
+            None => TlsPolicy::AllowPlain,
+            Some(shared) if shared.between_nodes => TlsPolicy::Require,
+            Some(_) => TlsPolicy::RequireForClients,
+        }
+    }
+
+    /// The policy in force on this node.
+    pub(crate) fn policy(&self) -> TlsPolicy {
+        self.state()
+            .map_or(TlsPolicy::AllowPlain, |state| state.policy)
+    }
+
+    /// Whether exposed connections of that party are refused.
+    pub(crate) fn refuses_plain(&self, party: Party) -> bool {
+        party.is_refused_plain_by(self.policy())
+    }
+
+    /// What protects a plain connection from there.
+    pub(crate) fn without_tls(&self, party: Party, from: IpAddr) -> Protection {
+        let on_loopback = party == Party::Client
+            && from.is_loopback()
+            && self.config().is_some_and(|config| config.plain_loopback);
+        match on_loopback || self.certificates(party).is_none() {
+            true => Protection::Exempt,
+            false => Protection::Exposed,
+        }
+    }
+
+    /// The token that ends an exposed connection. Take it before the look at the policy, so that no change falls between the two.
+    pub(crate) fn end_of_exposed(&self, party: Party) -> CancellationToken {
+        let token = self
+            .state()
+            .map(|state| state.exposed[party as usize].child_token());
+        token.unwrap_or_default()
+    }
+
+    /// Enforces a policy as far as this node's certificates allow, and ends the connections that it newly refuses.
+    fn enforce(&self, policy: TlsPolicy) {
+        let Some(mut state) = self.state() else {
+            return;
+        };
+        let policy = policy.min(self.strictest());
+        let before = std::mem::replace(&mut state.policy, policy);
+        for party in [Party::Client, Party::Node] {
+            if party.is_refused_plain_by(policy) && !party.is_refused_plain_by(before) {
+                std::mem::take(&mut state.exposed[party as usize]).cancel();
+            }
+        }
+    }
+
+    /// Counts a handshake that failed, in either direction, and warns now and then. A connection that merely ended is no failure.
+    pub(crate) fn handshake_failed(&self, party: Party, with: &str, error: &HandshakeError) {
+        let Some(shared) = self
+            .0
+            .as_ref()
+            .filter(|_| error.failure() != HandshakeFailure::Connection)
+        else {
+            return;
+        };
+        shared.handshake_failures[party as usize].fetch_add(1, Ordering::Relaxed);
+        let is_due = self.state().is_some_and(|mut state| {
+            state.told[party as usize].again_after(limits::HANDSHAKE_FAILURE_TELL, || {})
+        });
+        match party {
+            _ if !is_due => {}
+            Party::Client => {
+                tracing::info!(with, why = %error, "a TLS handshake with a client failed")
+            }
+            Party::Node => {
+                tracing::warn!(with, why = %error, "a TLS handshake between nodes failed")
+            }
+        }
+    }
+
+    /// How many handshakes have failed with clients, and with nodes.
+    pub(crate) fn handshake_failures(&self) -> (u64, u64) {
+        let count = |party: Party| {
+            let shared = self.0.as_ref();
+            shared.map_or(0, |shared| {
+                shared.handshake_failures[party as usize].load(Ordering::Relaxed)
+            })
+        };
+        (count(Party::Client), count(Party::Node))
+    }
+
+    fn state(&self) -> Option<MutexGuard<'_, State>> {
+        let state = self.0.as_ref()?.state.lock();
+        Some(state.unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// A policy as the command line, the log and the data folder write it.
+fn word(policy: TlsPolicy) -> &'static str {
+    match policy {
+        TlsPolicy::AllowPlain => "allow-plain",
+        TlsPolicy::RequireForClients => "require-for-clients",
+        TlsPolicy::Require => "require",
+    }
+}

@@ -1,0 +1,141 @@
+//! The tasks of a node with certificates. Neither ends by itself.
+
+use std::time::SystemTime;
+
+use ticketrail_broker::Broker;
+use ticketrail_tls::{Certificates, NODE_GRACE, Reload, Use, time_text};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+use super::policy_file::Kept;
+use super::{Encryption, PolicyFile, word};
+use crate::limits;
+use crate::log_throttle::LogThrottle;
+
+/// Uses new certificates when their files change, and warns of their end. It compares contents, because Kubernetes and certbot swap links.
+pub(crate) async fn reload_certificates(encryption: Encryption) {
+    let Some(config) = encryption.config() else {
+        return;
+    };
+    let certificates = &config.certificates;
+    tell_in_use(certificates, "TLS is on");
+    let mut warned = LogThrottle::default();
+    loop {
+        warned.again_after(limits::EXPIRY_TELL, || warn_of_expiry(certificates));
+        sleep(limits::CERTIFICATES_LOOK).await;
+        let config = config.clone();
+        match spawn_blocking(move || config.certificates.reload(config.read_again())).await {
+            Ok(Reload::Replaced) => {
+                tell_in_use(certificates, "new certificates are in use");
+                warned = LogThrottle::default();
+            }
+            Ok(Reload::Failed(why)) => {
+                tracing::warn!(%why, "the new certificates are not used, and the old ones stay");
+            }
+            Ok(Reload::Unchanged) | Err(_) => {}
+        }
+    }
+}
+
+fn tell_in_use(certificates: &Certificates, message: &str) {
+    let (_, shown) = &certificates.in_use()[0];
+    tracing::info!(
+        names = shown.names.join(","),
+        issuer = shown.issuer,
+        serial_number = shown.serial_number,
+        expires = time_text(shown.not_after),
+        between_nodes = certificates.is_between_nodes(),
+        "{message}"
+    );
+}
+
+fn warn_of_expiry(certificates: &Certificates) {
+    let now = SystemTime::now();
+    for (used_for, certificate) in certificates.in_use() {
+        let (subject, end) = (&certificate.subject, certificate.not_after);
+        // cert-manager and certbot renew when a third is left.
+        let life = end
+            .duration_since(certificate.not_before)
+            .unwrap_or_default();
+        let is_near = end < now + limits::EXPIRY_WARN.min(life / 4);
+        let expires = time_text(end);
+        match used_for {
+            _ if !is_near => {}
+            _ if end >= now => tracing::warn!(
+                ?used_for,
+                subject,
+                expires,
+                "a certificate expires soon: renew it"
+            ),
+            Use::Nodes => {
+                let until = time_text(end + NODE_GRACE);
+                tracing::error!(
+                    subject,
+                    expires,
+                    until,
+                    "the certificate for nodes has expired, and they accept it only for a while: renew it"
+                );
+            }
+            Use::Clients | Use::Ca => {
+                tracing::error!(
+                    ?used_for,
+                    subject,
+                    expires,
+                    "a certificate has expired, and clients refuse it: renew it"
+                );
+            }
+        }
+    }
+}
+
+/// Enforces the policy that the log has, and keeps it in its file.
+pub(crate) async fn follow_policy(encryption: Encryption, broker: Broker, file: PolicyFile) {
+    let Some(config) = encryption.config() else {
+        return;
+    };
+    let mut written = file.read().ok().flatten();
+    let mut kept = written.filter(|kept| kept.is_of_cluster).unwrap_or(Kept {
+        policy: encryption.policy(),
+        is_of_cluster: false,
+    });
+    tracing::info!(
+        policy = word(encryption.policy()),
+        "the TLS policy at the start"
+    );
+    if config.require && encryption.policy() < encryption.strictest() {
+        tracing::warn!(
+            "`tls.require` has no effect, since the cluster was given another policy: run `ticketrail cluster tls require`"
+        );
+    }
+    let mut told = LogThrottle::default();
+    loop {
+        let is_new = |policy| !kept.is_of_cluster || kept.policy != policy;
+        // A node that catches up passes policies that were taken back since. One of them could cut it off from the entry that says so.
+        if broker.tls_rule().is_some_and(|rule| is_new(rule.policy))
+            && let deadline = Instant::now() + limits::POLICY_READ_WAIT_MAX
+            && let Ok(Some(rule)) = broker.read_tls_rule(deadline).await
+            && is_new(rule.policy)
+        {
+            tracing::info!(
+                policy = word(rule.policy),
+                "the cluster has a new TLS policy"
+            );
+            kept = Kept {
+                policy: rule.policy,
+                is_of_cluster: true,
+            };
+        }
+        if written != Some(kept) {
+            // Before it shows: whoever sees a policy in force may restart the node.
+            let file = file.clone();
+            match spawn_blocking(move || file.write(kept)).await {
+                Ok(Err(error)) => drop(told.again_after(limits::STRANGER_TELL, || {
+                    tracing::warn!(%error, "the TLS policy cannot be written down; it is tried again");
+                })),
+                Ok(Ok(())) | Err(_) => written = Some(kept),
+            }
+        }
+        encryption.enforce(kept.policy);
+        sleep(limits::POLICY_LOOK).await;
+    }
+}
