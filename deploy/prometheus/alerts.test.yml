@@ -555,3 +555,133 @@ tests:
                 The cluster remembers 60% of the deduplication ids that it may; at the bound, messages with a new id are refused.
                 Shorten the window of the queues that have the most
       - {eval_time: 19m, alertname: TicketrailDeduplicationIds}
+
+  - name: the end of a certificate or a CA is a warning, then critical, until it is renewed
+    interval: 5m
+    input_series:
+      # A CA of 10 years with 30 days and 10 minutes left.
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="a",use="ca"}', values: "2592600x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="a",use="ca"}', values: "315360000x24"}
+      # Certificates of 2 years: one with 7 days and 70 minutes left, and one that expires after 10 minutes and is renewed after 30.
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="b",use="nodes"}', values: "609000x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="b",use="nodes"}', values: "63072000x24"}
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="c",use="clients"}', values: "600x5 63072000x18"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="c",use="clients"}', values: "63072000x24"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TicketrailCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, instance: c, use: clients}
+            exp_annotations:
+              summary: >-
+                The certificate for clients of c expires in 5m 0s: renew it now.
+                Clients refuse an expired certificate at once. Nodes still accept each other for 30 days
+      - eval_time: 20m
+        alertname: TicketrailCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, instance: c, use: clients}
+            exp_annotations:
+              summary: >-
+                The certificate for clients of c has expired: renew it now.
+                Clients refuse an expired certificate at once. Nodes still accept each other for 30 days
+      - {eval_time: 55m, alertname: TicketrailCertificateExpiresSoon}
+      - {eval_time: 55m, alertname: TicketrailCertificateExpires}
+      - eval_time: 65m
+        alertname: TicketrailCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: b, use: nodes}
+            exp_annotations:
+              summary: >-
+                The certificate for nodes of b expires in 7d 0h 5m 0s: renew it, or find out why its renewal fails.
+                `ticketrail cluster tls` shows all dates
+      - eval_time: 80m
+        alertname: TicketrailCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: a, use: ca}
+            exp_annotations:
+              summary: >-
+                The CA of a expires in 29d 22h 50m 0s: renew it, or find out why its renewal fails.
+                `ticketrail cluster tls` shows all dates
+      - eval_time: 80m
+        alertname: TicketrailCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, instance: b, use: nodes}
+            exp_annotations:
+              summary: >-
+                The certificate for nodes of b expires in 6d 23h 50m 0s: renew it now.
+                Clients refuse an expired certificate at once. Nodes still accept each other for 30 days
+
+  - name: a certificate with a short life is quiet until its renewal is overdue
+    interval: 5m
+    input_series:
+      # Of 90 days, with 29 and with 22 left.
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="a",use="clients"}', values: "2505600x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="a",use="clients"}', values: "7776000x24"}
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="b",use="clients"}', values: "1900800x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="b",use="clients"}', values: "7776000x24"}
+      # Of 24 hours, with 8 and with 2 left.
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="c",use="clients"}', values: "28800x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="c",use="clients"}', values: "86400x24"}
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="d",use="clients"}', values: "7200x24"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="d",use="clients"}', values: "86400x24"}
+      # Of a year, renewed 10 minutes after it had 30 days left.
+      - {series: 'ticketrail_certificate_expires_timestamp_seconds{job="ticketrail",instance="e",use="clients"}', values: "2592000x2 31536000x21"}
+      - {series: 'ticketrail_certificate_lifetime_seconds{job="ticketrail",instance="e",use="clients"}', values: "31536000x24"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: TicketrailCertificateExpiresSoon}
+      - eval_time: 90m
+        alertname: TicketrailCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: b, use: clients}
+            exp_annotations:
+              summary: >-
+                The certificate for clients of b expires in 21d 22h 30m 0s: renew it, or find out why its renewal fails.
+                `ticketrail cluster tls` shows all dates
+      - eval_time: 90m
+        alertname: TicketrailCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, instance: d, use: clients}
+            exp_annotations:
+              summary: >-
+                The certificate for clients of d expires in 30m 0s: renew it now.
+                Clients refuse an expired certificate at once. Nodes still accept each other for 30 days
+
+  - name: new files that are not used, plain nodes and failing handshakes are reported when they last
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_certificate_reload_failing{job="ticketrail",instance="a"}', values: "1x2 0x2 1x9 0x60"}
+      - {series: 'ticketrail_plain_connections{job="ticketrail",instance="a",of="nodes"}', values: "2x65 0x10"}
+      - {series: 'ticketrail_plain_connections{job="ticketrail",instance="a",of="clients"}', values: "9x75"}
+      - {series: 'ticketrail_tls_handshake_failures_total{job="ticketrail",instance="a",of="nodes"}', values: "0+12x30 360x45"}
+      - {series: 'ticketrail_tls_handshake_failures_total{job="ticketrail",instance="b",of="nodes"}', values: "0x5 3x70"}
+      - {series: 'ticketrail_tls_handshake_failures_total{job="ticketrail",instance="b",of="clients"}', values: "0+12x75"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: TicketrailCertificateNotUsed}
+      - eval_time: 12m
+        alertname: TicketrailCertificateNotUsed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: a}
+            exp_annotations:
+              summary: >-
+                a cannot use its new certificates, and keeps the old ones: `ticketrail cluster tls` says why.
+                Repair the files before the node restarts
+      - {eval_time: 17m, alertname: TicketrailCertificateNotUsed}
+      - {eval_time: 55m, alertname: TicketrailNodesTalkPlain}
+      - eval_time: 62m
+        alertname: TicketrailNodesTalkPlain
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: a, of: nodes}
+            exp_annotations:
+              summary: >-
+                a has a certificate, but reaches 2 of the other nodes without TLS: `ticketrail cluster tls` says why
+      - {eval_time: 70m, alertname: TicketrailNodesTalkPlain}
+      - {eval_time: 10m, alertname: TicketrailNodeHandshakesFail}
+      - eval_time: 25m
+        alertname: TicketrailNodeHandshakesFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: a, of: nodes}
+            exp_annotations:
+              summary: >-
+                TLS handshakes between a and other nodes keep failing: a node has a wrong certificate, or a stranger calls the peer port.
+                The node's log says why
+      - {eval_time: 40m, alertname: TicketrailNodeHandshakesFail}

@@ -403,6 +403,57 @@ groups:
             Stream {{ $labels.queue }} of {{ $labels.namespace }} will fill a disk within 3 days, and then no queue takes messages: give it
             `--keep-bytes`, or enlarge the disks
 
+  - name: ticketrail-tls
+    rules:
+      # cert-manager and certbot renew a certificate when a third of its life is left: 30 of 90 days, or 8 of 24 hours. So the warning
+      # also waits for the last quarter, and the critical alert for the last tenth.
+      - alert: TicketrailCertificateExpiresSoon
+        expr: >-
+          ticketrail_certificate_expires_timestamp_seconds - time() < clamp_max(ticketrail_certificate_lifetime_seconds / 4, 30 * 86400)
+          unless ticketrail_certificate_expires_timestamp_seconds - time() < clamp_max(ticketrail_certificate_lifetime_seconds / 10, 7 * 86400)
+        # Time for a renewal that is set to 30 days before the end.
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The {{ if eq $labels.use "ca" }}CA{{ else }}certificate for {{ $labels.use }}{{ end }} of {{ $labels.instance }} expires in
+            {{ $value | humanizeDuration }}: renew it, or find out why its renewal fails. `ticketrail cluster tls` shows all dates
+
+      - alert: TicketrailCertificateExpires
+        expr: ticketrail_certificate_expires_timestamp_seconds - time() < clamp_max(ticketrail_certificate_lifetime_seconds / 10, 7 * 86400)
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The {{ if eq $labels.use "ca" }}CA{{ else }}certificate for {{ $labels.use }}{{ end }} of {{ $labels.instance }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}: renew it now. Clients refuse an
+            expired certificate at once. Nodes still accept each other for 30 days
+
+      - alert: TicketrailCertificateNotUsed
+        expr: ticketrail_certificate_reload_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot use its new certificates, and keeps the old ones: `ticketrail cluster tls` says why. Repair the files
+            before the node restarts
+
+      - alert: TicketrailNodesTalkPlain
+        expr: ticketrail_plain_connections{of="nodes"} > 0
+        # Time to give one node after the other its certificate.
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a certificate, but reaches {{ $value }} of the other nodes without TLS: `ticketrail cluster tls` says why"
+
+      - alert: TicketrailNodeHandshakesFail
+        expr: rate(ticketrail_tls_handshake_failures_total{of="nodes"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            TLS handshakes between {{ $labels.instance }} and other nodes keep failing: a node has a wrong certificate, or a stranger calls the
+            peer port. The node's log says why
+
   - name: ticketrail-machine
     rules:
       - alert: TicketrailDiskLow

@@ -5,6 +5,7 @@
 
 mod streams;
 mod timeline;
+mod tls;
 mod troubles;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -182,7 +183,7 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
     troubles::of_nodes(&mut watch).await;
     troubles::of_clocks_and_disks(&mut watch).await;
     troubles::of_states(&mut watch).await;
-    troubles::of_backups(&mut watch).await;
+    troubles::of_backups_and_certificates(&mut watch).await;
 
     let fired: BTreeSet<&str> = watch
         .phases

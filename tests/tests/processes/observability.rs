@@ -1,12 +1,14 @@
 //! What the people who run a cluster see: metrics, health, logs; in our own words first, then through a
 //! real Prometheus with the rules and the dashboard that are shipped.
 
+pub(crate) mod certificates;
 mod full_node;
 pub(crate) mod http;
 mod prometheus;
 mod streams;
 
 use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
 
 use serde_json::Value;
 use ticketrail_proto::v1::{SettleKind, TransactRequest};
@@ -15,6 +17,7 @@ use ticketrail_tests::cluster::consumer::{Consumer, open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Builder, Cluster, ports, secs, until, within};
 
+use self::certificates::{DAY, Files};
 use self::http::Answer;
 use self::prometheus::Prometheus;
 
@@ -100,13 +103,20 @@ impl Watched {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_see_what_happens() {
-    let watched = Watched::start().await;
+    let (files, mut builder) = (Files::healthy(), Cluster::builder());
+    for id in 1..=3 {
+        for (variable, path) in files.variables() {
+            builder = builder.environment(id, variable, path);
+        }
+    }
+    let watched = Watched::start_with(builder).await;
     watched.work().await;
     each_node_counts_its_own_workers(&watched).await;
     every_node_tells_the_same_of_the_queues(&watched).await;
     every_node_tells_the_lag_of_a_group(&watched).await;
     every_node_tells_of_keys_ids_and_transactions(&watched).await;
     every_node_tells_how_near_its_bounds_are(&watched).await;
+    every_node_tells_of_its_certificates(&watched).await;
     let prometheus = a_real_prometheus_reads_rules_and_dashboard(&watched).await;
     health_follows_the_majority(&watched).await;
     logs_are_one_json_object_a_line(&watched);
@@ -300,6 +310,27 @@ async fn every_node_tells_how_near_its_bounds_are(watched: &Watched) {
         assert!(watched.value(id, log).await.unwrap() > 0.0);
         let view = watched.cluster.view(id).await.unwrap();
         assert!(view.disk.is_some_and(|disk| disk.log_bytes > 0), "{view:?}");
+    }
+}
+
+async fn every_node_tells_of_its_certificates(watched: &Watched) {
+    let now = UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
+    for id in watched.cluster.ids() {
+        for (used_for, life, left) in [("clients", 90, 29), ("nodes", 90, 29), ("ca", 3_650, 3_000)]
+        {
+            let [end, lifetime] = ["expires_timestamp", "lifetime"]
+                .map(|what| format!("ticketrail_certificate_{what}_seconds{{use=\"{used_for}\"}}"));
+            let days_left = (watched.value(id, &end).await.unwrap() - now) / DAY as f64;
+            assert_eq!(days_left.round(), f64::from(left), "{end}");
+            watched.reaches(id, &lifetime, (life * DAY) as f64).await;
+        }
+        for series in [
+            "ticketrail_certificate_reload_failing",
+            "ticketrail_tls_required{of=\"clients\"}",
+            "ticketrail_plain_connections{of=\"nodes\"}",
+        ] {
+            watched.reaches(id, series, 0.0).await;
+        }
     }
 }
 

@@ -24,6 +24,7 @@ mod scrape;
 mod streams;
 mod targets;
 mod text;
+mod tls;
 mod transactions;
 mod workers;
 

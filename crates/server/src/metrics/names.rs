@@ -388,6 +388,20 @@ metrics! {
     LINES_LOST = Counter "ticketrail_log_lines_lost_total" []
         "Log lines that could not be written to the standard error.";
 
+    // TLS; only on a node with certificates.
+    CERTIFICATE_EXPIRES = Gauge "ticketrail_certificate_expires_timestamp_seconds" ["use"]
+        "Time at which the certificate for `clients`, that for `nodes` or that of the `ca` expires, in seconds since 1970.";
+    CERTIFICATE_LIFETIME = Gauge "ticketrail_certificate_lifetime_seconds" ["use"]
+        "Time from the begin of the certificate's validity to its end.";
+    CERTIFICATE_RELOAD_FAILING = Gauge "ticketrail_certificate_reload_failing" []
+        "1 while the node cannot use the certificates that are in its files now, and keeps the old ones.";
+    TLS_REQUIRED = Gauge "ticketrail_tls_required" ["of"]
+        "1 while the node requires TLS of `clients`, or of `nodes`.";
+    PLAIN_CONNECTIONS = Gauge "ticketrail_plain_connections" ["of"]
+        "Open connections of `clients` that a required TLS would refuse, and other `nodes` that this node reaches in plain although it tried TLS.";
+    TLS_HANDSHAKE_FAILURES = Counter "ticketrail_tls_handshake_failures_total" ["of"]
+        "TLS handshakes with `clients`, or with `nodes`, that failed.";
+
     // The process, in the words that all exporters use.
     BUILD_INFO = Gauge "ticketrail_build_info" ["version", "cluster", "node"]
         "Always 1; the labels name the version, the cluster and the node.";

@@ -11,6 +11,7 @@ use super::process::Process;
 use super::replica;
 use super::scrape::Watched;
 use super::text::Text;
+use super::tls;
 use crate::data_folder::DataFolder;
 
 const MS: f64 = 1e3;
@@ -35,6 +36,9 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     losses::write(&node.broker.recent_losses(), text);
     bounds(node.broker.admission(), text);
     clients(watched, text);
+    if let Some(report) = node.tls_report() {
+        tls::write(&report, node.encryption.handshake_failures(), text);
+    }
     disk(machine.data.as_ref(), text);
     text.one(&n::DISK_SHARED, replica.log_wants().shared_bytes);
     text.one(

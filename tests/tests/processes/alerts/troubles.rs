@@ -5,8 +5,9 @@ use ticketrail_tests::cluster::consumer::{Consumer, open, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Cluster, NodeId, secs, until, within};
 
-use super::{Watch, streams};
+use super::{Watch, streams, tls};
 use crate::examples::run;
+use crate::observability::certificates::Files;
 use crate::observability::http;
 
 /// Bytes of the largest body.
@@ -538,17 +539,20 @@ async fn diverges(watch: &Watch, id: NodeId) {
     cluster.restart(id).await;
 }
 
-pub(super) async fn of_backups(watch: &mut Watch) {
+pub(super) async fn of_backups_and_certificates(watch: &mut Watch) {
     let cluster = watch.cluster.clone();
     let folder = tempfile::tempdir().unwrap();
     let backup = async |name: &str| {
         let to = folder.path().join(name);
         cluster.ok(&["backup", "--to", to.to_str().unwrap()]).await;
     };
+    let trouble = tls::Trouble::begin(watch).await;
     backup("first").await;
-    watch
-        .lasts(37 * 60, &["TicketrailBackupOld"], async || {})
-        .await;
+    let fires = [&["TicketrailBackupOld"][..], &tls::ALERTS].concat();
+    let call = async || trouble.call_the_peer_port(&cluster).await;
+    watch.lasts(37 * 60, &fires, call).await;
+    let healthy = Files::healthy();
+    trouble.mend(&cluster, &healthy).await;
     backup("second").await;
     watch.well().await;
 }
