@@ -1,6 +1,7 @@
 // The cluster: who belongs to it, who leads, what happened; and a proof that nothing confirmed is missing, whatever one stops.
 
 import { charts } from "./chart.js";
+import { tlsTable } from "./cluster-tls.js";
 import { action, confirmed, fill, h, refill, scroll } from "./dom.js";
 import { bytes, clock, count, many } from "./format.js";
 import { live, majority, outage, standing, watch } from "./live.js";
@@ -19,6 +20,7 @@ export function clusterPage() {
     refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "Nothing happened to the nodes in this time."));
   });
   speed.follow(null);
+  const tls = tlsTable();
   let startsNodes = false;
   get("console").then((told) => {
     startsNodes = told.starts_nodes;
@@ -60,6 +62,7 @@ export function clusterPage() {
       h("td", { class: "wide" }, node.address), h("td", { class: "number" }, node.lag_entries === null ? "–" : count(node.lag_entries)),
       h("td", { class: "number wide" }, bytes(node.disk_taken_bytes)), h("td", { class: "number wide" }, bytes(node.disk_free_bytes)),
       h("td", {}, node.up ? h("small", { class: node.why_not_well ? "bad" : "" }, node.remark || (node.why_not_well ? `not well: ${node.why_not_well} ` : "")) : null, buttonsOf(node)))));
+    tls.show(nodes);
   }
 
   const proof = witness();
@@ -67,6 +70,7 @@ export function clusterPage() {
     scroll("nodes", h("table", {}, h("thead", {}, h("tr", {},
       ["Node", "State", "Address", "Entries behind", "Disk taken", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
+    tls.element,
     h("h2", {}, "Is anything lost when a node dies?"), proof.element,
     h("h2", {}, "What happened"), speed.element, events);
   const close = watch(show);

@@ -24,6 +24,7 @@ import { Feed, merge } from "./feed.js";
  * @property {number} id @property {string | null} role @property {boolean} up @property {string} remark @property {string | null} why_not_well
  * @property {string} address @property {string} version @property {number | null} applied_index
  * @property {number | null} lag_entries @property {number | null} disk_taken_bytes @property {number | null} disk_free_bytes
+ * @property {import("./cluster-tls.js").Tls} [tls] absent if it has no certificate, or does not answer
  */
 /** @typedef {{at: number, kind: string, text: string}} NodeEvent */
 /**

@@ -84,7 +84,9 @@ export function needList() {
 
   /** @param {Need} need */
   function lineOf(need) {
-    const key = keyOf(need);
+    let key = keyOf(need);
+    // A node may have several troubles.
+    while (kept.has(key)) key += "+";
     const its = before.get(key) ?? line(need);
     kept.set(key, its);
     its.show(need);

@@ -6,11 +6,13 @@
 //!
 //! The token's cookie is `SameSite=Strict`, so no request that another site causes has it. A link from there still leads to its view: see
 //! [`pages::locked`].
+//!
+//! HTTP and HTTPS share a port. Whoever is on the network can forge a plain page, so by HTTPS such a page counts as another site's.
 
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::{
     ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST,
     LOCATION, ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
@@ -20,11 +22,15 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
+use crate::door::Arrival;
 use crate::{api, pages};
 
 /// Nothing from elsewhere, nothing inline: text that somebody made of markup stays text even where we forget to make it so.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// Begins the name of the cookie that HTTPS sets. With one name for both, a browser would not let a plain page set it afterwards.
+const SECURE_PREFIX: &str = "__Host-";
 
 /// See the top of the file.
 pub(crate) struct Guard {
@@ -50,6 +56,7 @@ pub(crate) fn fresh_token() -> String {
 
 pub(crate) async fn check(
     State(guard): State<Arc<Guard>>,
+    ConnectInfo(Arrival { is_encrypted, .. }): ConnectInfo<Arrival>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -61,10 +68,11 @@ pub(crate) async fn check(
         request.uri().path(),
         request.uri().query().unwrap_or_default(),
         request.headers(),
+        is_encrypted,
     );
     let mut response = match verdict {
         Verdict::Welcome => next.run(request).await,
-        Verdict::Enter(address) => guard.enter(&address),
+        Verdict::Enter(address) => guard.enter(&address, is_encrypted),
         Verdict::Refused(code, message) if is_api => {
             let reason = "NOT_ALLOWED";
             (code, Json(json!({ "message": message, "reason": reason }))).into_response()
@@ -101,7 +109,14 @@ impl Guard {
         }
     }
 
-    fn judge(&self, method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Verdict {
+    fn judge(
+        &self,
+        method: &Method,
+        path: &str,
+        query: &str,
+        headers: &HeaderMap,
+        is_encrypted: bool,
+    ) -> Verdict {
         let text = |name: HeaderName| {
             let value = headers.get(name);
             value
@@ -142,8 +157,10 @@ impl Guard {
             };
         }
         let origin = text(ORIGIN);
-        let is_ours =
-            origin.is_empty() || origin.split_once("://").is_some_and(|(_, at)| at == host);
+        // A plain request may come from a page of ours with `https`, through a proxy.
+        let is_own =
+            |(scheme, at): (&str, &str)| at == host && (scheme == "https" || !is_encrypted);
+        let is_ours = origin.is_empty() || origin.split_once("://").is_some_and(is_own);
         if !is_from_here || !is_ours {
             return Verdict::Refused(StatusCode::FORBIDDEN, "another site's page asked for this");
         }
@@ -156,21 +173,22 @@ impl Guard {
 
     /// Whether a request brings the token, as browsers do, or as scripts would.
     fn is_known<'a>(&self, token: &str, text: &impl Fn(HeaderName) -> &'a str) -> bool {
-        let mut cookies = text(COOKIE).split(';');
-        let cookie = cookies.find_map(|cookie| {
+        let cookies = text(COOKIE).split(';').filter_map(|cookie| {
             let (name, value) = cookie.trim().split_once('=')?;
+            let name = name.strip_prefix(SECURE_PREFIX).unwrap_or(name);
             (name == self.cookie).then_some(value)
         });
         let bearer = text(AUTHORIZATION).strip_prefix("Bearer ");
-        cookie
-            .into_iter()
-            .chain(bearer)
-            .any(|given| is_same(given, token))
+        cookies.chain(bearer).any(|given| is_same(given, token))
     }
 
-    fn enter(&self, address: &str) -> Response {
+    fn enter(&self, address: &str, is_encrypted: bool) -> Response {
         let token = self.token.as_deref().unwrap_or_default();
         let cookie = format!("{}={token}; Path=/; HttpOnly; SameSite=Strict", self.cookie);
+        let cookie = match is_encrypted {
+            true => format!("{SECURE_PREFIX}{cookie}; Secure"),
+            false => cookie,
+        };
         // A path that begins with two slashes would lead to another host. Browsers take a backslash for one.
         let address = format!("/{}", address.trim_start_matches(['/', '\\']));
         (
@@ -225,7 +243,7 @@ mod tests {
     }
 
     fn code(guard: &Guard, method: Method, path: &str, pairs: &[(&'static str, &str)]) -> u16 {
-        match guard.judge(&method, path, "", &headers(pairs)) {
+        match guard.judge(&method, path, "", &headers(pairs), false) {
             Verdict::Welcome => 200,
             Verdict::Enter(_) => 303,
             Verdict::Refused(code, _) => code.as_u16(),
@@ -286,11 +304,14 @@ mod tests {
         assert_eq!(get(&[host, ("cookie", "a=b; ticketrail-7700=5f0c")]), 200);
         assert_eq!(get(&[host, ("cookie", "ticketrail-7700=5f0d")]), 401);
         assert_eq!(get(&[host, ("authorization", "Bearer 5f0c")]), 200);
-        let enter = |query| guard.judge(&Method::GET, "/queues", query, &headers(&[host]));
+        let enter = |query| guard.judge(&Method::GET, "/queues", query, &headers(&[host]), false);
         assert_eq!(enter("token=5f0c"), Verdict::Enter("/queues".to_owned()));
         assert!(matches!(enter("token=5f0"), Verdict::Refused(..)));
         for elsewhere in ["//evil.example", "/\\evil.example"] {
-            assert_eq!(guard.enter(elsewhere).headers()[LOCATION], "/evil.example");
+            assert_eq!(
+                guard.enter(elsewhere, false).headers()[LOCATION],
+                "/evil.example"
+            );
         }
     }
 
@@ -304,7 +325,8 @@ mod tests {
                     &Method::GET,
                     "/search",
                     "q=a%26b&token=5f0c&in=shop",
-                    &headers
+                    &headers,
+                    false
                 ),
                 Verdict::Enter("/search?q=a%26b&in=shop".to_owned())
             );

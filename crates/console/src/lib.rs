@@ -4,14 +4,16 @@
 //! a program can see and do. `ticketrail console` runs it anywhere; `dev` starts one beside its nodes, and `serve` where it is
 //! configured. The pages are in `pages/`, embedded in the program: plain ES modules, no build step, nothing from the network.
 //!
-//! Start reading at [`Console::serve`]: `guard` says who may ask at all, `live` looks at the cluster once for all pages, `api` is what
-//! pages read and do, `playground` runs real producers and workers. [`json`] and [`letter`] are what the command line does alike.
+//! Start reading at [`Console::serve`]: `door` takes HTTP and HTTPS, `guard` says who may ask at all, `live` looks at the cluster once for
+//! all pages, `api` is what pages read and do, `playground` runs real producers and workers. [`json`] and [`letter`] are what the command
+//! line does alike.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod api;
 mod cache;
 pub mod dead_end;
+mod door;
 mod guard;
 pub mod json;
 pub mod letter;
@@ -21,6 +23,7 @@ mod live;
 mod pages;
 pub mod plan;
 mod playground;
+mod redirect;
 mod topology_file;
 
 use std::future::Future;
@@ -31,10 +34,12 @@ use std::time::Duration;
 
 use axum::middleware;
 use ticketrail_client::{Client, Error};
+use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
 use cache::Cache;
+use door::{Arrival, Door};
 use guard::Guard;
 use listener::Bounded;
 use live::Live;
@@ -71,6 +76,7 @@ pub struct Console {
     may_stay: fn() -> bool,
     listen: SocketAddr,
     token: Option<String>,
+    certificates: Option<Certificates>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
     topology_file: Option<&'static dyn TopologyFile>,
     client: Client,
@@ -96,6 +102,7 @@ impl Console {
         let listen = listener.local_addr()?;
         Ok(Self {
             token: (!listen.ip().is_loopback()).then(guard::fresh_token),
+            certificates: None,
             listener,
             listen,
             nodes: options.nodes,
@@ -120,6 +127,16 @@ impl Console {
         }
     }
 
+    /// Serves the pages by HTTPS, too, on the same port. While the cluster requires TLS, only this machine gets them in plain.
+    /// The caller reloads the certificates.
+    #[must_use]
+    pub fn with_certificates(self, certificates: Certificates) -> Self {
+        Self {
+            certificates: Some(certificates),
+            ..self
+        }
+    }
+
     /// What to open in a browser. A console that listens on all addresses gives the loopback one, and has a [`hint`](Self::hint).
     #[must_use]
     pub fn address(&self) -> String {
@@ -130,18 +147,31 @@ impl Console {
         };
         let mut at = self.listen;
         at.set_ip(ip);
+        let scheme = match self.certificates {
+            Some(_) => "https",
+            None => "http",
+        };
         match &self.token {
-            None => format!("http://{at}"),
-            Some(token) => format!("http://{at}/?token={token}"),
+            None => format!("{scheme}://{at}"),
+            Some(token) => format!("{scheme}://{at}/?token={token}"),
         }
     }
 
-    /// How other machines open the console, if that is not by [`address`](Self::address) as it is.
+    /// How to open the console where [`address`](Self::address) does not work as it is.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
-        let hint =
-            "from another machine, use this machine's name or address with the same port and token";
-        self.listen.ip().is_unspecified().then_some(hint)
+        let ip = self.listen.ip();
+        match self.certificates {
+            None => ip.is_unspecified().then_some(
+                "from another machine, use this machine's name or address with the same port and token",
+            ),
+            Some(_) if ip.is_loopback() => {
+                Some("if the browser does not accept the certificate, http:// works, too")
+            }
+            Some(_) => Some(
+                "use a name or address that the certificate has, with the same port and token; the browser must trust its CA",
+            ),
+        }
     }
 
     /// Serves the pages until then.
@@ -151,15 +181,17 @@ impl Console {
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
         let playgrounds = Playgrounds::new(&self.client);
         let guard = Guard::new(self.token, self.listen.port());
+        let live = Live::start(&self.client)?;
+        let requires_tls = live.requires_tls();
         let shared = Arc::new(Shared {
-            live: Live::start(&self.client)?,
+            live,
             cache: Cache::default(),
             playgrounds: playgrounds.clone(),
             nodes: self.nodes,
             topology_file: self.topology_file,
             client: self.client,
         });
-        let routes = api::routes()
+        let mut routes = api::routes()
             .merge(pages::routes())
             .with_state(Arc::clone(&shared))
             .layer(middleware::from_fn_with_state(shared, cache::forget))
@@ -167,8 +199,19 @@ impl Console {
                 Arc::new(guard),
                 guard::check,
             ));
-        let served =
-            async { axum::serve(Bounded::new(self.listener, self.may_stay), routes).await };
+        if self.certificates.is_some() {
+            // Before the guard, which would answer a token with a cookie.
+            routes = routes.layer(middleware::from_fn_with_state(
+                requires_tls,
+                redirect::check,
+            ));
+        }
+        let door = Door::new(
+            Bounded::new(self.listener, self.may_stay),
+            self.certificates,
+        );
+        let routes = routes.into_make_service_with_connect_info::<Arrival>();
+        let served = async { axum::serve(door, routes).await };
         let result = tokio::select! {
             served = served => served.map_err(ServeError::from),
             () = stop => Ok(()),

@@ -80,6 +80,10 @@ impl Listener for Bounded {
 }
 
 impl Connection {
+    pub(crate) fn socket(&self) -> &TcpStream {
+        &self.stream
+    }
+
     fn postpone(&mut self, unheard_bytes: usize) {
         self.unheard_bytes = unheard_bytes;
         let deadline = Instant::now() + self.silence_max;

@@ -26,6 +26,7 @@ const FILES: &[(&str, &str)] = files![
     "bindings.js",
     "body.js",
     "chart.js",
+    "cluster-tls.js",
     "cluster.js",
     "consumers.js",
     "dead-letters.js",

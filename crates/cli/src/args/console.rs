@@ -1,6 +1,7 @@
 //! `console`: pages for a browser.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use clap::Args;
 
@@ -8,10 +9,16 @@ use clap::Args;
 ///
 /// The command prints the address to open. By default the console listens on loopback, so only this machine reaches it. On any
 /// other address, visitors need the token in the printed address. Anybody with the token can do everything that the console
-/// offers, so use it only in a network that you trust.
+/// offers. Without --tls-certificate the token and the pages cross the network unencrypted.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Console {
     /// The address to listen on. Port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:7490", value_name = "ADDR")]
     pub(crate) listen: SocketAddr,
+    /// Serve the pages by HTTPS with this certificate (PEM, with its chain). A renewed file is used without a restart
+    #[arg(long, value_name = "FILE")]
+    pub(crate) tls_certificate: Option<PathBuf>,
+    /// The private key of that certificate, if it is not in the same file
+    #[arg(long, value_name = "FILE", requires = "tls_certificate")]
+    pub(crate) tls_key: Option<PathBuf>,
 }

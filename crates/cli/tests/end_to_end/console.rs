@@ -7,6 +7,7 @@ mod letters;
 mod needs;
 mod queues;
 mod streams;
+mod tls;
 
 use std::time::{Duration, Instant};
 

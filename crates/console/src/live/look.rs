@@ -7,9 +7,10 @@ use serde_json::json;
 use ticketrail_client::overview::{NodeRow, NodeState, Overview};
 use ticketrail_client::proto::Exchange;
 
-use super::needs::{Losses, Need, Needs, of_nodes};
+use super::needs::{Losses, Need, Needs, of_nodes, of_tls};
 use super::row::{Queue, millis};
 use super::rows::Rows;
+use super::tls::Tls;
 use crate::json::hex;
 use crate::json::node::role;
 
@@ -62,6 +63,9 @@ pub(super) struct Node {
     lag_entries: Option<u64>,
     disk_taken_bytes: Option<u64>,
     disk_free_bytes: Option<u64>,
+    /// Absent if it has no certificate, or does not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tls: Option<Tls>,
 }
 
 /// Something that happened to the nodes.
@@ -118,10 +122,14 @@ impl Table {
     pub(super) fn note(&mut self, seen: Overview) -> Look {
         let at = now_ms(&seen);
         self.version += 1;
-        let cluster = cluster(&seen);
+        let cluster = cluster(&seen, at);
         let events = self.cluster.differences(&cluster, at);
         let passed_ms = at.saturating_sub(std::mem::replace(&mut self.at, at));
-        let of_others = [of_nodes(&seen), self.of_exchanges(&seen, at)];
+        let of_others = [
+            of_nodes(&seen),
+            of_tls(&seen, at),
+            self.of_exchanges(&seen, at),
+        ];
         let (queues, groups, changed) = self.rows.note(seen, at, passed_ms);
         let of_rows = queues.iter().chain(&groups).flat_map(|row| &row.needs);
         let needs = Needs::of(of_others.iter().flatten().chain(of_rows));
@@ -189,12 +197,12 @@ impl Cluster {
     }
 }
 
-fn cluster(seen: &Overview) -> Cluster {
+fn cluster(seen: &Overview, at: u64) -> Cluster {
     Cluster {
         id: hex(&seen.cluster_id),
         leader: seen.leader_node_id,
         term: seen.term,
-        nodes: seen.nodes.iter().map(node).collect(),
+        nodes: seen.nodes.iter().map(|row| node(row, at)).collect(),
         error: seen.error().map(|error| error.message().to_owned()),
         more_queues: seen.more_queues,
         more_groups: seen.more_groups,
@@ -202,7 +210,7 @@ fn cluster(seen: &Overview) -> Cluster {
     }
 }
 
-fn node(row: &NodeRow) -> Node {
+fn node(row: &NodeRow, at: u64) -> Node {
     let remark = match &row.state {
         NodeState::Fetching(progress) => {
             let share = progress.bytes_done as f64 / progress.bytes_total.max(1) as f64;
@@ -225,6 +233,7 @@ fn node(row: &NodeRow) -> Node {
         lag_entries: row.lag_entries,
         disk_taken_bytes: row.disk_taken_bytes,
         disk_free_bytes: row.disk_free_bytes,
+        tls: row.tls.as_ref().map(|tls| Tls::new(tls, at)),
     }
 }
 

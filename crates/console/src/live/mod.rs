@@ -8,6 +8,7 @@ mod row;
 mod rows;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod workers;
 
 use std::convert::Infallible;
@@ -25,6 +26,7 @@ use ticketrail_client::{Client, Result};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
+use crate::redirect::RequiresTls;
 use history::History;
 use look::{Look, Table};
 pub(crate) use needs::{Aside, Kind};
@@ -40,6 +42,7 @@ pub(crate) struct Live {
     looks: watch::Receiver<Arc<Look>>,
     history: Arc<Mutex<History>>,
     list_again: Arc<Notify>,
+    requires_tls: RequiresTls,
 }
 
 impl Live {
@@ -50,7 +53,8 @@ impl Live {
         let history = Arc::new(Mutex::new(History::default()));
         let list_again = Arc::new(Notify::new());
         let (rounds, losing) = mpsc::channel(1);
-        let looking = keep_looking(watcher, losing, looks, Arc::clone(&history));
+        let (policy, requires_tls) = watch::channel(None);
+        let looking = keep_looking(watcher, losing, looks, policy, Arc::clone(&history));
         let (client, again) = (client.clone(), Arc::clone(&list_again));
         tokio::spawn(async move {
             tokio::select! {
@@ -62,7 +66,13 @@ impl Live {
             looks: seen,
             history,
             list_again,
+            requires_tls,
         })
+    }
+
+    /// Follows the cluster's policy. It stays as it was while no node answers.
+    pub(crate) fn requires_tls(&self) -> RequiresTls {
+        self.requires_tls.clone()
     }
 
     /// The cluster's time at the last look, in milliseconds since 1970.
@@ -112,6 +122,7 @@ async fn keep_looking(
     mut watcher: Watcher,
     mut losing: mpsc::Receiver<Vec<Exchange>>,
     looks: watch::Sender<Arc<Look>>,
+    requires_tls: watch::Sender<Option<bool>>,
     history: Arc<Mutex<History>>,
 ) {
     let mut table = Table::default();
@@ -121,6 +132,9 @@ async fn keep_looking(
             seen = watcher.look() => seen,
             () = looks.closed() => return,
         };
+        if let Some(is_required) = tls::is_required(&seen) {
+            requires_tls.send_replace(Some(is_required));
+        }
         if let Ok(exchanges) = losing.try_recv() {
             table.note_losing(exchanges);
         }

@@ -38,6 +38,7 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
     let quick = ClientOptions::new()
         .timeout(CALL_TIMEOUT)
         .namespace(play.client.namespace())
+        .tls_of(&play.client)
         .connect_lazy(play.client.endpoints())?;
     let mut wishes = wishes.lock().await;
     let mut ticks = interval(SEND_EVERY);

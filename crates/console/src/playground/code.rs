@@ -2,9 +2,24 @@
 
 use std::fmt::Write;
 
+use ticketrail_client::Client;
+
 use super::names::{DEAD, REASONS};
 use super::plan::{BACKOFF_MS, KEPT_S, MAX_DELIVERIES, Plan, Rule, Sent, Stream};
 use super::settings::{Overflow, Settings};
+
+/// A comment for the top of both, if the cluster is reached by TLS. The console does not know where its reader has the CA.
+pub(super) fn how_to_connect(client: &Client) -> String {
+    if !client.is_encrypted() {
+        return String::new();
+    }
+    let endpoints = Vec::from_iter(client.endpoints()).join(",");
+    format!(
+        "# This cluster uses TLS. First set these variables; the second one unless your system trusts the cluster's CA:\n\
+         #   export TICKETRAIL_ENDPOINTS='{endpoints}'\n\
+         #   export TICKETRAIL_CA=ticketrail-ca.pem\n"
+    )
+}
 
 /// A program that declares all of it, sends and works.
 pub(super) fn python(settings: &Settings) -> String {

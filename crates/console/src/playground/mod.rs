@@ -214,10 +214,11 @@ async fn send_own(State(shared): State<Arc<Shared>>, Json(own): Json<Own>) -> An
     Ok(Json(json!({ "queues": queues })))
 }
 
-async fn show_code(Query(wanted): Query<Wanted>) -> Answer {
+async fn show_code(State(shared): State<Arc<Shared>>, Query(wanted): Query<Wanted>) -> Answer {
     let settings = wanted.read()?;
+    let top = code::how_to_connect(&shared.client);
     Ok(Json(json!({
-        "python": code::python(&settings),
-        "shell": code::shell(&settings),
+        "python": format!("{top}{}", code::python(&settings)),
+        "shell": format!("{top}{}", code::shell(&settings)),
     })))
 }

@@ -137,6 +137,7 @@ async fn play(
     let client = ClientOptions::new()
         .timeout(Duration::from_secs(5))
         .namespace(namespace)
+        .tls_of(client)
         .connect_lazy(client.endpoints())?;
     let Some(own) = claim(&client).await? else {
         tally.trouble(&format!(

@@ -2,8 +2,12 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+use std::sync::Arc;
 use std::time::Instant;
 
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::Value;
 use ticketrail_client::{CancellationToken, Client};
 use ticketrail_console::{Console, NodeOrder, Options};
@@ -19,6 +23,8 @@ pub(super) struct Served {
     port: u16,
     /// Empty where it needs none.
     pub(super) token: String,
+    /// With it requests go by HTTPS.
+    tls: Option<Arc<ClientConfig>>,
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
@@ -28,8 +34,12 @@ pub(super) struct Answer {
     /// The first line of the request.
     asked: String,
     head: String,
-    body: BufReader<TcpStream>,
+    body: BufReader<Box<dyn Wire>>,
 }
+
+trait Wire: Read + Write + Send + Sync {}
+
+impl<T: Read + Write + Send + Sync> Wire for T {}
 
 impl Served {
     pub(super) async fn start(
@@ -47,24 +57,60 @@ impl Served {
         Self {
             port: address.rsplit(':').next().unwrap().parse().unwrap(),
             token: token.to_owned(),
+            tls: None,
             stop,
             task: tokio::spawn(async { serving.await.unwrap() }),
         }
     }
 
-    /// The console that another process serves at this loopback address. That process ends with this.
+    /// The console that another process serves at this address of this machine. That process ends with this.
     pub(super) fn of(mut process: tokio::process::Child, address: &str) -> Self {
+        let (address, token) = address.split_once("/?token=").unwrap_or((address, ""));
         let stop = CancellationToken::new();
         let stopped = stop.clone().cancelled_owned();
         Self {
             port: address.rsplit(':').next().unwrap().parse().unwrap(),
-            token: String::new(),
+            token: token.to_owned(),
+            tls: None,
             stop,
             task: tokio::spawn(async move {
                 stopped.await;
                 process.kill().await.unwrap();
             }),
         }
+    }
+
+    /// From now on it is asked by HTTPS, as `localhost` with a certificate of this CA; without a CA in plain.
+    #[allow(deprecated, reason = "ring is what the program uses")]
+    pub(super) fn trust(&mut self, ca: Option<&str>) {
+        self.tls = ca.map(|ca| {
+            let mut roots = RootCertStore::empty();
+            roots
+                .add(CertificateDer::from_pem_slice(ca.as_bytes()).unwrap())
+                .unwrap();
+            let provider = Arc::new(rustls::crypto::ring::default_provider());
+            let config =
+                ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+            Arc::new(
+                config
+                    .unwrap()
+                    .with_root_certificates(roots)
+                    .with_no_client_auth(),
+            )
+        });
+    }
+
+    /// The certificate that it shows now.
+    pub(super) fn certificate(&self) -> CertificateDer<'static> {
+        let mut connection = encrypted(self.tls.as_ref().unwrap());
+        connection.complete_io(&mut self.connect()).unwrap();
+        connection.peer_certificates().unwrap()[0].clone()
+    }
+
+    fn connect(&self) -> TcpStream {
+        let stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream
     }
 
     pub(super) async fn stop(self) {
@@ -91,8 +137,10 @@ impl Served {
     }
 
     pub(super) fn ask(&self, line: &str, headers: &[&str], body: &str) -> Answer {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        let mut stream: Box<dyn Wire> = match &self.tls {
+            Some(config) => Box::new(StreamOwned::new(encrypted(config), self.connect())),
+            None => Box::new(self.connect()),
+        };
         let (headers, length) = (headers.join("\r\n"), body.len());
         let request =
             format!("{line} HTTP/1.0\r\n{headers}\r\ncontent-length: {length}\r\n\r\n{body}");
@@ -109,6 +157,13 @@ impl Served {
             body,
         }
     }
+}
+
+fn encrypted(config: &Arc<ClientConfig>) -> ClientConnection {
+    // A resumed session would show the certificate of the one before.
+    let mut config = ClientConfig::clone(config);
+    config.resumption = rustls::client::Resumption::disabled();
+    ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap()
 }
 
 impl Answer {

@@ -1,7 +1,7 @@
 //! What needs somebody: the troubles of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange` and `nodes` find the troubles. They are given the time and do no IO. `aside` reads and writes
-//! the label by which somebody says that a trouble may wait.
+//! `queue`, `stream`, `group`, `exchange`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `aside` reads and
+//! writes the label by which somebody says that a trouble may wait.
 
 mod aside;
 mod drops;
@@ -14,6 +14,7 @@ mod sentence;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tls;
 
 use std::cmp::Reverse;
 
@@ -27,6 +28,7 @@ pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
 use sentence::Sentence;
 pub(super) use stream::StreamMemory;
+pub(super) use tls::of_tls;
 
 /// So many lines are in a look, and as many more that were put aside. Each queue carries all of its own.
 const LINES_MAX: usize = 100;
