@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// The files and folders that speak for some verbs only.
-const SPEAK_FOR: [(&str, &[&str]); 25] = [
+const SPEAK_FOR: [(&str, &[&str]); 28] = [
     ("dev/", &["dev", "serve"]),
     (
         "show/option",
@@ -21,9 +21,12 @@ const SPEAK_FOR: [(&str, &[&str]); 25] = [
     ("verbs/bench", &["bench"]),
     ("verbs/binding", &["binding"]),
     ("verbs/cancel", &["cancel"]),
+    ("verbs/certificate", &["certificate"]),
+    ("verbs/file_set", &["certificate", "init"]),
     ("verbs/cluster", &["cluster"]),
     ("verbs/consent", &["dead", "message", "topology"]),
     ("verbs/consume", &["consume"]),
+    ("verbs/context", &["context"]),
     ("verbs/dead", &["dead"]),
     ("verbs/exchange", &["exchange"]),
     ("verbs/group", &["group"]),
@@ -120,7 +123,8 @@ fn unknown(program: &Command, file: &str, line: &str) -> Vec<String> {
                 Some(command) => has(command, option),
                 None => is_here(option),
             };
-            if !is_known && !option.is_empty() {
+            // More dashes are those of PEM.
+            if !is_known && !option.is_empty() && !option.starts_with('-') {
                 wrong.push(format!("--{option}"));
             }
         }

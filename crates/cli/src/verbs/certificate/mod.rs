@@ -1,0 +1,167 @@
+//! `ticketrail certificate`: a CA in a folder of the operator, and the certificates that it issues for nodes. `init --secure` uses
+//! the same CA.
+//!
+//! The CA's key never leaves its folder. No key is ever printed.
+
+mod blocks;
+mod ca_folder;
+mod create;
+mod in_use;
+mod node_file;
+mod renew;
+mod replace_ca;
+mod show;
+
+use std::ops::Range;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use serde_json::{Value, json};
+use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, Issued, NODE_NAME, time_text};
+
+pub(super) use self::ca_folder::CaFolder;
+pub(super) use self::in_use::InUse;
+use super::Context;
+use super::file_set::quoted_path;
+use super::host::{host_and_port, quoted_address};
+use crate::args::{self, Validity};
+use crate::failure::{Failure, Result};
+use crate::show::{Show, time_json};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const CA_DAYS: u32 = 3_653;
+const NODE_DAYS: u32 = 730;
+/// If the date is forgotten, clients lose one node and not all at once.
+const DAYS_BETWEEN_NODES: u32 = 7;
+
+/// The names of a node's files beside the service's settings.
+const INSTALLED_NODE: &str = "node.pem";
+const INSTALLED_CA: &str = "ca.pem";
+
+/// `context` is called only where the cluster is asked.
+pub(super) async fn run(
+    show: Show,
+    context: impl FnOnce() -> Result<Context>,
+    verb: args::Certificate,
+) -> Result {
+    match verb {
+        args::Certificate::Create(args) => create::run(show, context, &args).await,
+        args::Certificate::Renew(nodes) => renew::run(show, &nodes),
+        args::Certificate::Show { files } => self::show::run(show, &files),
+        args::Certificate::ReplaceCa {
+            step,
+            nodes,
+            offline,
+        } => replace_ca::run(show, (!offline).then_some(context), step, &nodes).await,
+    }
+}
+
+/// A node's new certificate with its key.
+pub(super) struct New {
+    pub(super) pem: Issued,
+    pub(super) certificate: Certificate,
+}
+
+impl New {
+    /// `place`: how many nodes get one before this node does.
+    pub(super) fn of_node(
+        ca: &Ca,
+        (id, host): (u64, &str),
+        validity: Validity,
+        place: usize,
+    ) -> Result<Self> {
+        let names = [CLUSTER_NAME, NODE_NAME, host];
+        let has_own_name = !names[..2].contains(&host);
+        let names = &names[..2 + usize::from(has_own_name)];
+        Self::issue(ca, &format!("Ticketrail node {id}"), names, validity, place)
+    }
+
+    fn issue(
+        ca: &Ca,
+        subject: &str,
+        names: &[impl AsRef<str>],
+        validity: Validity,
+        place: usize,
+    ) -> Result<Self> {
+        let staggered = NODE_DAYS + DAYS_BETWEEN_NODES * place as u32;
+        let valid = valid_for(validity.days.unwrap_or(staggered));
+        let pem = ca.issue(subject, names, valid).map_err(refused)?;
+        let mut all = pem.pair().certificate.certificates().map_err(refused)?;
+        Ok(Self {
+            certificate: all.remove(0),
+            pem,
+        })
+    }
+}
+
+/// Warns if a CA ends before one of these certificates that it has issued. Clients in Python and Go then refuse the nodes.
+pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Certificate>) {
+    let ca = ca.certificate();
+    let own = issued.into_iter().filter(|one| one.issuer == ca.subject);
+    let last = own.map(|one| one.not_after).max();
+    if let Some(last) = last.filter(|last| *last > ca.not_after) {
+        crate::show::remark(&format!(
+            "warning: the CA `{}` is valid only until {}, and the new certificates until {}. They end with the CA: \
+             replace it in time, with `ticketrail certificate replace-ca`",
+            ca.subject,
+            time_text(ca.not_after),
+            time_text(last)
+        ));
+    }
+}
+
+/// The lines after which `ticketrail` reaches these nodes with TLS. The context has the name of the first one's host.
+pub(super) fn to_use_context(addresses: &[String], folder: &CaFolder) -> String {
+    let first = addresses.first().and_then(|first| host_and_port(first));
+    let host = first.map_or(CLUSTER_NAME, |(host, _)| host.trim_matches(['[', ']']));
+    let name = host.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+    let add = match folder.is_new() {
+        true => "ticketrail context add NAME --use",
+        // The command that made the CA has printed a context of this name.
+        false => "ticketrail context add NAME --use --replace",
+    };
+    let cluster = format!(
+        "{} --endpoints {} --ca {}",
+        name.trim_start_matches('-'),
+        quoted_address(&addresses.join(",")),
+        quoted_path(&folder.bundle_file())
+    );
+    let lines = format!("  {}", add.replace("NAME", &cluster));
+    match std::env::var_os("TICKETRAIL_ENDPOINTS") {
+        Some(_) => format!("  unset TICKETRAIL_ENDPOINTS\n{lines}"),
+        None => lines,
+    }
+}
+
+/// From a day ago, for machines whose clocks are behind.
+fn valid_for(days: u32) -> Range<SystemTime> {
+    let now = SystemTime::now();
+    now - DAY..now + DAY * days
+}
+
+pub(super) fn refused(error: ticketrail_tls::Error) -> Failure {
+    Failure::Refused(error.to_string())
+}
+
+pub(super) fn time_for_programs(time: SystemTime) -> Value {
+    json!(time_json(Some(&time.into())))
+}
+
+fn to_json(file: &Path, certificate: &Certificate) -> Value {
+    json!({
+        "file": file.display().to_string(),
+        "subject": certificate.subject,
+        "names": certificate.names,
+        "issuer": certificate.issuer,
+        "serial_number": certificate.serial_number,
+        "is_ca": certificate.is_ca,
+        "valid_from": time_for_programs(certificate.not_before),
+        "expires_at": time_for_programs(certificate.not_after),
+    })
+}
+
+/// A sentence about a file, and the commands that install it.
+fn with_commands(file: &Path, what: &str, commands: &[String]) -> String {
+    let lines: String = commands.iter().map(|line| format!("\n  {line}")).collect();
+    format!("{}: {what}{lines}", quoted_path(file))
+}

@@ -1,0 +1,208 @@
+//! `ticketrail certificate replace-ca`: three steps, in each of which a node that has taken it and one that has not trust each other.
+//!
+//! | after | everybody trusts | the nodes' certificates are of |
+//! | --- | --- | --- |
+//! | `trust` | both CAs | the old CA |
+//! | `issue` | both CAs | the new CA |
+//! | `finish` | the new CA | the new CA |
+//!
+//! A node does not tell which CAs it trusts, but it tells its certificate. So `trust` also renews the certificates: a node that shows
+//! the one in its file has taken the step.
+
+use std::fs;
+
+use ticketrail_client::overview::KnownNode;
+use ticketrail_tls::Ca;
+
+use super::super::Context;
+use super::super::cluster::ask_members;
+use super::super::file_set::{FileSet, quoted_path};
+use super::renew::{self, Install, Node};
+use super::{CaFolder, blocks};
+use crate::args::{CaStep, NodeFiles};
+use crate::failure::{Failure, Result};
+use crate::show::{self, Show};
+
+const OFFLINE: &str = "if you have checked each node yourself, add --offline";
+
+/// Without `context` the cluster is not asked.
+pub(super) async fn run(
+    show: Show,
+    context: Option<impl FnOnce() -> Result<Context>>,
+    step: CaStep,
+    args: &NodeFiles,
+) -> Result {
+    let mut files = FileSet::default();
+    let (mut folder, mut nodes) = renew::read(args, &files)?;
+    if step == CaStep::Trust {
+        folder.add_next(&mut files)?;
+    }
+    let next = folder.next().ok_or_else(|| {
+        Failure::Refused(format!(
+            "no replacement has begun, since there is no `{}`: begin with `ticketrail certificate replace-ca trust`",
+            folder.next_key_file().display()
+        ))
+    })?;
+    for node in &nodes {
+        check_file(step, node, next, &files)?;
+    }
+    if let Some(context) = context.filter(|_| step != CaStep::Trust) {
+        check_members(&context()?, &nodes).await?;
+    }
+
+    let issuer = match step {
+        CaStep::Trust => folder.current().ok(),
+        CaStep::Issue => Some(next),
+        CaStep::Finish => None,
+    };
+    if step == CaStep::Finish {
+        // Before the nodes' files, of which one may name the bundle itself.
+        folder.keep_only(next, &mut files)?;
+    }
+    for (place, node) in nodes.iter_mut().enumerate() {
+        change_trust(step, node, &folder, next, &mut files)?;
+        if let Some(ca) = issuer {
+            node.renew(ca, &folder, (args.validity, place), &mut files)?;
+        }
+    }
+    renew::write(files, &mut nodes)?;
+    if step == CaStep::Finish {
+        let copy = folder.next_key_file();
+        fs::remove_file(&copy).map_err(|error| Failure::local(copy.display(), error))?;
+    }
+
+    let (what, install) = match step {
+        CaStep::Trust => ("for both CAs", Install::Both),
+        CaStep::Issue => ("issued by the new CA", Install::Certificate),
+        CaStep::Finish => ("for the new CA alone", Install::Ca),
+    };
+    renew::tell(show, &nodes, &folder, what, install)?;
+    if step == CaStep::Trust && issuer.is_none() {
+        show::remark(
+            "warning: without the old key the certificates stay the same, so the next step cannot tell whether a node trusts the new \
+             CA: look for \"new certificates are in use\" in the log of each node",
+        );
+    }
+    show::remark(&then(step, args, &folder));
+    Ok(())
+}
+
+/// Whether a file has been through the step before.
+fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
+    let next = next.certificate();
+    let (what, first) = match (step, &node.file.ca) {
+        (CaStep::Issue, Some(ca)) if !ca.certificates(files)?.contains(next) => {
+            ("does not trust the new CA yet", "trust")
+        }
+        (CaStep::Finish, _) if node.certificate.issuer != next.subject => {
+            ("still has a certificate of the old CA", "issue")
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Refused(format!(
+        "`{}` {what}: first run `ticketrail certificate replace-ca {first}` with it, and install it",
+        node.file.path.display()
+    )))
+}
+
+/// Whether each member uses one of the files as it is now. This also finds a file that was not named.
+async fn check_members(context: &Context, nodes: &[Node]) -> Result {
+    let answers = ask_members(context).await;
+    if answers.newest().is_none() {
+        let nobody = || Failure::Usage("--endpoints names no node".to_owned());
+        let failure = answers
+            .first_error()
+            .cloned()
+            .map_or_else(nobody, Failure::from);
+        let why = "this step asks the cluster whether each node has its file of the step before";
+        return Err(failure.hint(format!("{why}; {OFFLINE}")));
+    }
+    let all = answers.nodes();
+    let members = all.iter().filter(|known| known.node.is_some());
+    let behind = members.filter_map(|member| {
+        let why = why_behind(member, nodes)?;
+        Some(format!("\n  node {} {why}", member.node_id))
+    });
+    match behind.collect::<String>() {
+        behind if behind.is_empty() => Ok(()),
+        behind => Err(Failure::Refused(format!(
+            "not every node has its file of the step before, so after this step the nodes could refuse each other{behind}\n  \
+             install the files, and name those of all nodes; {OFFLINE}"
+        ))),
+    }
+}
+
+fn why_behind(member: &KnownNode<'_>, nodes: &[Node]) -> Option<String> {
+    let Some(own) = member.own else {
+        let error = member.error.map(|error| format!(": {}", error.message()));
+        return Some(format!("does not answer{}", error.unwrap_or_default()));
+    };
+    let Some(tls) = &own.tls else {
+        return Some("has no certificate".to_owned());
+    };
+    if !tls.reload_failure.is_empty() {
+        return Some(format!("does not use its files: {}", tls.reload_failure));
+    }
+    let is_used = |node: &Node| {
+        let mut in_use = tls.certificates.iter();
+        in_use.any(|one| one.serial_number == node.certificate.serial_number)
+    };
+    let is_behind = !nodes.iter().any(is_used);
+    is_behind.then(|| "uses a certificate that is in none of these files".to_owned())
+}
+
+/// Adds the new CA to those of a node's settings, or takes the old ones away. CAs that the folder does not know stay.
+fn change_trust(
+    step: CaStep,
+    node: &Node,
+    folder: &CaFolder,
+    next: &Ca,
+    files: &mut FileSet,
+) -> Result {
+    let Some(ca) = &node.file.ca else {
+        return Ok(());
+    };
+    let trusted = ca.certificates(files)?;
+    if !trusted.contains(next.certificate()) {
+        let new = folder.text_of(next);
+        ca.change(files, |text| blocks::with_certificate(text, &new))?;
+    }
+    for (place, one) in trusted.iter().enumerate().rev() {
+        if step == CaStep::Finish && one != next.certificate() && folder.trusted().contains(one) {
+            ca.change(files, |text| blocks::without_certificate(text, place))?;
+        }
+    }
+    Ok(())
+}
+
+/// What is left to do after a step.
+fn then(step: CaStep, args: &NodeFiles, folder: &CaFolder) -> String {
+    let bundle = quoted_path(&folder.bundle_file());
+    let command = |step: &str| {
+        let files: Vec<String> = args.files.iter().map(|file| quoted_path(file)).collect();
+        let mut line = format!(
+            "ticketrail certificate replace-ca {step} {}",
+            files.join(" ")
+        );
+        if let Some(ca_dir) = &args.ca_dir {
+            line = format!("{line} --ca-dir {}", quoted_path(ca_dir));
+        }
+        line
+    };
+    match step {
+        CaStep::Trust => format!(
+            "{bundle} has both CAs now. Give it to every client: after the next step, the others cannot connect\n\
+             a context has a copy of the old file: add it again, with `ticketrail context add --replace`\n\
+             when all nodes and all clients have their files:\n  {}",
+            command("issue")
+        ),
+        CaStep::Issue => format!(
+            "when all nodes have their files, and your clients can connect:\n  {}",
+            command("finish")
+        ),
+        CaStep::Finish => format!(
+            "{bundle} has only the new CA now, and the old key is deleted. Give the file to every client and context: until then they \
+             trust the old CA, too\nkeep a copy of the new key"
+        ),
+    }
+}
