@@ -7,7 +7,7 @@ use clap::Args;
 /// Write a configuration file for each new node, and print the commands that install them
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  ticketrail init --nodes 10.0.0.1,10.0.0.2,10.0.0.3\n  ticketrail init --join --nodes 10.0.0.4,10.0.0.5\n\nThree nodes tolerate the loss of one node, and five nodes the loss of two."
+    after_help = "Examples:\n  ticketrail init --secure --nodes 10.0.0.1,10.0.0.2,10.0.0.3\n  ticketrail init --secure --join --nodes 10.0.0.4,10.0.0.5\n\nThree nodes tolerate the loss of one node, and five nodes the loss of two."
 )]
 pub(crate) struct Init {
     /// The machines, separated by commas: HOST or HOST:PORT. A node serves clients on PORT (by default 7400), other nodes on PORT
@@ -17,6 +17,14 @@ pub(crate) struct Init {
     /// Let the nodes join the cluster at --endpoints, with ids that were never used there. By default they form a new cluster
     #[arg(long)]
     pub(crate) join: bool,
+    /// Encrypt with TLS. Makes a certificate authority (CA), and puts a certificate and a key into each node's file. With --join, uses
+    /// the cluster's CA
+    #[arg(long)]
+    pub(crate) secure: bool,
+    /// The folder of ticketrail-ca.pem and ticketrail-ca.key. By default that of --to. A new cluster uses a CA that exists only if
+    /// this names its folder
+    #[arg(long, value_name = "DIR", requires = "secure")]
+    pub(crate) ca_dir: Option<PathBuf>,
     /// The folder to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,

@@ -1,6 +1,7 @@
 //! The cluster that new nodes join.
 
 use super::super::Context;
+use super::super::certificate::InUse;
 use super::super::cluster::ask_members;
 use super::quoted_in_toml;
 use crate::failure::{Failure, Result};
@@ -13,6 +14,7 @@ pub(super) struct Cluster {
     pub(super) members: Vec<Member>,
     /// The lowest number that no node ever had there.
     pub(super) next_id: u64,
+    pub(super) tls: InUse,
 }
 
 /// A node that is there, or should be.
@@ -20,6 +22,8 @@ pub(super) struct Member {
     pub(super) id: u64,
     /// Where clients reach it, `host:port`.
     pub(super) address: String,
+    /// Where this program reaches it, `host:port`.
+    pub(super) endpoint: String,
     pub(super) is_up: bool,
 }
 
@@ -30,7 +34,11 @@ impl Cluster {
             let error = answers.first_error().cloned();
             return Err(error.map_or_else(
                 || Failure::Usage("--endpoints names no node".to_owned()),
-                Failure::from,
+                |error| match error.reason() {
+                    "TLS_REQUIRED" => Failure::from(error)
+                        .hint("the new nodes need certificates, too: they get them with --secure"),
+                    _ => error.into(),
+                },
             ));
         };
         if newest.next_node_id == 0 {
@@ -41,9 +49,12 @@ impl Cluster {
             ));
         }
         let members = answers.nodes().into_iter().filter_map(|known| {
+            let address = known.node?.client_address.as_str();
+            let asked = known.endpoint.and_then(|asked| asked.split_once("://"));
             Some(Member {
                 id: known.node_id,
-                address: known.node?.client_address.clone(),
+                address: address.to_owned(),
+                endpoint: asked.map_or(address, |(_, asked)| asked).to_owned(),
                 // An empty disk that waits for its number answers, too.
                 is_up: known.own.is_some_and(|own| own.commit_index > 0),
             })
@@ -51,22 +62,34 @@ impl Cluster {
         Ok(Self {
             members: members.collect(),
             next_id: newest.next_node_id,
+            tls: InUse::of(&answers),
         })
     }
 
-    /// The lines of the settings for whoever comes in here.
-    pub(super) fn entrance(&self) -> String {
+    /// The members to join through, as the setting `join` has them.
+    pub(super) fn through(&self) -> String {
         let up = self.members.iter().filter(|member| member.is_up);
         let through: Vec<&str> = up
             .map(|member| member.address.as_str())
             .take(THROUGH_MAX)
             .collect();
+        through.join(",")
+    }
+
+    /// Every member that is up can be reached with TLS.
+    pub(super) fn has_certificates(&self) -> bool {
+        let mut up = self.members.iter().filter(|member| member.is_up);
+        up.all(|member| self.tls.has(member.id))
+    }
+
+    /// The lines of the settings for whoever comes in here.
+    pub(super) fn entrance(&self) -> String {
         format!(
             "\
 # Members to join through, for the very first start; later the cluster is known.
 join = {}
 ",
-            quoted_in_toml(&through.join(","))
+            quoted_in_toml(&self.through())
         )
     }
 }

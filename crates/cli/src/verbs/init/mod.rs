@@ -1,24 +1,25 @@
 //! `ticketrail init`: a file of settings for each of some new nodes.
 
 mod cluster;
+mod secure;
 mod service;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::json;
 use ticketrail_server::WrittenConfig;
 
 use self::cluster::{Cluster, Member};
+use self::secure::Secure;
 use super::Context;
-use super::suggest::quoted;
+use super::certificate::{time_for_programs, to_use_context};
+use super::file_set::{FileSet, Readers, in_folder, quoted_path};
+use super::host::{host_and_port, is_here, quoted_address};
 use crate::args::Init;
 use crate::failure::{Failure, Result};
 use crate::show;
 
-const CLIENT_PORT: u16 = 7_400;
 /// As `ticketrail dev` has them.
 const PEERS_ABOVE: u16 = 100;
 const METRICS_ABOVE: u16 = 200;
@@ -53,10 +54,6 @@ fn machine(host: &str) -> &str {
     if is_here(host) { "localhost" } else { host }
 }
 
-fn is_here(host: &str) -> bool {
-    host == "localhost" || host == "[::1]" || host.starts_with("127.")
-}
-
 pub(super) async fn run(context: &Context, args: &Init) -> Result {
     let show = context.show;
     let cluster = match args.join {
@@ -68,21 +65,28 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
         Some(cluster) => cluster.entrance(),
         None => first_members(&nodes),
     };
-    let texts: Vec<String> = nodes.iter().map(|node| text(node, &entrance)).collect();
-    for text in &texts {
-        check(text)?;
+    let mut files = FileSet::default();
+    let secure = match (args.secure, &cluster) {
+        (true, _) => Some(Secure::new(args, &nodes, cluster.as_ref(), &mut files).await?),
+        (false, Some(cluster)) => secure::check_plain_join(cluster).map(|()| None)?,
+        (false, None) => None,
+    };
+    for (place, node) in nodes.iter().enumerate() {
+        let plain = text(node, &entrance);
+        let (text, readers) = match &secure {
+            Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
+            None => (plain, Readers::Anybody),
+        };
+        check(&text)?;
+        files.create(&node.file, text, readers);
     }
-    std::fs::create_dir_all(&args.to).map_err(|e| Failure::local(args.to.display(), e))?;
-    // All or none.
-    if let Some(there) = nodes.iter().find(|node| node.file.exists()) {
-        return Err(is_there(&there.file));
+    files.write()?;
+    if let Some(secure) = &secure {
+        secure.folder.tell_if_new();
     }
-    for (node, text) in nodes.iter().zip(&texts) {
-        write(&node.file, text)?;
-    }
-    for node in &nodes {
-        let file = quoted(&node.file.display().to_string());
-        let next = next(node, &file);
+    for (place, node) in nodes.iter().enumerate() {
+        let file = quoted_path(&node.file);
+        let next = next(node, &file, args.secure);
         let lines = next.iter().map(|line| format!("\n  {line}"));
         let instead = node.replaces.map(|lost| {
             format!(", instead of node {lost}, which does not answer: only if its disk is lost")
@@ -94,15 +98,25 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
             instead.unwrap_or_default(),
             lines.collect::<String>()
         );
-        let object = json!({
+        let mut object = json!({
             "node_id": node.id,
             "file": node.file,
             "listen": node.at(0),
             "replaces_node_id": node.replaces,
             "next": next,
         });
+        if let Some(secure) = &secure {
+            object["ca_file"] = json!(secure.folder.bundle_file().display().to_string());
+            object["expires_at"] = time_for_programs(secure.expires_at(place));
+        }
         show.done(&sentence, &object)?;
     }
+    tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref());
+    Ok(())
+}
+
+/// How to reach the nodes, and what is unwise about them.
+fn tell_the_rest(nodes: &[Node], cluster: Option<&Cluster>, secure: Option<&Secure>) {
     let members = cluster.iter().flat_map(|cluster| &cluster.members);
     let stays = |member: &&Member| nodes.iter().all(|node| node.replaces != Some(member.id));
     let new = nodes.iter().map(|node| node.at(0));
@@ -111,9 +125,15 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
         .map(|member| member.address.clone())
         .chain(new)
         .collect();
+    let to_reach = match secure.filter(|_| cluster.is_none_or(Cluster::has_certificates)) {
+        Some(secure) => to_use_context(&endpoints, &secure.folder),
+        None => format!(
+            "  export TICKETRAIL_ENDPOINTS={}",
+            quoted_address(&endpoints.join(","))
+        ),
+    };
     show::remark(&format!(
-        "then, from anywhere that reaches them:\n  export TICKETRAIL_ENDPOINTS={}\n  ticketrail health --wait",
-        service::quoted_address(&endpoints.join(","))
+        "then, from anywhere that reaches them:\n{to_reach}\n  ticketrail health --wait"
     ));
     for node in nodes
         .iter()
@@ -132,7 +152,10 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
             count - 1
         ));
     }
-    Ok(())
+    match secure {
+        Some(secure) => secure.warn_of_end(),
+        None => show::remark(secure::plain_warning(cluster.map(|cluster| &cluster.tls))),
+    }
 }
 
 /// The lines of the settings for the first members of a new cluster.
@@ -160,10 +183,10 @@ fn quoted_in_toml(text: &str) -> String {
 }
 
 /// What to do with a file. The commands are those of the package; without it, one starts the node.
-fn next(node: &Node, file: &str) -> Vec<String> {
+fn next(node: &Node, file: &str, has_key: bool) -> Vec<String> {
     let start = match node.is_here() {
         true => vec![format!("ticketrail serve --config {file}")],
-        false => service::commands(node, file),
+        false => service::commands(node, file, has_key),
     };
     // The old one goes when the new one votes, and not before.
     let then = node.replaces.map(|lost| {
@@ -194,7 +217,8 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
     let mut nodes: Vec<Node> = Vec::new();
     for (place, written) in args.nodes.iter().enumerate() {
         let written = written.trim();
-        let (host, port) = host_and_port(written).ok_or_else(|| {
+        let address = host_and_port(written).filter(|(_, port)| *port <= PORT_MAX);
+        let (host, port) = address.ok_or_else(|| {
             usage(format!(
                 "`{written}` must be HOST or HOST:PORT, with a port up to {PORT_MAX}, and an IPv6 address in brackets: [fd00::1]"
             ))
@@ -230,25 +254,10 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
             replaces: there.map(|lost| lost.id),
             shares_machine: *count > 1,
             data_dir,
-            file: match args.to.as_os_str() == "." {
-                true => PathBuf::from(format!("ticketrail-{id}.toml")),
-                false => args.to.join(format!("ticketrail-{id}.toml")),
-            },
+            file: in_folder(&args.to, &format!("ticketrail-{id}.toml")),
         });
     }
     Ok(nodes)
-}
-
-fn host_and_port(written: &str) -> Option<(&str, u16)> {
-    // An IPv6 address has colons of its own, and stands in brackets.
-    let (host, port) = match written.rsplit_once(':') {
-        Some((host, port)) if !written.ends_with(']') => (host, port.parse().ok()?),
-        _ => (written, CLIENT_PORT),
-    };
-    let is_host = !host.is_empty()
-        && (host.starts_with('[') && host.ends_with(']') || !host.contains([':', '[', ']']))
-        && !host.contains(|c: char| c.is_whitespace() || "/@,=\"\\".contains(c));
-    (is_host && (1..=PORT_MAX).contains(&port)).then_some((host, port))
 }
 
 fn text(node: &Node, entrance: &str) -> String {
@@ -289,23 +298,11 @@ fn check(text: &str) -> Result {
     checked.map(drop).map_err(Failure::Usage)
 }
 
-fn is_there(path: &Path) -> Failure {
-    Failure::Refused(format!(
-        "`{}` is there already, and is left as it is: it may be a node's; remove it, or name another folder with --to",
-        path.display()
-    ))
-}
-
-fn write(path: &Path, text: &str) -> Result {
-    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|error| match error.kind() {
-        io::ErrorKind::AlreadyExists => is_there(path),
-        _ => Failure::local(path.display(), error),
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use super::super::certificate::InUse;
     use super::*;
 
     fn beside(members: &[&str], nodes: &[&str]) -> Result<Vec<Node>, String> {
@@ -314,15 +311,19 @@ mod tests {
             to: PathBuf::from("."),
             data_dir: PathBuf::from("/data"),
             join: !members.is_empty(),
+            secure: false,
+            ca_dir: None,
         };
         let member = |(id, &address): (u64, &&str)| Member {
             id,
             address: address.trim_start_matches("lost ").to_owned(),
+            endpoint: String::new(),
             is_up: !address.starts_with("lost "),
         };
         let cluster = Cluster {
             members: (1..).zip(members).map(member).collect(),
             next_id: members.len() as u64 + 1,
+            tls: InUse::default(),
         };
         super::nodes(&args, args.join.then_some(&cluster))
             .map_err(|failure| failure.lines().remove(0))
@@ -374,7 +375,7 @@ mod tests {
         let nodes = beside(&["a:7400", "lost b:7400"], &["b"]).unwrap();
         assert_eq!((nodes[0].id, nodes[0].replaces), (3, Some(2)));
         assert_eq!(nodes[0].data_dir, Path::new("/data"));
-        let next = next(&nodes[0], "file");
+        let next = next(&nodes[0], "file", false);
         assert_eq!(
             next[4..],
             ["ticketrail cluster promote 3 --wait --timeout 24h && ticketrail cluster remove 2"]

@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::super::host::{SETTINGS, beside_settings, install, login};
 use super::super::suggest::quoted;
 use super::Node;
 
@@ -15,13 +16,13 @@ const HOMES: [&str; 3] = ["/home", "/root", "/run/user"];
 /// What `PrivateTmp` hides from it.
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
 
-/// `file`: the node's settings, quoted for a shell.
-pub(super) fn commands(node: &Node, file: &str) -> Vec<String> {
-    // scp wants the brackets of an IPv6 address, ssh does not take them.
-    let host = &node.host;
-    let to = quoted_address(&format!("root@{host}:/etc/ticketrail/ticketrail.toml"));
-    let login = quoted_address(&format!("root@{}", host.trim_matches(['[', ']'])));
-    let mut commands = vec![format!("scp {file} {to}")];
+/// `file`: the node's settings, quoted for a shell. `has_key`: only the service may read them.
+pub(super) fn commands(node: &Node, file: &str, has_key: bool) -> Vec<String> {
+    let login = login(&node.host);
+    let mut commands = vec![match has_key {
+        true => install(file, &node.host, SETTINGS),
+        false => format!("scp {file} {}", beside_settings(&node.host, SETTINGS)),
+    }];
     // A service begins in the root folder.
     let folder: PathBuf = Path::new("/").join(&node.data_dir).components().collect();
     if !folder.starts_with(STATE_DIRECTORY) {
@@ -44,15 +45,6 @@ pub(super) fn commands(node: &Node, file: &str) -> Vec<String> {
         }
     });
     commands
-}
-
-/// Addresses as one word of a shell, which would take brackets for a pattern.
-pub(super) fn quoted_address(text: &str) -> String {
-    let without = text.replace(['@', ','], "");
-    match quoted(&without) == without {
-        true => text.to_owned(),
-        false => quoted(text),
-    }
 }
 
 /// The lines that let the service write to a folder, once its disk is mounted.
@@ -92,7 +84,7 @@ mod tests {
             data_dir: data_dir.into(),
             file: PathBuf::new(),
         };
-        commands(&node, "file")
+        commands(&node, "file", false)
     }
 
     #[test]
@@ -102,7 +94,6 @@ mod tests {
             "ssh -n root@fd00::1 systemctl enable --now ticketrail",
         ];
         assert_eq!(told("[fd00::1]", "/var/lib/ticketrail/data"), expected);
-        assert_eq!(quoted_address("a:1,b:2"), "a:1,b:2");
     }
 
     #[test]
