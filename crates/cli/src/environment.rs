@@ -6,10 +6,14 @@ use clap::CommandFactory;
 use ticketrail_proto::error::nearest_name;
 
 use crate::args::Arguments;
+use crate::contexts::FILE_VARIABLE;
 use crate::failure::{Failure, Result};
 use crate::verbs::is_of_a_message;
 
 const PREFIX: &str = "TICKETRAIL_";
+const OF_TLS: &str = "TLS_";
+/// No node reads these, so a name that resembles one is no misspelt setting: `TICKETRAIL_CI`, say.
+const ONLY_OF_CLIENTS: [&str; 3] = ["CA", "CONTEXT", "SERVER_NAME"];
 
 /// A variable that this program reads, and the flag for the same.
 struct Known {
@@ -50,19 +54,28 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let Some(rest) = name.strip_prefix(PREFIX) else {
             continue;
         };
-        let is_known = known.iter().any(|one| one.variable == rest);
+        let is_known = known.iter().any(|one| one.variable == rest) || name == FILE_VARIABLE;
         if is_known || is_of_a_service(rest) || is_of_a_message(&name) {
             continue;
         }
-        if let Some(key) = ticketrail_server::setting_called(rest) {
+        // The keys of `[tls]` are words that scripts use, too: `TICKETRAIL_NODE_NAME`.
+        let is_meant = |key: &String| rest.starts_with(OF_TLS) || !key.starts_with("tls.");
+        if let Some(key) = ticketrail_server::setting_called(rest).filter(is_meant) {
             return Err(Failure::Usage(format!(
                 "`{name}` is no variable: `{key}` can only be set in the file of --config"
             )));
         }
         let as_flag = known.iter().find(|one| one.flag == rest);
-        let variables = || known.iter().map(|one| one.variable.as_str());
-        let meant = as_flag.map(|one| one.variable.as_str());
-        match meant.or_else(|| nearest_name(rest, variables())) {
+        let variables = known.iter().map(|one| one.variable.as_str());
+        let variables = variables.filter(|variable| !ONLY_OF_CLIENTS.contains(variable));
+        // `TLS_CERT` or `TLS_KEY_FILE`: the node would start without TLS.
+        let resembles = |variable: &&str| variable.starts_with(rest) || rest.starts_with(variable);
+        let of_tls = variables
+            .clone()
+            .find(resembles)
+            .filter(|_| rest.starts_with(OF_TLS));
+        let meant = as_flag.map(|one| one.variable.as_str()).or(of_tls);
+        match meant.or_else(|| nearest_name(rest, variables)) {
             Some(meant) => {
                 return Err(Failure::Usage(format!(
                     "`{name}` is no variable of this program: did you mean `{PREFIX}{meant}`?"
@@ -101,6 +114,9 @@ mod tests {
             ("TICKETRAIL_LISTN", "TICKETRAIL_LISTEN"),
             ("TICKETRAIL_METRIC_LISTEN", "TICKETRAIL_METRICS_LISTEN"),
             ("TICKETRAIL_BOOTSTAP", "TICKETRAIL_BOOTSTRAP"),
+            ("TICKETRAIL_TLS_CERT", "TICKETRAIL_TLS_CERTIFICATE"),
+            ("TICKETRAIL_TLS_KEY_FILE", "TICKETRAIL_TLS_KEY"),
+            ("TICKETRAIL_TLS_NODE_NAME", "tls.node_name"),
             ("TICKETRAIL_LOG_LEVEL", "TICKETRAIL_LOG"),
             ("TICKETRAIL_LIMITS_BODY_BYTES_MAX", "limits.body_bytes_max"),
             (
@@ -120,6 +136,12 @@ mod tests {
             "TICKETRAIL_NODE_ID",
             "TICKETRAIL_ENDPOINTS",
             "TICKETRAIL_CONFIG",
+            "TICKETRAIL_CA",
+            "TICKETRAIL_SERVER_NAME",
+            "TICKETRAIL_CONTEXT",
+            "TICKETRAIL_CONTEXTS_FILE",
+            "TICKETRAIL_TLS_CERTIFICATE",
+            "TICKETRAIL_TLS_REQUIRE",
             "TICKETRAIL_SERVICE_HOST",
             "TICKETRAIL_SERVICE_PORT_CLIENTS",
             "TICKETRAIL_PORT",
@@ -135,6 +157,8 @@ mod tests {
             "TICKETRAIL_VERSION",
             "TICKETRAIL_IMAGE",
             "TICKETRAIL_FAULTS",
+            "TICKETRAIL_CI",
+            "TICKETRAIL_NODE_NAME",
         ] {
             assert_eq!(told(name), Ok(vec![name.to_owned()]));
         }

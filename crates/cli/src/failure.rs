@@ -1,16 +1,19 @@
 //! How a verb fails: the sentence, what to do next, and the exit code.
 
 mod json;
+mod tls;
 
 use std::io;
 use std::process::ExitCode;
 
-use ticketrail_client::Error;
+use ticketrail_client::proto::Refusal;
+use ticketrail_client::{Code, Error};
 use tokio::signal::unix::SignalKind;
 
 use crate::args::Format;
 use crate::show::option::{in_options, of_a_stream, option};
 use crate::signals;
+pub(crate) use tls::advice as tls_advice;
 
 /// What the exit codes mean, for `--help`.
 pub(crate) const EXIT_CODES: &str = "\
@@ -111,6 +114,16 @@ impl Failure {
         Self::Local(format!("{what}: {error}"))
     }
 
+    /// What the library or the cluster would have said, found out here.
+    pub(crate) fn of_reason(code: Code, reason: &str, message: String) -> Self {
+        Self::from(Error::from(&Refusal {
+            code: code as i32,
+            reason: reason.to_owned(),
+            message,
+            ..Default::default()
+        }))
+    }
+
     /// Adds a line on what to do next.
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         if let Self::Cluster { hints, .. } = &mut self {
@@ -153,7 +166,11 @@ impl Failure {
                 ..
             } if error.is_outcome_unknown() => UNAVAILABLE,
             Self::Cluster { error, .. } if error.is_outcome_unknown() => UNKNOWN,
-            Self::Cluster { error, .. } if error.reason() == "INVALID_ENDPOINT" => USAGE,
+            Self::Cluster { error, .. }
+                if matches!(error.reason(), "INVALID_ENDPOINT" | "INVALID_CA") =>
+            {
+                USAGE
+            }
             Self::Cluster {
                 effect: Effect::Partly,
                 ..
@@ -302,7 +319,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "UNIMPLEMENTED" => {
             Some("is this a Ticketrail server, of a version that fits this program?")
         }
-        _ => None,
+        _ => tls_advice(error),
     }
 }
 
@@ -329,8 +346,6 @@ impl From<io::Error> for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketrail_client::Code;
-    use ticketrail_client::proto::Refusal;
 
     #[test]
     fn nobody_at_a_terminal_is_told_to_call_the_api() {

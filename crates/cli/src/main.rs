@@ -8,6 +8,7 @@
 
 mod args;
 mod child;
+mod contexts;
 mod dev;
 mod environment;
 mod failure;

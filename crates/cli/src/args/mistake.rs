@@ -72,10 +72,13 @@ pub(super) fn explained(error: Error, command: Command, words: &[OsString]) -> E
         return error;
     }
     // What comes from the environment stands in usage lines as if it had to be typed.
-    let typed = command.mut_args(|arg| match arg.get_default_values().is_empty() {
-        true => arg,
-        false => arg.env(None::<&str>),
-    });
+    let typed =
+        command.mut_args(
+            |arg| match arg.get_default_values().is_empty() && !arg.is_global_set() {
+                true => arg,
+                false => arg.env(None::<&str>),
+            },
+        );
     let again = typed.try_get_matches_from(words).err();
     let again = again.filter(|again| again.kind() == error.kind());
     elsewhere(again.unwrap_or(error))

@@ -4,10 +4,13 @@ mod backup;
 mod bench;
 mod binding;
 mod cancel;
+mod certificate;
 mod cluster;
 mod console;
+mod context;
 mod dead;
 mod exchange;
+mod global;
 mod health;
 mod init;
 mod keys;
@@ -32,22 +35,25 @@ mod transact;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::failure::{EXIT_CODES, Failure};
-use crate::units::parse_duration;
 
 pub(crate) use backup::{Backup, BackupVerb, Restore};
 pub(crate) use bench::{Bench, Load, Timed};
 pub(crate) use binding::{Binding, BindingOptions, HeadersMatch};
 pub(crate) use cancel::{Cancel, Ids};
-pub(crate) use cluster::Cluster;
+pub(crate) use certificate::{CaStep, Certificate, CreateCertificates, NodeFiles, Validity};
+pub(crate) use cluster::{Cluster, TlsChange};
 pub(crate) use console::Console;
+pub(crate) use context::Contexts;
 pub(crate) use dead::{Dead, Edit, FailedBy, LetterFilter, OneLetter, Reason, Redrive};
 pub(crate) use exchange::{Exchange, ExchangeType};
+#[cfg(test)]
+pub(crate) use global::Given;
+pub(crate) use global::{By, ENDPOINTS_DEFAULT, Global};
 pub(crate) use health::Health;
 pub(crate) use init::Init;
 pub(crate) use keys::{Deduplication, KeyOptions, KeySort, Keys, MessageKeys, OnKeyFailure};
@@ -84,52 +90,6 @@ pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
-
-/// What every verb that talks to a cluster understands.
-#[derive(Debug, Clone, Args)]
-#[command(next_help_heading = "Global options")]
-pub(crate) struct Global {
-    /// The nodes to connect to: http://host:port, separated by commas. A bare port uses the host before it
-    #[arg(
-        long,
-        global = true,
-        env = "TICKETRAIL_ENDPOINTS",
-        value_name = "LIST",
-        default_value = ENDPOINTS_DEFAULT
-    )]
-    pub(crate) endpoints: String,
-    /// The namespace of the queues
-    #[arg(
-        long,
-        global = true,
-        env = "TICKETRAIL_NAMESPACE",
-        default_value = "default"
-    )]
-    pub(crate) namespace: String,
-    /// The output format. JSON is one object per line
-    #[arg(long, short, global = true, value_name = "FORMAT", value_enum, default_value_t = Format::Table)]
-    pub(crate) output: Format,
-    /// The time limit of a call, including all retries
-    #[arg(long, global = true, value_name = "DURATION", default_value = "15s",
-          value_parser = parse_duration)]
-    pub(crate) timeout: Duration,
-}
-
-impl Global {
-    /// The options of a client that makes the calls of a command.
-    pub(crate) fn client_options(&self) -> ticketrail_client::ClientOptions {
-        ticketrail_client::ClientOptions::new()
-            .namespace(self.namespace.clone())
-            .timeout(self.timeout)
-            .unreachable_max(UNREACHABLE_MAX)
-    }
-}
-
-/// A person is told after so long that no node listens, whatever `--timeout` is.
-const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
-
-/// The nodes of `ticketrail dev`.
-pub(crate) const ENDPOINTS_DEFAULT: &str = "http://127.0.0.1:7400,7401,7402";
 
 /// What the output is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -185,9 +145,20 @@ pub(crate) enum Verb {
     /// Create, show, label and delete namespaces
     #[command(subcommand)]
     Namespace(Namespace),
-    /// Show the cluster, and change its members
+    /// Show the cluster, and change its members and its TLS policy
     #[command(subcommand)]
     Cluster(Cluster),
+    /// Make, renew and show the TLS certificates of nodes
+    #[command(subcommand)]
+    Certificate(Certificate),
+    /// Store the endpoints and the CA of a cluster under a name, and choose the cluster that commands go to
+    ///
+    /// Commands use the current context if they are given no endpoints. Flags and variables win over it. Only flags win over a context
+    /// that is named with --context.
+    ///
+    /// The contexts are in ticketrail/contexts.toml in $XDG_CONFIG_HOME or ~/.config. TICKETRAIL_CONTEXTS_FILE names another file.
+    #[command(subcommand)]
+    Context(Contexts),
     Health(Health),
     Top(Top),
     Console(Console),
@@ -255,7 +226,9 @@ fn read(words: &[OsString]) -> Result<Arguments, clap::Error> {
     let command = || with_negative_numbers(Arguments::command());
     let matches = command().try_get_matches_from(words);
     let matches = matches.map_err(|error| mistake::explained(error, command(), words))?;
-    Arguments::from_arg_matches(&matches)
+    let mut arguments = Arguments::from_arg_matches(&matches)?;
+    arguments.global.note_given(&matches);
+    Ok(arguments)
 }
 
 /// `-1` is a value, of which its option then says what is wrong with it; clap would take it for an unknown option.
@@ -381,6 +354,11 @@ mod tests {
             "ticketrail consume orders --consumer-priority -5 --prefetch-bytes 4MiB",
             "ticketrail --output json cluster status --endpoints a:1 --timeout 2s",
             "ticketrail cluster status --watch",
+            "ticketrail cluster tls --ca ca.pem --server-name queues.example",
+            "ticketrail cluster tls require --clients-only --force",
+            "ticketrail --context prod cluster tls allow-plain",
+            "ticketrail context add prod --endpoints a:1 --ca ca.pem --use --replace",
+            "ticketrail context use --none",
             "ticketrail cluster add 4 --peer d:7500 --client d:7400 --wait",
             "ticketrail cluster promote 4 --wait --timeout 10m",
             "ticketrail cluster demote 4",
@@ -410,6 +388,18 @@ mod tests {
             "ticketrail completions bash",
         ] {
             parse(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+        }
+    }
+
+    #[test]
+    fn a_global_flag_is_one_wherever_it_stands() {
+        for line in [
+            "ticketrail --endpoints a:1 --ca= queue list",
+            "ticketrail queue list --endpoints a:1 --ca=",
+        ] {
+            let given = parse(line).unwrap().global.given;
+            assert_eq!([given.endpoints, given.ca], [By::Flag; 2], "{line}");
+            assert!(given.namespace < By::Flag && given.context < By::Flag);
         }
     }
 
@@ -482,6 +472,10 @@ mod tests {
             "ticketrail transact --publish jobs",
             "ticketrail lease end late",
             "ticketrail lease end late --all --holder 5f0c",
+            "ticketrail context add a/b --endpoints a:1",
+            "ticketrail context use",
+            "ticketrail context use prod --none",
+            "ticketrail cluster tls allow-plain --force",
             "ticketrail dev --nodes 0",
             "ticketrail backup",
             "ticketrail backup --to b verify b",

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use ticketrail_client::parse_endpoints;
 use ticketrail_client::proto::{GetClusterResponse, NodeRole};
 
 use super::plan::Plan;
-use crate::show;
 use crate::units::plural;
+use crate::{contexts, show};
 
 pub(super) const KEYS: &str =
     "k 2 kills node 2, r 2 starts it again, s shows the nodes, q quits; each with Enter";
@@ -32,14 +33,17 @@ pub(super) fn text(
         String::new(),
         console.to_owned(),
         String::new(),
-        "Try in another terminal:".to_owned(),
     ];
-    if !plan.is_default() {
-        lines.push(format!(
-            "  export TICKETRAIL_ENDPOINTS={}",
-            plan.endpoints_short()
-        ));
-    }
+    let is_elsewhere = |endpoints: &str| parse_endpoints(endpoints).ok() != Some(plan.endpoints());
+    let context = contexts::current().filter(|(_, endpoints)| is_elsewhere(endpoints));
+    let context = context.map(|(name, _)| name);
+    let endpoints = (!plan.is_default() || context.is_some()).then(|| plan.endpoints_short());
+    let variables = contexts::overriding_variables();
+    lines.extend(way_here(
+        context.as_deref(),
+        &variables,
+        endpoints.as_deref(),
+    ));
     for line in [
         "queue create hello",
         "publish hello 'first message'",
@@ -50,6 +54,20 @@ pub(super) fn text(
     }
     lines.extend([String::new(), format!("Here: {KEYS}.")]);
     lines.join("\n")
+}
+
+/// What to type first, so that commands reach this cluster and no other. `context` is current and leads elsewhere.
+fn way_here(context: Option<&str>, variables: &[&str], endpoints: Option<&str>) -> Vec<String> {
+    let mut lines = Vec::from_iter(context.map(|name| {
+        format!("Warning: commands go to the current context `{name}`, not here, unless you set the variable below.")
+    }));
+    lines.push("Try in another terminal:".to_owned());
+    let unwanted = variables
+        .iter()
+        .filter(|name| **name != "TICKETRAIL_ENDPOINTS");
+    lines.extend(unwanted.map(|name| format!("  unset {name}")));
+    lines.extend(endpoints.map(|list| format!("  export TICKETRAIL_ENDPOINTS={list}")));
+    lines
 }
 
 pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64, u32>) -> String {
@@ -87,5 +105,20 @@ fn program() -> String {
         called
     } else {
         "ticketrail".to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_would_lead_commands_elsewhere_is_undone_first() {
+        let heading = "Try in another terminal:";
+        assert_eq!(way_here(None, &["TICKETRAIL_ENDPOINTS"], None), [heading]);
+        let lines = way_here(Some("prod"), &["TICKETRAIL_CA"], Some("a:1"));
+        assert!(lines[0].contains("context `prod`"), "{lines:?}");
+        let typed = ["  unset TICKETRAIL_CA", "  export TICKETRAIL_ENDPOINTS=a:1"];
+        assert_eq!(lines[2..], typed);
     }
 }

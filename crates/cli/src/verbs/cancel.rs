@@ -36,7 +36,7 @@ pub(super) async fn run(context: &Context, args: Cancel) -> Result {
             show::remark(&in_several(&copies, count));
             let question = "cancel them in all of these queues?".to_owned();
             // A script is not asked: it has always meant all of them.
-            if !args.yes && consent::can_ask() && !consent::ask(question).await? {
+            if !args.yes && consent::can_ask() && !consent::ask(context, question).await? {
                 return Err(Failure::Refused("nothing was cancelled".to_owned()));
             }
         }

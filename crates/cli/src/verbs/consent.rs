@@ -2,17 +2,19 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use super::Context;
 use crate::failure::{Failure, Result};
 use crate::show;
 
 /// Asks at a terminal whether this is to be deleted; a script has to say so.
-pub(super) async fn to_delete(what: String) -> Result<bool> {
+pub(super) async fn to_delete(context: &Context, what: String) -> Result<bool> {
     if !can_ask() {
         return Err(Failure::Usage(format!(
-            "{what} would be deleted for good: say --yes"
+            "{}{what} would be deleted for good: say --yes",
+            place(context)
         )));
     }
-    ask(format!("delete {what} for good?")).await
+    ask(context, format!("delete {what} for good?")).await
 }
 
 /// Whether somebody is there who can answer.
@@ -21,7 +23,8 @@ pub(super) fn can_ask() -> bool {
 }
 
 /// Asks a question that is answered with yes or no.
-pub(super) async fn ask(question: String) -> Result<bool> {
+pub(super) async fn ask(context: &Context, question: String) -> Result<bool> {
+    let question = place(context) + &question;
     let answer = tokio::task::spawn_blocking(move || {
         write!(io::stderr().lock(), "{question} [y/N] ")?;
         let mut answer = String::new();
@@ -32,6 +35,12 @@ pub(super) async fn ask(question: String) -> Result<bool> {
         .await
         .map_err(|error| Failure::local("asking", error))?;
     Ok(is_yes(&answer?))
+}
+
+/// Names the context, which the command line need not show.
+fn place(context: &Context) -> String {
+    let name = context.global.context.as_ref();
+    name.map_or_else(String::new, |name| format!("in the context `{name}`: "))
 }
 
 fn is_yes(answer: &str) -> bool {

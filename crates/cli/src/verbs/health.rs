@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{GetClusterResponse, PublishesRefused};
-use ticketrail_client::{Client, ClientOptions, Error, HealthOf};
+use ticketrail_client::{Client, Error, HealthOf};
 use tokio::time::sleep;
 
 use super::Context;
 use super::cluster::refused_json;
 use crate::args::Health;
-use crate::failure::{Failure, Result};
+use crate::contexts;
+use crate::failure::{Failure, Result, tls_advice};
 
 /// How long one node may take: who checks health wants to know soon.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +39,7 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
         sleep(LOOK_EVERY).await;
         said = look(context, of).await;
     }
+    let hints = hints(context, &said);
     let mut unwell = Vec::new();
     for one in said {
         let state = one.state(well);
@@ -58,20 +60,30 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
     match unwell.as_slice() {
         [] => Ok(()),
         some => Err(Failure::Unwell(format!(
-            "not {well}: {}; see `ticketrail cluster status`, and the log of the node",
+            "not {well}: {}; see `ticketrail cluster status`, and the log of the node{hints}",
             some.join(", ")
         ))),
     }
 }
 
+/// Further lines for a failure, if the cause may be on this side.
+fn hints(context: &Context, said: &[Said]) -> String {
+    let errors = || said.iter().filter_map(|one| one.is_well.as_ref().err());
+    let tls = errors().find_map(tls_advice).map(str::to_owned);
+    let used = context.global.context.as_deref();
+    let used = used
+        .filter(|_| errors().next().is_some())
+        .map(contexts::was_used);
+    tls.into_iter()
+        .chain(used)
+        .flat_map(|line| ["\n  ".to_owned(), line])
+        .collect()
+}
+
 async fn look(context: &Context, of: HealthOf) -> Vec<Said> {
-    let timeout = context.global.timeout.min(NODE_TIMEOUT);
     let endpoints = context.client.endpoints();
     let asked = endpoints.map(async |endpoint| {
-        let options = ClientOptions::new()
-            .timeout(timeout)
-            .unreachable_max(Duration::ZERO);
-        let (is_well, seen) = match options.connect_lazy([endpoint]) {
+        let (is_well, seen) = match context.client_of(endpoint, NODE_TIMEOUT) {
             Ok(client) => ask(&client, of).await,
             Err(error) => (Err(error), None),
         };

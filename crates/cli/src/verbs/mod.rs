@@ -6,17 +6,21 @@ mod backup;
 mod bench;
 mod binding;
 mod cancel;
+mod certificate;
 mod cluster;
 mod command_line;
 mod completions;
 mod consent;
 mod console;
 mod consume;
+mod context;
 mod dead;
 mod exchange;
 mod fate;
+mod file_set;
 mod group;
 mod health;
+mod host;
 mod init;
 mod labels;
 mod lease;
@@ -38,7 +42,9 @@ mod top;
 pub(crate) mod topology;
 mod transact;
 
-use ticketrail_client::{Client, Clock};
+use std::time::Duration;
+
+use ticketrail_client::{Client, ClientOptions, Clock, Error};
 
 use crate::args::{
     Arguments, Binding, Dead, Exchange, Global, Group, Lease, Message, Namespace, Producer, Queue,
@@ -46,7 +52,7 @@ use crate::args::{
 };
 use crate::failure::{Effect, Failure, Result};
 use crate::show::Show;
-use crate::{dev, serve};
+use crate::{contexts, dev, serve};
 pub(crate) use consume::variables::is_of_a_message;
 use suggest::OfVerb;
 
@@ -59,12 +65,32 @@ pub(crate) struct Context {
 
 impl Context {
     fn new(global: Global) -> Result<Self> {
-        let client = global.client_options().connect_lazy([&global.endpoints])?;
+        let global = contexts::settle(global)?;
+        let client = global.client_options().connect_lazy([&global.endpoints]);
+        let client = client.map_err(|error| contexts::named_in(error.into(), &global))?;
         Ok(Self {
             client,
             show: Show::new(global.output),
             global,
         })
+    }
+
+    /// For a verb that asks no node. No context and no CA is read, so a wrong one does not stop it.
+    fn without_cluster(global: Global) -> Result<Self> {
+        Ok(Self {
+            client: Client::connect_lazy(crate::args::ENDPOINTS_DEFAULT)?,
+            show: Show::new(global.output),
+            global,
+        })
+    }
+
+    /// A client of one node alone, which is not waited for if it is not there.
+    fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
+        let options = ClientOptions::new().tls_of(&self.client);
+        let options = options.timeout(self.global.timeout.min(timeout));
+        options
+            .unreachable_max(Duration::ZERO)
+            .connect_lazy(endpoint)
     }
 
     /// The cluster's clock. No age is counted by that of this machine, which may be days off.
@@ -87,9 +113,12 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     let Err(failure) = dispatch(arguments).await else {
         return Ok(());
     };
-    let failure = match Context::new(global.clone()) {
-        Ok(context) => suggest::explained(&context, failure, of_verb).await,
-        Err(_) => failure,
+    let (failure, global) = match Context::new(global.clone()) {
+        Ok(context) => {
+            let failure = suggest::explained(&context, failure, of_verb).await;
+            (contexts::named_in(failure, &context.global), context.global)
+        }
+        Err(_) => (failure, global),
     };
     let failure = failure.with_advice(|text| suggest::in_same_place(text, &global));
     // What the verb itself said of it holds: that a job is followed no more, say, does not end it.
@@ -198,12 +227,19 @@ async fn dispatch(arguments: Arguments) -> Result {
         Verb::Topology(verb) => topology::run(&context()?, verb).await,
         Verb::Namespace(verb) => namespace::run(&context()?, verb).await,
         Verb::Cluster(verb) => cluster::run(&context()?, verb).await,
+        Verb::Context(verb) => self::context::run(&arguments.global, verb),
         Verb::Health(args) => health::run(&context()?, args).await,
         Verb::Backup(args) => backup::run(&context()?, args).await,
         Verb::Bench(verb) => bench::run(&context()?, verb).await,
         Verb::Top(args) => top::run(&context()?, args).await,
         Verb::Console(args) => console::run(&context()?, &args).await,
-        Verb::Init(args) => init::run(&context()?, &args).await,
+        Verb::Init(args) if args.join => init::run(&context()?, &args).await,
+        Verb::Init(args) => {
+            init::run(&Context::without_cluster(arguments.global.clone())?, &args).await
+        }
+        Verb::Certificate(verb) => {
+            certificate::run(Show::new(arguments.global.output), context, verb).await
+        }
         Verb::Man { folder } => man::run(&folder),
         Verb::Restore(args) => backup::restore(Show::new(arguments.global.output), args).await,
     }

@@ -5,9 +5,9 @@ use ticketrail_proto::error::nearest_name;
 
 use super::Context;
 use super::consume::variables::is_in_a_command;
-use crate::args::{ENDPOINTS_DEFAULT, Global};
+use crate::args::{By, ENDPOINTS_DEFAULT, Global};
 use crate::failure::{Failure, for_people};
-use crate::show;
+use crate::{contexts, show};
 
 /// Verbs that are advised and act in a namespace.
 const IN_A_NAMESPACE: [&str; 12] = [
@@ -235,29 +235,53 @@ fn hint(what: &str, wanted: &str, nearest: Option<&str>, may_create: bool) -> Op
 /// A text with the commands that it advises, made so that they act where the one did that failed.
 pub(super) fn in_same_place(text: &str, global: &Global) -> String {
     let variable = |name| std::env::var(name).ok();
-    let usual_endpoints = variable("TICKETRAIL_ENDPOINTS").unwrap_or(ENDPOINTS_DEFAULT.to_owned());
-    let endpoints = Some(global.endpoints.as_str()).filter(|these| *these != usual_endpoints);
+    let given = global.given;
+    let usual_endpoints = match variable("TICKETRAIL_ENDPOINTS") {
+        _ if given.context != By::Nobody => None,
+        None if contexts::current().is_none() => Some(ENDPOINTS_DEFAULT.to_owned()),
+        usual => usual,
+    };
+    let endpoints =
+        Some(&global.endpoints).filter(|these| Some(*these) != usual_endpoints.as_ref());
+    let context = global.context.clone().unwrap_or_default();
+    // That of a pipe is its text by now.
+    let ca = global.ca.as_ref().filter(|ca| !ca.contains('\n'));
+    let flags = [
+        ("context", given.context, Some(&context)),
+        ("endpoints", given.endpoints, endpoints),
+        ("ca", given.ca, ca),
+        (
+            "server-name",
+            given.server_name,
+            global.server_name.as_ref(),
+        ),
+    ];
+    let flags = flags.into_iter().filter(|(_, by, _)| *by == By::Flag);
+    let cluster: Vec<_> = flags
+        .filter_map(|(name, _, value)| Some((name, value?.as_str())))
+        .collect();
     // The variable may be set for this command alone, so it does not spare the option.
     let is_usual = global.namespace == "default"
-        && variable("TICKETRAIL_NAMESPACE").is_none_or(|name| name == "default");
+        && variable("TICKETRAIL_NAMESPACE").is_none_or(|name| name == "default")
+        && (global.context.is_none() || given.namespace == By::Nobody);
     let namespace = (!is_usual).then_some(global.namespace.as_str());
-    with_options(text, endpoints, namespace)
+    with_options(text, &cluster, namespace)
 }
 
-fn with_options(text: &str, endpoints: Option<&str>, namespace: Option<&str>) -> String {
-    let option = |name: &str, value: Option<&str>| {
-        value.map_or_else(String::new, |value| format!(" --{name} {}", quoted(value)))
-    };
-    let (endpoints, namespace) = (
-        option("endpoints", endpoints),
-        option("namespace", namespace),
-    );
+/// `cluster`: the flags that lead to the cluster, with their values.
+fn with_options(text: &str, cluster: &[(&str, &str)], namespace: Option<&str>) -> String {
+    let option = |name: &str, value: &str| format!(" --{name} {}", quoted(value));
+    let cluster: String = cluster
+        .iter()
+        .map(|(name, value)| option(name, value))
+        .collect();
+    let namespace = namespace.map_or_else(String::new, |value| option("namespace", value));
     let in_one = IN_A_NAMESPACE.map(|verb| (verb, namespace.as_str()));
     let verbs = in_one.into_iter().chain([("namespace", "")]);
     verbs.fold(text.to_owned(), |text, (verb, namespace)| {
         text.replace(
             &format!("ticketrail {verb} "),
-            &format!("ticketrail{endpoints}{namespace} {verb} "),
+            &format!("ticketrail{cluster}{namespace} {verb} "),
         )
     })
 }
@@ -297,14 +321,17 @@ mod tests {
     #[test]
     fn advised_commands_act_in_the_same_namespace() {
         let text = "create it: ticketrail queue create oders";
-        assert_eq!(with_options(text, None, None), text);
+        assert_eq!(with_options(text, &[], None), text);
         let there = "create it: ticketrail --namespace 'my shop' queue create oders";
-        assert_eq!(with_options(text, None, Some("my shop")), there);
+        assert_eq!(with_options(text, &[], Some("my shop")), there);
         let there =
             "create it: ticketrail --endpoints far:7400 --namespace default queue create oders";
-        assert_eq!(with_options(text, Some("far:7400"), Some("default")), there);
+        assert_eq!(
+            with_options(text, &[("endpoints", "far:7400")], Some("default")),
+            there
+        );
         let text = "create it: ticketrail namespace create shop";
-        assert_eq!(with_options(text, None, Some("shop")), text);
+        assert_eq!(with_options(text, &[], Some("shop")), text);
     }
 
     #[test]

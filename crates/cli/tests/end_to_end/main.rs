@@ -1,6 +1,7 @@
 //! End-to-end tests of the command line and of the client library, against real node processes.
 #![allow(clippy::unwrap_used)]
 
+mod certificates;
 mod chosen;
 mod client;
 mod client_keys;
@@ -8,6 +9,7 @@ mod client_short;
 mod client_streams;
 mod console;
 mod consume;
+mod contexts;
 mod dead_letters;
 mod dev;
 mod growing;

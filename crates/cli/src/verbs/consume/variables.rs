@@ -44,7 +44,18 @@ pub(super) fn set(command: &mut Command, global: &Global, source: &Source, deliv
     }
     command
         .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
-        .env("TICKETRAIL_NAMESPACE", &global.namespace);
+        .env("TICKETRAIL_NAMESPACE", &global.namespace)
+        // The other variables say all that the context said, also to programs that know no contexts.
+        .env_remove("TICKETRAIL_CONTEXT");
+    for (name, value) in [
+        ("TICKETRAIL_CA", &global.ca),
+        ("TICKETRAIL_SERVER_NAME", &global.server_name),
+    ] {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
     let message = delivery.message();
     let properties = message.properties().cloned().unwrap_or_default();
     let values: [String; OF_A_MESSAGE.len()] = [

@@ -29,7 +29,7 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     }
     // A script is not asked: what is sent can be taken back.
     if !args.yes && consent::can_ask() {
-        if !consent::ask(question(args)).await? {
+        if !consent::ask(context, question(args)).await? {
             return Err(Failure::Refused("nothing was sent".to_owned()));
         }
         filter = choice::as_counted(filter, &summary);
@@ -139,7 +139,7 @@ pub(super) async fn delete(
     }
     if !yes {
         let what = format!("{} in {source}", letters(count));
-        if !consent::to_delete(what).await? {
+        if !consent::to_delete(context, what).await? {
             return Err(Failure::Refused("nothing was deleted".to_owned()));
         }
         wanted = choice::as_counted(wanted, &summary);

@@ -27,7 +27,7 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
                 .show
                 .done(&sentence, &show::group::seek_json(&planned))?);
         }
-        if !consent::ask(format!("{sentence}\nmove it?")).await? {
+        if !consent::ask(context, format!("{sentence}\nmove it?")).await? {
             return Err(Failure::Refused("the group was not moved".to_owned()));
         }
     }

@@ -147,8 +147,8 @@ async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) 
     let count = messages(chosen.found.len() as u64);
     let what = format!("{count} in `{}`", name(queue));
     let agrees = match to {
-        Some(to) => consent::ask(format!("move {what} to `{}`?", name(to))).await?,
-        None => consent::to_delete(what).await?,
+        Some(to) => consent::ask(context, format!("move {what} to `{}`?", name(to))).await?,
+        None => consent::to_delete(context, what).await?,
     };
     match agrees {
         true => Ok(()),

@@ -99,7 +99,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
     }
     let deleted = change::counted(&planned, ChangeKind::Delete);
     if !deleted.is_empty() && !args.yes {
-        if !consent::to_delete(deleted).await? {
+        if !consent::to_delete(context, deleted).await? {
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
         // People take their time, and others work meanwhile: what these made was not agreed to.

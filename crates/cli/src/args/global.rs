@@ -1,0 +1,126 @@
+//! The options that every verb understands: which cluster, and how to show its answers.
+
+use std::time::Duration;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
+use ticketrail_client::ClientOptions;
+use ticketrail_tls::Connector;
+
+use super::Format;
+use crate::units::parse_duration;
+
+/// The nodes of `ticketrail dev`.
+pub(crate) const ENDPOINTS_DEFAULT: &str = "http://127.0.0.1:7400,7401,7402";
+
+/// A person is told after so long that no node listens, whatever `--timeout` is.
+const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
+
+/// What every verb that talks to a cluster understands.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Global options")]
+pub(crate) struct Global {
+    /// The nodes to connect to: host:port, separated by commas. A bare port uses the host before it. With https:// or --ca they use TLS
+    #[arg(
+        long,
+        global = true,
+        env = "TICKETRAIL_ENDPOINTS",
+        value_name = "LIST",
+        default_value = ENDPOINTS_DEFAULT
+    )]
+    pub(crate) endpoints: String,
+    /// Use TLS, and trust only the certificate authority (CA) in this PEM file
+    // The variable may hold the text itself, which is too long for a help.
+    #[arg(
+        long,
+        global = true,
+        env = "TICKETRAIL_CA",
+        hide_env_values = true,
+        value_name = "FILE"
+    )]
+    pub(crate) ca: Option<String>,
+    /// Use TLS, and accept only certificates for this name [default: the endpoint's host, or ticketrail]
+    #[arg(
+        long,
+        global = true,
+        env = "TICKETRAIL_SERVER_NAME",
+        value_name = "NAME"
+    )]
+    pub(crate) server_name: Option<String>,
+    /// The context to use, instead of the current one and of the variables for endpoints and TLS
+    #[arg(long, global = true, env = "TICKETRAIL_CONTEXT", value_name = "NAME")]
+    pub(crate) context: Option<String>,
+    /// The namespace of the queues
+    #[arg(
+        long,
+        global = true,
+        env = "TICKETRAIL_NAMESPACE",
+        default_value = "default"
+    )]
+    pub(crate) namespace: String,
+    /// The output format. JSON is one object per line
+    #[arg(long, short, global = true, value_name = "FORMAT", value_enum, default_value_t = Format::Table)]
+    pub(crate) output: Format,
+    /// The time limit of a call, including all retries
+    #[arg(long, global = true, value_name = "DURATION", default_value = "15s",
+          value_parser = parse_duration)]
+    pub(crate) timeout: Duration,
+    #[arg(skip)]
+    pub(crate) given: Given,
+    /// Made of `ca` and `server_name` by [`crate::contexts::settle`], so that the CA is read once.
+    #[arg(skip)]
+    pub(crate) connector: Option<Connector>,
+}
+
+/// How the options that a context can give were given.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Given {
+    pub(crate) endpoints: By,
+    pub(crate) ca: By,
+    pub(crate) server_name: By,
+    pub(crate) context: By,
+    pub(crate) namespace: By,
+}
+
+/// The weakest first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum By {
+    #[default]
+    Nobody,
+    Variable,
+    Flag,
+}
+
+impl Global {
+    /// The options of a client that makes the calls of a command.
+    pub(crate) fn client_options(&self) -> ClientOptions {
+        let options = ClientOptions::new()
+            .namespace(self.namespace.clone())
+            .timeout(self.timeout)
+            .unreachable_max(UNREACHABLE_MAX);
+        match self.connector.clone() {
+            Some(connector) => options.tls_connector(connector),
+            None => options,
+        }
+    }
+
+    /// Notes how each option was given. An empty variable counts as none. An empty flag does not: `--ca "$UNSET"` must not turn TLS off.
+    pub(super) fn note_given(&mut self, matches: &ArgMatches) {
+        let by = |id: &str| match matches.value_source(id) {
+            Some(ValueSource::CommandLine) => By::Flag,
+            Some(ValueSource::EnvVariable) => By::Variable,
+            _ => By::Nobody,
+        };
+        let optional = |id: &str, value: &mut Option<String>| {
+            value.take_if(|text| text.is_empty() && by(id) == By::Variable);
+            value.as_ref().map_or(By::Nobody, |_| by(id))
+        };
+        self.given = Given {
+            endpoints: by("endpoints"),
+            ca: optional("ca", &mut self.ca),
+            server_name: optional("server_name", &mut self.server_name),
+            context: optional("context", &mut self.context),
+            namespace: by("namespace"),
+        };
+    }
+}

@@ -1,0 +1,87 @@
+//! The certificate authority (CA) that a command trusts, read once.
+
+use std::path::Path;
+
+use ticketrail_client::Code;
+use ticketrail_tls::{Pem, Trust};
+
+use crate::args::By;
+use crate::failure::{Failure, Result};
+
+/// One or more CAs that can be used.
+pub(crate) struct Ca {
+    pem: Pem,
+    trust: Trust,
+    /// Absolute. Only of a file that can be read again, which a pipe cannot.
+    path: Option<String>,
+}
+
+impl Ca {
+    /// That of the flag or of the variable: a path, or PEM text.
+    pub(crate) fn given(by: By, value: &str) -> Result<Self> {
+        let name = match by {
+            By::Variable => "TICKETRAIL_CA",
+            By::Flag | By::Nobody => "--ca",
+        };
+        let pem = Pem::setting(name, value).map_err(invalid)?;
+        if !Path::new(value).is_file() {
+            return Self::of(Pem::text(pem.origin(), pem.as_str()));
+        }
+        let path = std::path::absolute(value).ok();
+        Ok(Self {
+            path: path.and_then(|path| path.into_os_string().into_string().ok()),
+            ..Self::of(pem)?
+        })
+    }
+
+    pub(crate) fn of(pem: Pem) -> Result<Self> {
+        Ok(Self {
+            trust: Trust::read(&pem).map_err(invalid)?,
+            pem,
+            path: None,
+        })
+    }
+
+    pub(super) fn trust(&self) -> Trust {
+        self.trust.clone()
+    }
+
+    /// The value of `TICKETRAIL_CA` for another process.
+    pub(super) fn for_others(&self) -> String {
+        self.path.clone().unwrap_or_else(|| self.text())
+    }
+
+    /// Its certificates as PEM, and nothing else: somebody may have given a file with a key in it.
+    pub(crate) fn text(&self) -> String {
+        let mut text = String::new();
+        let mut is_inside = false;
+        for line in self.pem.as_str().lines() {
+            is_inside |= line.trim_matches('-') == "BEGIN CERTIFICATE";
+            if is_inside {
+                text.extend([line, "\n"]);
+            }
+            is_inside &= line.trim_matches('-') != "END CERTIFICATE";
+        }
+        text
+    }
+}
+
+fn invalid(error: ticketrail_tls::Error) -> Failure {
+    Failure::of_reason(Code::InvalidArgument, "INVALID_CA", error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    #[test]
+    fn a_key_beside_the_certificate_goes_nowhere() {
+        let now = SystemTime::now();
+        let (_, ca) = ticketrail_tls::Ca::create(now..now).unwrap();
+        let both = format!("{}{}{}", ca.key, ca.certificate, ca.key);
+        let given = Ca::given(By::Variable, &both).unwrap();
+        assert_eq!(given.for_others(), ca.certificate);
+    }
+}
