@@ -32,6 +32,11 @@ pub(crate) enum Cluster {
         #[arg(long, value_name = "NAME", conflicts_with = "queue")]
         publishes_to: Option<String>,
     },
+    /// Show each node's TLS, the clients without TLS and the next step; or require TLS
+    Tls {
+        #[command(subcommand)]
+        change: Option<TlsChange>,
+    },
     /// Add a running node with an empty disk as a learner, or change the addresses of a member
     ///
     /// A node that is started with --join adds itself. A node that is started with only --cluster-id waits for this command.
@@ -72,4 +77,27 @@ pub(crate) enum Cluster {
         /// The new leader [default: the other voter with the most complete log]
         node: Option<u64>,
     },
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TlsChange {
+    /// The same as without a verb
+    #[command(hide = true)]
+    Status,
+    /// Refuse connections without TLS, and end those that are open
+    ///
+    /// Every node must be up and have a certificate. The command is refused if clients came without TLS in the last 10 minutes.
+    /// Health checks may still come without TLS. So may clients on loopback, unless `tls.plain_loopback` is false.
+    ///
+    /// TLS encrypts, and tells nodes from strangers. It logs nobody in: each client may still do everything.
+    Require {
+        /// Require TLS only of clients, and not between nodes
+        #[arg(long)]
+        clients_only: bool,
+        /// Require TLS although clients still come without it
+        #[arg(long)]
+        force: bool,
+    },
+    /// Accept connections without TLS again. Those with TLS go on
+    AllowPlain,
 }

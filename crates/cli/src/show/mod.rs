@@ -24,6 +24,7 @@ pub(crate) mod producer;
 pub(crate) mod queue;
 pub(crate) mod route;
 mod stream;
+pub(crate) mod tls;
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;

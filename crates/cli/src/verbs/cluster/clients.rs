@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::{Value, json};
+use ticketrail_client::Error;
 use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
-use ticketrail_client::{ClientOptions, Error};
 
 use super::super::Context;
 use crate::failure::Result;
@@ -15,9 +15,10 @@ use crate::units::{plural, show_count};
 /// How long one node may take.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-const TITLES: [&str; 7] = [
+const TITLES: [&str; 8] = [
     "#NODE",
     "CLIENT",
+    "TLS",
     "#FOR",
     "PROGRAM",
     "#CALLS",
@@ -37,12 +38,14 @@ pub(super) async fn run(
     if let (true, Some(error)) = (answers.is_empty(), seen.first_error()) {
         return Err(error.clone().into());
     }
+    let has_tls = seen.seen().any(|seen| seen.tls.is_some());
     let (mut rows, mut others) = (Vec::new(), 0);
     for answer in answers {
         let ListClientsResponse {
             node_id,
             clients,
             client_count,
+            plain_clients: _,
         } = answer?;
         others += u64::from(client_count).saturating_sub(clients.len() as u64);
         let wanted = clients.into_iter().filter(|client| {
@@ -56,16 +59,21 @@ pub(super) async fn run(
     }
     if context.show.is_json() {
         for (node, client) in &rows {
-            context.show.json(&object(*node, client))?;
+            let mut object = object(*node, client);
+            if has_tls {
+                object["encrypted"] = client.encrypted.into();
+            }
+            context.show.json(&object)?;
         }
         return Ok(());
     }
     if !rows.is_empty() {
-        let mut table = show::table(&TITLES);
-        for (node, client) in &rows {
-            table.add_row(cells(*node, client, &context.global.namespace));
-        }
-        context.show.line(&show::lines(&table))?;
+        let namespace = &context.global.namespace;
+        let rows = rows
+            .iter()
+            .map(|(node, client)| cells(*node, client, namespace, has_tls));
+        let rows: Vec<_> = rows.collect();
+        context.show.line(&show::table_of(&TITLES, &rows, "TLS"))?;
     }
     let count = rows.len() as u64;
     let more = match others {
@@ -85,15 +93,12 @@ pub(super) async fn run(
     Ok(())
 }
 
-async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, Error> {
-    let options = ClientOptions::new()
-        .timeout(context.global.timeout.min(NODE_TIMEOUT))
-        .unreachable_max(Duration::ZERO);
-    options.connect_lazy([endpoint])?.clients().await
+pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, Error> {
+    context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
 }
 
-/// `namespace`: that of this command, which need not be named.
-fn cells(node: u64, client: &Client, namespace: &str) -> [String; 7] {
+/// `namespace`: that of this command, which need not be named. `has_tls`: some node has a certificate.
+fn cells(node: u64, client: &Client, namespace: &str, has_tls: bool) -> [String; 8] {
     let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
     let destinations = client.destinations.iter();
     let publishes: Vec<String> = destinations
@@ -109,6 +114,11 @@ fn cells(node: u64, client: &Client, namespace: &str) -> [String; 7] {
     [
         node.to_string(),
         client.address.clone(),
+        match (has_tls, client.encrypted) {
+            (false, _) => String::new(),
+            (true, true) => "yes".to_owned(),
+            (true, false) => "plain".to_owned(),
+        },
         about(client.connected_for.as_ref()),
         or_dash(name(&client.program)),
         show_count(client.calls),

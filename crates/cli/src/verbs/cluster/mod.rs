@@ -4,6 +4,7 @@ mod can_stop;
 mod clients;
 mod members;
 mod status;
+mod tls;
 mod upgrade;
 
 use super::Context;
@@ -21,6 +22,7 @@ pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
             queue,
             publishes_to,
         } => clients::run(context, queue.as_deref(), publishes_to.as_deref()).await,
+        Cluster::Tls { change } => tls::run(context, change).await,
         Cluster::Add {
             node,
             peer,

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use ticketrail_client::overview::{self, Answers, KnownNode};
@@ -10,9 +10,9 @@ use ticketrail_client::proto::{DiskUse, GetClusterResponse, PublishesRefused};
 
 use super::super::Context;
 use super::upgrade::Upgrade;
-use crate::failure::{Failure, Result};
-use crate::show::{self, hex, node};
-use crate::units::{show_bytes, show_count};
+use crate::failure::{Failure, Result, tls_advice};
+use crate::show::{self, hex, node, tls};
+use crate::units::{plural, show_bytes, show_count};
 
 /// How long one node may take: a node that hangs should be shown as such, soon.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -66,12 +66,26 @@ pub(in crate::verbs) async fn by_role(context: &Context) -> Result<Vec<String>> 
     }
 }
 
+/// What the best informed node says, or why none answers.
+pub(super) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
+    answers.newest().ok_or_else(|| {
+        // A node that refuses this client says more than one that is away.
+        let mut errors = answers.iter().filter_map(|one| one.answer.as_ref().err());
+        let of_tls = errors.find(|error| tls_advice(error).is_some());
+        let error = of_tls.or(answers.first_error()).cloned();
+        error.map_or_else(|| Failure::Usage("no endpoints".to_owned()), Failure::from)
+    })
+}
+
+/// The time by the cluster's clock.
+pub(super) fn now(seen: &GetClusterResponse) -> SystemTime {
+    let told = seen.time_now.and_then(|time| time.try_into().ok());
+    told.unwrap_or_else(SystemTime::now)
+}
+
 pub(super) async fn show(context: &Context) -> Result {
     let answers = ask_all(context).await;
-    let Some(newest) = answers.newest() else {
-        let error = answers.first_error().cloned();
-        return Err(error.map_or_else(|| Failure::Usage("no endpoints".to_owned()), Failure::from));
-    };
+    let newest = newest(&answers)?;
     if context.show.is_json() {
         return Ok(context.show.json(&json(newest, &answers))?);
     }
@@ -102,7 +116,7 @@ fn headline(seen: &GetClusterResponse) -> String {
 }
 
 fn table(answers: &Answers) -> String {
-    let mut table = show::table(&[
+    let titles = [
         "#NODE",
         "ROLE",
         "CLIENTS",
@@ -112,8 +126,11 @@ fn table(answers: &Answers) -> String {
         "#APPLIED",
         "#BEHIND",
         "VERSION",
+        "TLS",
         "STATE",
-    ]);
+    ];
+    let has_tls = answers.seen().any(|seen| seen.tls.is_some());
+    let mut rows = Vec::new();
     for row in answers.nodes() {
         // The role of a node that is down is what it was.
         let role = if row.error.is_some() {
@@ -124,7 +141,7 @@ fn table(answers: &Answers) -> String {
         let own = |text: &dyn Fn(&GetClusterResponse) -> String| {
             row.own.map_or_else(|| "-".to_owned(), text)
         };
-        table.add_row([
+        rows.push([
             row.node_id.to_string(),
             role.to_owned(),
             row.node
@@ -138,10 +155,15 @@ fn table(answers: &Answers) -> String {
                 .lag_entries(row.node_id)
                 .map_or_else(|| "-".to_owned(), show_count),
             own(&|seen| seen.server_version.clone()),
+            match row.tls() {
+                Some(own) => tls::policy(own.policy()).to_owned(),
+                None if has_tls => own(&|_| "no certificate".to_owned()),
+                None => String::new(),
+            },
             node::state_cell(&row.state(), row.why_not_well),
         ]);
     }
-    show::lines(&table)
+    show::table_of(&titles, &rows, "TLS")
 }
 
 /// What each node that answers takes of its disk; none where none says.
@@ -247,6 +269,30 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             .map(|refused| refused.message.clone()),
     );
     remarks.extend(Upgrade::of(newest, answers).map(|upgrade| upgrade.to_string()));
+    remarks.extend(tls_remarks(newest, &rows));
+    remarks
+}
+
+/// The table has only the reason of a failed handshake, and nothing of certificates.
+fn tls_remarks(newest: &GetClusterResponse, rows: &[KnownNode<'_>]) -> Vec<String> {
+    let errors = rows.iter().filter_map(|row| row.error);
+    let errors = errors.filter(|error| tls_advice(error).is_some());
+    let mut remarks: Vec<String> = errors.map(ToString::to_string).collect();
+    let with_tls = || {
+        rows.iter()
+            .filter_map(|row| Some((row.node_id, row.tls()?)))
+    };
+    remarks.extend(tls::remarks(with_tls(), now(newest)));
+    let plain: u64 = with_tls()
+        .map(|(_, own)| u64::from(own.plain_client_count))
+        .sum();
+    if plain > 0 {
+        remarks.push(format!(
+            "{} client connection{} without TLS: see `ticketrail cluster tls`",
+            show_count(plain),
+            plural(plain)
+        ));
+    }
     remarks
 }
 
@@ -266,7 +312,7 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
         .iter()
         .map(|row| {
             let asked = all_asked || row.endpoint.is_some();
-            json!({
+            let object = json!({
                 "node_id": row.node_id,
                 "role": node::role(row.role()),
                 "asked": asked,
@@ -290,7 +336,8 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
                     "bytes_done": progress.bytes_done, "bytes_total": progress.bytes_total,
                 })),
                 "server_version": row.own.map(|seen| &seen.server_version),
-            })
+            });
+            tls::with_json(object, row.tls())
         })
         .collect();
     let upgrade = Upgrade::of(newest, answers).map(|upgrade| {

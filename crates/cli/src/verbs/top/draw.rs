@@ -189,6 +189,11 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
         let why = node.why_not_well.as_deref();
         remarks.extend(why.map(|why| show::node::not_well(node.node_id, why)));
     }
+    if let Some(clock) = seen.clock {
+        let nodes = seen.nodes.iter();
+        let nodes = nodes.filter_map(|node| Some((node.node_id, node.tls.as_ref()?)));
+        remarks.extend(show::tls::remarks(nodes, clock.now()));
+    }
     let parked = seen.queues.iter();
     let parked = parked.map(|queue| (queue.name.as_str(), queue.parked));
     remarks.extend(parked::summary(parked));

@@ -26,7 +26,7 @@ pub(super) fn object(seen: &Overview, view: &View) -> Value {
 }
 
 fn node(node: &NodeRow) -> Value {
-    json!({
+    let object = json!({
         "node_id": node.node_id,
         "role": node.role.map_or("-", show::node::role),
         "client_address": node.client_address,
@@ -38,7 +38,8 @@ fn node(node: &NodeRow) -> Value {
         "up": node.state.is_up(),
         "why_not_well": node.why_not_well,
         "state": show::node::state(&node.state),
-    })
+    });
+    show::tls::with_json(object, node.tls.as_ref())
 }
 
 fn queue(queue: &QueueRow) -> Value {
