@@ -5,6 +5,7 @@
 //! [`run`], then `loads` (what is measured), `drivers` (how each system's client does it), `servers` (how each
 //! system is started) and `page` (what is told).
 
+mod ca;
 mod drivers;
 mod floor;
 mod fsync_cost;
@@ -48,7 +49,7 @@ enum Verb {
 #[derive(clap::Args)]
 struct RunArguments {
     /// What to measure, in this order within a round.
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = System::ALL)]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = System::usual())]
     systems: Vec<System>,
     /// Which loads.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = Load::usual())]

@@ -72,9 +72,10 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 results: &mut results,
             };
             match system {
-                System::Ticketrail | System::TicketrailBefore => {
-                    session.measure::<Ticketrail>(&loads).await?
-                }
+                System::Ticketrail
+                | System::TicketrailBefore
+                | System::TicketrailTls
+                | System::TicketrailTlsClients => session.measure::<Ticketrail>(&loads).await?,
                 System::Rabbitmq => session.measure::<Rabbitmq>(&loads).await?,
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
                 System::Floor => session.measure::<Floor>(&loads).await?,

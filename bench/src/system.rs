@@ -13,6 +13,10 @@ pub(crate) enum System {
     Ticketrail,
     /// Another program of Ticketrail, to see what a change costs.
     TicketrailBefore,
+    /// Ticketrail with TLS for clients and between nodes. Only when asked for by name.
+    TicketrailTls,
+    /// Ticketrail with TLS for clients alone. Only when asked for by name.
+    TicketrailTlsClients,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -27,9 +31,11 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
+        Self::TicketrailTls,
+        Self::TicketrailTlsClients,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
@@ -38,11 +44,19 @@ impl System {
         Self::Floor,
     ];
 
+    /// The systems of a run that names none. The other brokers are measured without TLS.
+    pub(crate) fn usual() -> Vec<Self> {
+        let all = Self::ALL.into_iter();
+        all.filter(|system| !system.has_tls()).collect()
+    }
+
     /// As a heading.
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::Ticketrail => "Ticketrail",
             Self::TicketrailBefore => "Ticketrail, before",
+            Self::TicketrailTls => "Ticketrail, TLS",
+            Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
@@ -59,6 +73,8 @@ impl System {
                 "three nodes with default settings. A confirmed message is fsynced on a majority and applied."
             }
             Self::TicketrailBefore => "the same, with the program that `--before` names.",
+            Self::TicketrailTls => "the same, with TLS for clients and between nodes.",
+            Self::TicketrailTlsClients => "the same, with TLS for clients alone.",
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
@@ -107,13 +123,20 @@ impl System {
 
     /// Whether it is a broker to be compared with.
     pub(crate) fn is_broker(self) -> bool {
-        !matches!(self, Self::Floor | Self::TicketrailBefore)
+        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.has_tls()
+    }
+
+    fn has_tls(self) -> bool {
+        matches!(self, Self::TicketrailTls | Self::TicketrailTlsClients)
     }
 
     /// Whether it can be put under this load.
     pub(crate) fn does(self, load: Load) -> bool {
         match self {
-            Self::Ticketrail | Self::TicketrailBefore => true,
+            Self::Ticketrail
+            | Self::TicketrailBefore
+            | Self::TicketrailTls
+            | Self::TicketrailTlsClients => true,
             _ if load.is_only_for_ticketrail() => false,
             _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
             // It delays nothing without a plugin, and its streams have no groups.
@@ -137,7 +160,7 @@ mod tests {
     #[test]
     fn who_has_no_exchanges_or_priorities_is_left_out_with_a_word() {
         for load in [Load::Fanout, Load::Topic, Load::Priorities] {
-            let mut systems = Vec::from(System::ALL);
+            let mut systems = System::usual();
             systems.retain(|system| system.does(load));
             let able = [
                 System::Ticketrail,

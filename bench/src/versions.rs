@@ -23,7 +23,7 @@ pub(crate) fn versions(
     };
     for system in systems {
         match system {
-            System::Ticketrail => {
+            System::Ticketrail | System::TicketrailTls | System::TicketrailTlsClients => {
                 add(
                     "ticketrail",
                     says(Command::new(ticketrail).arg("--version")),

@@ -7,11 +7,12 @@ use anyhow::{Context, Result};
 use bytes::Bytes;
 use futures::FutureExt;
 use ticketrail_client::{
-    self as client, Binding, Client, Consumer, ExchangeSettings, Leased, Message, Producer,
-    Publication, QueueOptions, QueueSettings, StreamPosition,
+    self as client, Binding, Client, ClientOptions, Consumer, ExchangeSettings, Leased, Message,
+    Producer, Publication, QueueOptions, QueueSettings, StreamPosition,
 };
 
 use super::{Address, Broker, Confirm, ExchangeType, Publisher, RECEIVED_MAX, Subscriber};
+use crate::ca;
 
 pub(crate) struct Ticketrail {
     client: Client,
@@ -39,9 +40,12 @@ impl Broker for Ticketrail {
     type Subscriber = TicketrailSubscriber;
 
     async fn connect(endpoints: &[String]) -> Result<Self> {
-        let client = Client::connect(endpoints).await?;
+        let mut options = ClientOptions::new();
+        if endpoints.iter().any(|one| one.starts_with("https://")) {
+            options = options.ca_pem(ca::certificate());
+        }
         Ok(Self {
-            client,
+            client: options.connect(endpoints).await?,
             endpoints: endpoints.to_vec(),
         })
     }

@@ -27,7 +27,8 @@ pub(super) async fn measure(servers: &Servers, span: Span) -> Result<Figures> {
     producing::fill(&broker, QUEUE, MESSAGES, body, &stored, deadline).await?;
     let mut workers = Vec::new();
     for _ in 0..CLIENTS {
-        let client = Client::connect(servers.endpoints().as_slice()).await?;
+        let client = Ticketrail::connect(&servers.endpoints()).await?;
+        let client = client.client().clone();
         workers.extend(vec![Worker(client); WORKERS / CLIENTS]);
     }
     let figures = SyncLoad::of(workers).measure(servers, span).await?;

@@ -15,6 +15,7 @@ use anyhow::{Context, Result};
 
 use crate::system::System;
 use launch::{Launch, Process};
+use ticketrail::Tls;
 
 /// Where the servers' programs are; those of Debian are where Debian puts them.
 #[derive(Debug, Clone)]
@@ -53,8 +54,14 @@ impl Servers {
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let folder = folder.canonicalize()?;
         let plan = match system {
-            System::Ticketrail => ticketrail::plan(&folder, &programs.ticketrail)?,
-            System::TicketrailBefore => ticketrail::plan(&folder, &programs.before)?,
+            System::Ticketrail => ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?,
+            System::TicketrailBefore => ticketrail::plan(&folder, &programs.before, Tls::Off)?,
+            System::TicketrailTls => {
+                ticketrail::plan(&folder, &programs.ticketrail, Tls::Everywhere)?
+            }
+            System::TicketrailTlsClients => {
+                ticketrail::plan(&folder, &programs.ticketrail, Tls::ForClients)?
+            }
             System::Rabbitmq => rabbitmq::plan(&folder)?,
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,

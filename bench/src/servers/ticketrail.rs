@@ -1,33 +1,64 @@
 //! Three nodes of Ticketrail, as `ticketrail serve` starts them.
 
+use std::fs;
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use super::{Launch, NodePlan, Plan};
+use crate::ca;
 
 const CLIENTS: u16 = 27_100;
 const PEERS: u16 = 27_110;
 
-pub(super) fn plan(folder: &Path, program: &Path) -> Result<Plan> {
+/// Which connections are encrypted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tls {
+    Off,
+    ForClients,
+    Everywhere,
+}
+
+pub(super) fn plan(folder: &Path, program: &Path, tls: Tls) -> Result<Plan> {
     let members: Vec<_> = (1..=3)
         .map(|id| format!("{id}=127.0.0.1:{}@127.0.0.1:{}", PEERS + id, CLIENTS + id))
         .collect();
-    let nodes = (1..=3).map(|id| {
+    let mut nodes = Vec::new();
+    for id in 1..=3 {
         let data = folder.join(format!("node-{id}"));
-        let launch = Launch::new(program, folder.join(format!("node-{id}.log")))
+        let mut launch = Launch::new(program, folder.join(format!("node-{id}.log")))
             .arguments(["serve", "--node-id", &id.to_string()])
             .arguments(["--listen", &format!("127.0.0.1:{}", CLIENTS + id)])
             .arguments(["--peer-listen", &format!("127.0.0.1:{}", PEERS + id)])
             .arguments(["--bootstrap", &members.join(",")])
             .arguments(["--data-dir", &data.display().to_string()]);
-        NodePlan {
-            launch,
-            endpoint: Some(format!("http://127.0.0.1:{}", CLIENTS + id)),
+        let mut scheme = "http";
+        if tls != Tls::Off {
+            let file = folder.join(format!("node-{id}.toml"));
+            fs::write(&file, settings(id, tls)?).with_context(|| file.display().to_string())?;
+            launch = launch.arguments(["--config", &file.display().to_string()]);
+            scheme = "https";
         }
-    });
+        nodes.push(NodePlan {
+            launch,
+            endpoint: Some(format!("{scheme}://127.0.0.1:{}", CLIENTS + id)),
+        });
+    }
     Ok(Plan {
         helpers: Vec::new(),
-        nodes: nodes.collect(),
+        nodes,
     })
+}
+
+/// TLS is required, also on loopback. So a connection that stays plain by mistake fails, and is not measured as encrypted.
+fn settings(id: u16, tls: Tls) -> Result<String> {
+    let issued = ca::issue_for_node(id)?;
+    Ok(format!(
+        "[tls]\nrequire = true\nplain_loopback = false\nbetween_nodes = {}\n\
+         certificate = '''\n{}'''\nkey = '''\n{}'''\nca = '''\n{}'''\n",
+        tls == Tls::Everywhere,
+        issued.certificate,
+        issued.key,
+        ca::certificate()
+    ))
 }
