@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use ticketrail_tests::cluster::Program;
+use ticketrail_tls::{CLUSTER_NAME, NODE_NAME};
 
 use crate::examples::run;
 use crate::python::environment;
@@ -27,15 +28,101 @@ fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
         fits(&python, version, &file).unwrap();
     }
     a_mistake_is_found(&python, &file);
-    let mut load = Command::new(&python);
-    let loaded = run(load.args(["-c", LOAD]).arg(&file)).unwrap();
-    let resources: Vec<Value> = serde_json::from_slice(&loaded.stdout).unwrap();
+    let resources = load(&python, &file);
     names_and_ports_agree(&resources);
     the_program_takes_the_environment(&resources);
+
+    let with_tls = kustomized(&python);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("with-tls.yaml");
+    // The schemas of cert-manager are not here. JSON is YAML.
+    let known = with_tls.iter();
+    let known = known.filter(|one| one["apiVersion"] != "cert-manager.io/v1");
+    let known: Vec<String> = known.map(Value::to_string).collect();
+    fs::write(&file, known.join("\n---\n")).unwrap();
+    fits(&python, VERSIONS[0], &file).unwrap();
+    names_and_ports_agree(&with_tls);
+    the_nodes_get_their_certificate(&with_tls);
 }
 
 fn shipped() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/kubernetes/ticketrail.yaml")
+}
+
+/// The documents of a file of YAML.
+fn load(python: &Path, file: &Path) -> Vec<Value> {
+    let mut load = Command::new(python);
+    let loaded = run(load.args(["-c", LOAD]).arg(file)).unwrap();
+    serde_json::from_slice(&loaded.stdout).unwrap()
+}
+
+/// What `kubectl kustomize` makes of the folder.
+fn kustomized(python: &Path) -> Vec<Value> {
+    let beside = |name: &str| load(python, &shipped().with_file_name(name));
+    let kustomization = beside("kustomization.yaml").remove(0);
+    let files = kustomization["resources"].as_array().unwrap().iter();
+    let mut resources: Vec<Value> = files
+        .flat_map(|name| beside(name.as_str().unwrap()))
+        .collect();
+    for patch in kustomization["patches"].as_array().unwrap() {
+        let target = &patch["target"];
+        let is_target = |one: &&mut Value| {
+            one["kind"] == target["kind"] && one["metadata"]["name"] == target["name"]
+        };
+        let resource = resources.iter_mut().find(is_target).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(file.path(), patch["patch"].as_str().unwrap()).unwrap();
+        for step in load(python, file.path())[0].as_array().unwrap() {
+            let (parent, key) = step["path"].as_str().unwrap().rsplit_once('/').unwrap();
+            let (parent, value) = (resource.pointer_mut(parent).unwrap(), step["value"].clone());
+            match key {
+                "-" => parent.as_array_mut().unwrap().push(value),
+                key => {
+                    // An `add` would drop what ticketrail.yaml has there.
+                    assert_eq!(parent[key].is_null(), step["op"] == "add", "{step}");
+                    parent[key] = value;
+                }
+            }
+        }
+    }
+    resources
+}
+
+/// From the CA through the Secret and its folder to the variables that the program reads.
+fn the_nodes_get_their_certificate(resources: &[Value]) {
+    let issuer = |certificate: &Value| {
+        let name = certificate["issuerRef"]["name"].as_str().unwrap();
+        &the(resources, "Issuer", name)["spec"]
+    };
+    let certificate = &the(resources, "Certificate", "ticketrail")["spec"];
+    let ca = &the(resources, "Certificate", "ticketrail-ca")["spec"];
+    assert_eq!(issuer(certificate)["ca"]["secretName"], ca["secretName"]);
+    assert!(issuer(ca)["selfSigned"].is_object());
+    let names = certificate["dnsNames"].as_array().unwrap();
+    for name in [CLUSTER_NAME, NODE_NAME] {
+        assert!(names.contains(&name.into()), "{name}");
+    }
+
+    let pod = &the(resources, "StatefulSet", "ticketrail")["spec"]["template"]["spec"];
+    let (volume, mount) = (&pod["volumes"][0], &container(resources)["volumeMounts"][1]);
+    assert_eq!(volume["secret"]["secretName"], certificate["secretName"]);
+    assert_eq!(volume["name"], mount["name"]);
+    assert!(mount["subPath"].is_null(), "it would never be updated");
+    let mut help = Command::new(Program::Product.path());
+    let help = run(help.args(["serve", "--help"])).unwrap().stdout;
+    let help = String::from_utf8(help).unwrap();
+    let variables = container(resources)["env"].as_array().unwrap();
+    let folder = mount["mountPath"].as_str().unwrap();
+    for (name, value) in [
+        ("TICKETRAIL_TLS_CERTIFICATE", format!("{folder}/tls.crt")),
+        ("TICKETRAIL_TLS_KEY", format!("{folder}/tls.key")),
+        ("TICKETRAIL_TLS_CA", format!("{folder}/ca.crt")),
+        ("TICKETRAIL_TLS_REQUIRE", "true".to_owned()),
+    ] {
+        let variable = variables.iter().find(|one| one["name"] == name).unwrap();
+        assert_eq!(variable["value"], value);
+        assert!(help.contains(name), "`serve` does not read {name}");
+    }
 }
 
 /// Nothing unknown, nothing of a wrong kind.
