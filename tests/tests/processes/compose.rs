@@ -1,6 +1,7 @@
 //! The shipped containers: the cluster of `deploy/compose.yaml` from the image of `deploy/Dockerfile`, with clients outside,
-//! the death of its leader, and an upgrade of one node after the other.
+//! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS.
 
+mod encrypted;
 mod engine;
 mod project;
 
@@ -43,7 +44,7 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     let name = format!("ticketrail-test-{:08x}", rand::random::<u32>());
     let images = Images::build(&base, &name, &["before", "after"]).await;
     let images = images.unwrap();
-    let mut project = Project::new(compose, &name, images.tag(0));
+    let mut project = Project::new(compose.clone(), &name, images.tag(0));
     let mut stopwatch = Stopwatch::begin();
     project.up().await;
     for id in project.ids() {
@@ -67,6 +68,9 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     same_state(&project).await;
     project.down().await;
     stopwatch.done("down");
+    let with_tls = Project::new(compose, &format!("{name}-tls"), images.tag(1));
+    encrypted::serves_only_with_tls(with_tls).await;
+    stopwatch.done("with TLS");
 }
 
 async fn watchers_find_all_nodes(project: &Project) {

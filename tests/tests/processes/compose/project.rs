@@ -1,6 +1,7 @@
 //! The cluster of `deploy/compose.yaml`, under a project name of its own and on free ports.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ticketrail_client::{Client, ClientOptions, HealthOf};
@@ -22,6 +23,8 @@ pub(super) struct Project {
     environment: BTreeMap<String, String>,
     ports: BTreeMap<NodeId, u16>,
     metrics: BTreeMap<NodeId, u16>,
+    /// The file of the CA, if the nodes have TLS.
+    ca: Option<PathBuf>,
 }
 
 impl Project {
@@ -42,7 +45,15 @@ impl Project {
             environment,
             ports,
             metrics,
+            ca: None,
         }
+    }
+
+    /// Adds `compose.tls.yaml`, with the certificates of this folder.
+    pub(super) fn encrypt(&mut self, folder: &Path) {
+        let name = "TICKETRAIL_PEM_FOLDER".to_owned();
+        self.environment.insert(name, folder.display().to_string());
+        self.ca = Some(folder.join("ticketrail-ca.pem"));
     }
 
     /// Where a watcher outside reaches a node.
@@ -56,7 +67,8 @@ impl Project {
 
     /// Where a client outside reaches a node.
     pub(super) fn url(&self, id: NodeId) -> String {
-        format!("http://127.0.0.1:{}", self.ports[&id])
+        let scheme = if self.ca.is_some() { "https" } else { "http" };
+        format!("{scheme}://127.0.0.1:{}", self.ports[&id])
     }
 
     pub(super) fn urls(&self) -> Vec<String> {
@@ -65,7 +77,10 @@ impl Project {
 
     /// A client of one node, which asks no other.
     pub(super) fn client(&self, id: NodeId) -> Client {
-        let options = ClientOptions::new().timeout(secs(10));
+        let mut options = ClientOptions::new().timeout(secs(10));
+        if let Some(ca) = &self.ca {
+            options = options.ca_file(ca);
+        }
         options.connect_lazy([self.url(id)]).unwrap()
     }
 
@@ -88,6 +103,10 @@ impl Project {
             .collect();
         let file = deploy("compose.yaml").display().to_string();
         all.extend(["--project-name", &self.name, "--file", &file].map(str::to_owned));
+        if self.ca.is_some() {
+            let file = deploy("compose.tls.yaml").display().to_string();
+            all.extend(["--file".to_owned(), file]);
+        }
         all
     }
 
