@@ -90,7 +90,7 @@ if [ "$1" = configure ]; then
     done
     # No restart here: nodes must be restarted one after the other, which a package manager cannot arrange.
     if [ -z "$2" ]; then
-        echo "ticketrail: put this node's settings into /etc/ticketrail/ticketrail.toml (\`ticketrail init\` writes them), then: systemctl enable --now ticketrail"
+        echo "ticketrail: put this node's settings into /etc/ticketrail/ticketrail.toml (\`ticketrail init --secure\` writes them), then: systemctl enable --now ticketrail"
     else
         echo "ticketrail: the node runs on with the old program until: systemctl restart ticketrail"
     fi

@@ -81,7 +81,13 @@ for data in '/srv/my disk' /home/somebody/data; do
     inside ticketrail health --endpoints 127.0.0.1:7400 --wait --timeout 30s || failed
     inside test -d "$data/log"
 done
+# With TLS. The service reads its key, and no other user does.
+inside systemctl stop ticketrail
+eval "$("$program" init --secure --nodes '[fd00::1]' --data-dir /srv/secure --to "$folder/secure" 2>/dev/null | grep -E '^  (scp|ssh) ')" </dev/null
+docker cp "$folder/secure/ticketrail-ca.pem" "$name:/root/ca.pem" >/dev/null 2>&1
+inside ticketrail health --endpoints 127.0.0.1:7400 --ca /root/ca.pem --wait --timeout 30s || failed
+[ "$(inside stat -c '%U %a' /etc/ticketrail/ticketrail.toml)" = 'ticketrail 600' ]
 inside grep -q override_rc /etc/needrestart/conf.d/ticketrail.conf
 inside apt-get remove -y -qq ticketrail >/dev/null 2>&1
 inside sh -c '! systemctl is-active --quiet ticketrail && [ -e /var/lib/ticketrail/log ]'
-echo "installed, served, restarted, restored, moved and removed; its data stay"
+echo "installed, served, restarted, restored, moved, encrypted and removed; its data stay"
