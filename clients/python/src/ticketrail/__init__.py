@@ -26,11 +26,13 @@ from ticketrail.cluster import Cluster as Cluster
 from ticketrail.errors import AlreadyExists as AlreadyExists
 from ticketrail.errors import Error as Error
 from ticketrail.errors import InvalidArgument as InvalidArgument
+from ticketrail.errors import InvalidCa as InvalidCa
 from ticketrail.errors import LeaseLost as LeaseLost
 from ticketrail.errors import NotFound as NotFound
 from ticketrail.errors import OutOfRange as OutOfRange
 from ticketrail.errors import ProducerFenced as ProducerFenced
 from ticketrail.errors import QueueFull as QueueFull
+from ticketrail.errors import TlsFailed as TlsFailed
 from ticketrail.errors import TooManyDeduplicationIds as TooManyDeduplicationIds
 from ticketrail.errors import TooManyKeys as TooManyKeys
 from ticketrail.errors import TransactionRefused as TransactionRefused

@@ -15,7 +15,7 @@ log = logging.getLogger("ticketrail")
 
 FIRST_LOOKUP_WAIT_S = 1  # the first call waits no longer for a name server; a later attempt gets its answer
 LOOKUP_WAIT_S = 0.2  # the same for later calls, which have the addresses of before
-NODE = re.compile(r"(?:http://)?(?:(?P<host>\[[0-9a-fA-F:.]+\]|[\w.-]+):)?(?P<port>[0-9]{1,5})/?")
+NODE = re.compile(r"(?:https?://)?(?:(?P<host>\[[0-9a-fA-F:.]+\]|[\w.-]+):)?(?P<port>[0-9]{1,5})/?")
 HARMLESS = re.compile(r"(\w+://)?[\w.-]+(:[0-9]{0,6})?/?")  # has no place for a password
 FORM = "write nodes as 10.0.0.1:7400,name:7400,[fd00::3]:7400"
 
@@ -77,6 +77,10 @@ class Addresses:
     def known(self) -> set[Node]:
         """All addresses of all nodes, as last found."""
         return {address for found in self.found.values() for address in found or ()}
+
+    def places(self) -> list[tuple[Node, Node]]:
+        """The same, each behind its node."""
+        return [(node, address) for node, found in self.found.items() for address in found or ()]
 
     def renew(self, after_s: float) -> tuple[list[Future[None]], float]:
         """Begins lookups if the last are that old. Returns those that a call should wait for, and for how long."""

@@ -10,6 +10,7 @@ import grpc
 from ticketrail import dead_letters, groups, publishing, queues, receiving, streams, topology, transactions
 from ticketrail.arguments import Seconds
 from ticketrail.async_worker import AsyncWorker, stop_workers_of
+from ticketrail.channel import Ca
 from ticketrail.client import Client, Plan
 from ticketrail.cluster import Cluster
 from ticketrail.drivers import awaited, checked, run_async
@@ -49,8 +50,12 @@ class AsyncCluster(Client):
         namespace: str = "",
         timeout: Seconds | None = None,
         channel: grpc.Channel | None = None,
+        ca: Ca | None = None,
+        server_name: str | None = None,
     ) -> None:
-        self.blocking = Cluster(endpoints, namespace=namespace, timeout=timeout, channel=channel)
+        self.blocking = Cluster(
+            endpoints, namespace=namespace, timeout=timeout, channel=channel, ca=ca, server_name=server_name
+        )
         self._line = self.blocking._line
 
     publish = awaited(publishing.publish)

@@ -7,11 +7,17 @@ import os
 import re
 import sys
 from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypeAlias
 
 import grpc
 
-from ticketrail.addresses import parse
+from ticketrail.addresses import is_address, parse
 from ticketrail.nodes import Nodes
+
+if TYPE_CHECKING:
+    from ticketrail.handshakes import Tls
+
+Ca: TypeAlias = "str | bytes | os.PathLike[str]"
 
 DEV_NODES = "127.0.0.1:7400,7401,7402"
 # A second one of these would take messages that came after the first one, or move a group again.
@@ -70,24 +76,60 @@ OPTIONS = [
 ]
 
 
-def connect(nodes: str | Sequence[str] = "") -> grpc.Channel:
+def connect(nodes: str | Sequence[str] = "", *, ca: Ca | None = None, server_name: str | None = None) -> grpc.Channel:
     """A channel to nodes such as `10.0.0.1:7400,name:7400,[fd00::3]:7400`, any of which serves any call.
 
     It is for programs that use the stubs themselves: `Cluster` makes its own.
 
     Without nodes it takes those of TICKETRAIL_NODES, else of TICKETRAIL_ENDPOINTS, else of `ticketrail dev`. A name
     stands for all of its addresses, and is looked up again while the channel is used. The first call connects.
+
+    `ca` and `server_name` are those of `Cluster`. A call raises `TlsFailed` at once if no node can be trusted.
     """
+    text, source = endpoints(nodes)
+    return Nodes(parse(text, source), OPTIONS, tls_of(text, source, ca, server_name))
+
+
+def endpoints(nodes: str | Sequence[str]) -> tuple[str, str]:
+    """The list of nodes as text, and what an error about it begins with."""
     if isinstance(nodes, (list, tuple)) and all(isinstance(node, str) for node in nodes):
-        return Nodes(parse(",".join(nodes)), OPTIONS)
+        return ",".join(nodes), ""
     if not isinstance(nodes, str) and nodes is not None:
         raise TypeError(f'the nodes are of type {type(nodes).__name__}: give "host:port,host:port", or a list of str')
     if nodes:
-        return Nodes(parse(nodes), OPTIONS)
+        return nodes, ""
     for variable in ("TICKETRAIL_NODES", "TICKETRAIL_ENDPOINTS"):
         if os.environ.get(variable):
-            return Nodes(parse(os.environ[variable], f"{variable}: "), OPTIONS)
-    return Nodes(parse(DEV_NODES), OPTIONS)
+            return os.environ[variable], f"{variable}: "
+    return DEV_NODES, ""
+
+
+def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None) -> Tls | None:
+    """None if nothing asks for TLS."""
+    if not isinstance(ca, (str, bytes, os.PathLike)) and ca is not None:
+        raise TypeError(f"`ca` is of type {type(ca).__name__}: give the path of a file, or PEM text")
+    if not isinstance(server_name, str) and server_name is not None:
+        raise TypeError(f"`server_name` is of type {type(server_name).__name__}: give a str")
+    ca_setting = "TICKETRAIL_CA" if ca is None else "ca"
+    name_setting = "TICKETRAIL_SERVER_NAME" if server_name is None else "server_name"
+    ca = os.environ.get(ca_setting) if ca is None else ca
+    name = os.environ.get(name_setting, "") if server_name is None else server_name
+    # An empty `ca` is no way to turn TLS off: it may be the text of a file that is still being written.
+    has_ca = bool(ca) or ca_setting == "ca"
+    asking = {"https://": "https://" in nodes, ca_setting: has_ca, name_setting: bool(name)}
+    if not (asked_by := " and ".join(f"`{what}`" for what, asks in asking.items() if asks)):
+        return None
+    if "http://" in nodes:
+        way_out = "write all nodes with `https://`, or leave that out"
+        raise ValueError(f"{source}`http://` is without TLS, but TLS is asked for by {asked_by}: {way_out}")
+    name = name.strip("[]")
+    if name and not is_address(name) and not re.fullmatch(r"([\w-]{1,63}\.)*[\w-]{1,63}\.?", name, re.ASCII):
+        raise ValueError(f"`{name_setting}` is no DNS name or IP address: write it without a scheme and a port")
+
+    from ticketrail.handshakes import Tls  # only programs with TLS pay for these
+    from ticketrail.trust import Trust
+
+    return Tls(Trust.given(ca_setting, ca or b"") if has_ca else Trust.of_system(), name, name_setting, asked_by)
 
 
 def usual_name() -> str:

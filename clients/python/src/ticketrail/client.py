@@ -78,7 +78,7 @@ class Line:
         self.namespace = namespace
         self.channel = Namespaced(channel, namespace) if namespace else channel
         self.timeout_s = math.inf if timeout is None else arguments.seconds("timeout", timeout)
-        self.waits = Waits(str(self.nodes or ""))
+        self.waits = Waits(str(self.nodes), self.nodes.remark) if self.nodes else Waits()
         self.is_closed = False
 
     def end(self, timeout: Seconds | None) -> float:
@@ -99,7 +99,7 @@ class Line:
             yield Pause(pause_s)
 
     def explained(self, request: Message, failed: grpc.RpcError, waited_s: float, end: float) -> Plan[Error]:
-        if is_passing(failed):
+        if is_passing(failed) and reason(failed) != "TLS_FAILED":
             return error_of(failed, f"gave up after {waited_s:.1f} s: {self.waits.cause(failed)}")
         text = sentence(failed)
         missing = MISSING_QUEUE.match(text)  # the metadata has only names in ASCII

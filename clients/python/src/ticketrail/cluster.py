@@ -9,7 +9,7 @@ import grpc
 
 from ticketrail import arguments, dead_letters, groups, publishing, queues, receiving, streams, topology, transactions
 from ticketrail.arguments import Seconds
-from ticketrail.channel import OPTIONS, SERVICE_CONFIG, connect
+from ticketrail.channel import OPTIONS, SERVICE_CONFIG, Ca, connect
 from ticketrail.client import Client, Line, Plan
 from ticketrail.drivers import blocking, checked, run
 from ticketrail.engine.options import WorkOptions
@@ -64,6 +64,14 @@ class Cluster(Client):
         timeout: Seconds for each call that names none itself. By default there is no limit, so give one where a person
             waits, as in a web page. A call can lift it with `timeout=math.inf`.
         channel: A channel of gRPC in place of `endpoints`, such as that of `connect`. `close` leaves it open.
+        ca: The certificate authority of a cluster with TLS: the path of a file such as `ticketrail-ca.pem`, or PEM
+            text. By default TICKETRAIL_CA. It turns TLS on. Without it, nodes with `https://` are verified with the
+            CAs of the system.
+        server_name: The name that each node's certificate must have. By default TICKETRAIL_SERVER_NAME; without one,
+            the node's host or `ticketrail`. It turns TLS on, too.
+
+    Raises:
+        InvalidCa: The CA cannot be read, is incomplete, or is no certificate.
 
     Attributes:
         publisher, consumer, topology, queues, streams, dead_letters, messages, transactions, nodes: The stubs of the
@@ -79,14 +87,18 @@ class Cluster(Client):
         namespace: str = "",
         timeout: Seconds | None = None,
         channel: grpc.Channel | None = None,
+        ca: Ca | None = None,
+        server_name: str | None = None,
     ) -> None:
         if endpoints is not None and channel is not None:
             raise TypeError("`endpoints` and `channel` both say where the cluster is: give one of them")
         if isinstance(endpoints, grpc.Channel):
             endpoints, channel = None, endpoints
+        if channel is not None and (ca is not None or server_name is not None):
+            raise TypeError("a `channel` has its own TLS: give `ca` and `server_name` to `connect`, which makes one")
         self._owns_channel = channel is None
         if channel is None:
-            channel = connect("" if endpoints is None else endpoints)
+            channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name)
         self._line = line = Line(channel, arguments.text("namespace", namespace), timeout)
         repeating = grpc.intercept_channel(line.channel, Repeat(line.timeout_s, line.waits))
         self.publisher = PublisherServiceStub(repeating)

@@ -95,9 +95,9 @@ async def run_async(plan: Plan[T]) -> T:
 async def response(attempt: Attempt) -> Any:
     """Cancelling the task cancels the call."""
     if attempt.line.nodes:
-        lookups, wait_s = attempt.line.nodes.lookups()
-        if lookups:
-            await asyncio.wait([asyncio.wrap_future(lookup) for lookup in lookups], timeout=wait_s)
+        for futures, wait_s in attempt.line.nodes.preparations():
+            if futures:
+                await asyncio.wait([asyncio.wrap_future(future) for future in futures], timeout=wait_s)
     loop, has_ended = asyncio.get_running_loop(), asyncio.Event()
 
     def wake(_: object) -> None:

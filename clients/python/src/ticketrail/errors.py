@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import traceback
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NoReturn
 
 import grpc
 from google.protobuf import any_pb2, empty_pb2
@@ -37,6 +37,7 @@ METHODS = {
     "ListKeys": "keys",
     "ExplainRoute": "ticketrail route explain",
 }
+KEYWORDS = {"GROUP_REQUIRED": "the keyword is `group=`", "TLS_REQUIRED": "pass it as `ca=` or in TICKETRAIL_CA"}
 CALLS = re.compile(rf"\b({'|'.join(METHODS)})\b")
 
 
@@ -128,6 +129,26 @@ class Unavailable(Error):
     """
 
 
+class TlsFailed(Unavailable):
+    """No node has a certificate that this client accepts, or none speaks TLS. It is raised without waiting.
+
+    The text says what was wanted, what was found, and what to do.
+    """
+
+    # gRPC hands an error to an interceptor in the place of a call that has ended.
+    def exception(self, timeout: float | None = None) -> Error:
+        """The error itself."""
+        return self
+
+    def result(self, timeout: float | None = None) -> NoReturn:
+        """Raises the error."""
+        raise self
+
+
+class InvalidCa(InvalidArgument, ValueError):
+    """The CA of `ca=` or TICKETRAIL_CA cannot be read, is incomplete, or is no certificate."""
+
+
 class ProducerFenced(Error):
     """Another program has opened a producer of the same name. This one can publish no more."""
 
@@ -164,6 +185,7 @@ BY_REASON: dict[str, type[Error]] = {
     "POSITION_OUT_OF_RANGE": OutOfRange,
     "OVERLOADED": Unavailable,
     "PRODUCER_FENCED": ProducerFenced,
+    "TLS_FAILED": TlsFailed,
 }
 BY_CODE: dict[grpc.StatusCode, type[Error]] = {
     grpc.StatusCode.NOT_FOUND: NotFound,
@@ -208,7 +230,7 @@ def error_of_item(refusal: Refusal) -> Error:
 def sentence(error: grpc.RpcError) -> str:
     """The text of an error of gRPC in one line, with our names for the calls that it recommends."""
     text = CALLS.sub(lambda call: f"`{METHODS[call[0]]}`", " ".join((error.details() or error.code().name).split()))
-    return f"{text} (the keyword is `group=`)" if reason(error) == "GROUP_REQUIRED" else text
+    return f"{text} ({KEYWORDS[reason(error)]})" if reason(error) in KEYWORDS else text
 
 
 def said(error: grpc.RpcError, key: str) -> str:

@@ -6,30 +6,43 @@ import os
 import threading
 import time
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, wait
 from functools import partial, partialmethod
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import grpc
 
 from ticketrail.addresses import Addresses, Node, target, written
 from ticketrail.namespaces import ForwardingChannel, InNamespace
 
-RENEWED_AFTER_S = 2  # names are looked up, and connections replaced, no more often
+if TYPE_CHECKING:
+    from ticketrail.encrypted import Encrypted
+    from ticketrail.handshakes import Tls
+
+RENEWED_AFTER_S = 2  # names are looked up, handshakes tried again, and connections replaced, no more often
+UNANSWERED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
 
 class Connections:
     """What one process has of the nodes. A forked child shares its sockets, but not its threads."""
 
-    def __init__(self, nodes: list[Node]) -> None:
+    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]], tls: Tls | None) -> None:
         self.process_id = os.getpid()
         self.addresses = Addresses(nodes)
+        self.encrypted: Encrypted | None = None  # it has the channels, in the place of `channel`
+        if tls:
+            from ticketrail import encrypted  # only programs with TLS pay for it
+
+            self.encrypted = encrypted.Encrypted(tls, self.addresses, options)
         self.lock = threading.Lock()  # for what follows
         self.channel: grpc.Channel | None = None
         self.opened: set[Node] = set()
         self.opened_at = 0.0
         self.has_failed = False
+
+    def channels(self) -> list[grpc.Channel]:
+        return self.encrypted.opened() if self.encrypted else [self.channel] if self.channel else []
 
 
 # A child never lets go of its parent's channels: gRPC would close them, on sockets that the parent still uses.
@@ -44,9 +57,9 @@ class Nodes(ForwardingChannel):
     process is a fork of the one that opened the channel.
     """
 
-    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]]) -> None:
-        self.nodes, self.options = nodes, options
-        self.connections = Connections(nodes)
+    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]], tls: Tls | None = None) -> None:
+        self.nodes, self.options, self.tls = nodes, options, tls
+        self.connections = Connections(nodes, options, tls)
         self.is_closed = False
 
     def __str__(self) -> str:
@@ -57,24 +70,33 @@ class Nodes(ForwardingChannel):
         connections = self.connections
         if connections.process_id != os.getpid():
             INHERITED.append(connections)
-            self.connections = Connections(self.nodes)
+            self.connections = Connections(self.nodes, self.options, self.tls)
         return self.connections
 
-    def lookups(self) -> tuple[list[Future[None]], float]:
-        """The lookups of names that `current` would wait for now, and for how long. An event loop awaits them first."""
-        return self.own().addresses.renew(RENEWED_AFTER_S)
+    def preparations(self) -> Iterator[tuple[list[Future[None]], float]]:
+        """The lookups, then the handshakes that `current` would wait for, and how long. An event loop awaits them."""
+        own = self.own()
+        yield own.addresses.renew(RENEWED_AFTER_S)
+        if own.encrypted and not self.is_closed:
+            yield own.encrypted.renew(RENEWED_AFTER_S)
 
     def current(self) -> grpc.Channel:
-        """The channel for a call that begins now."""
-        lookups, wait_s = self.lookups()
-        if lookups:
-            wait(lookups, wait_s)
+        """The channel for a call that begins now. Raises `TlsFailed` if no node can be trusted."""
+        for futures, wait_s in self.preparations():
+            if futures:
+                wait(futures, wait_s)
         own = self.own()
+        if own.encrypted and not self.is_closed:
+            own.encrypted.check()
         with own.lock:
             if self.is_closed:
                 raise ValueError("the channel to the cluster is closed: make a new `Cluster`")
             now, known = time.monotonic(), own.addresses.known()
             is_due = own.has_failed and now > own.opened_at + RENEWED_AFTER_S
+            if own.encrypted:
+                if is_due or not own.opened_at:
+                    own.opened_at, own.has_failed = now, False
+                return own.encrypted.channel(reconnects=is_due)
             if own.channel is None or is_due or known != own.opened:
                 own.channel = grpc.insecure_channel(target(known), self.options)
                 own.opened, own.opened_at, own.has_failed = known, now, False
@@ -83,6 +105,16 @@ class Nodes(ForwardingChannel):
     def ended(self, call: grpc.Call | grpc.RpcError) -> None:
         if call.code() is grpc.StatusCode.UNAVAILABLE:
             self.connections.has_failed = True
+        if (encrypted := self.connections.encrypted) and call.code() in UNANSWERED:
+            encrypted.note_failure()
+
+    def remark(self, error: grpc.RpcError) -> str:
+        """What TLS may have to do with a call that got no answer; mostly empty."""
+        if not (encrypted := self.own().encrypted):
+            return ""
+        details = " ".join((error.details() or "").split())
+        # gRPC has another library for TLS than the module `ssl`, and may refuse what that one accepts.
+        return encrypted.refusals() or (f"gRPC says: {details}" if "handshake" in details.lower() else "")
 
     def method(self, kind: str, name: str, request_serializer: Any = None, *arguments: Any, **options: Any) -> Method:
         serialize = request_serializer
@@ -94,15 +126,15 @@ class Nodes(ForwardingChannel):
         self.current().subscribe(callback, try_to_connect)
 
     def unsubscribe(self, callback: Callable[[Any], None]) -> None:
-        if channel := self.own().channel:
+        for channel in self.own().channels():
             channel.unsubscribe(callback)
 
     def close(self) -> None:
         own = self.own()
         with own.lock:
             self.is_closed = True
-        if own.channel:
-            own.channel.close()
+        for channel in own.channels():
+            channel.close()
 
 
 class Method:

@@ -8,6 +8,7 @@ import random
 import threading
 import time
 import uuid
+from collections.abc import Callable
 from typing import Any
 
 import grpc
@@ -24,7 +25,7 @@ ANSWERED_WITHIN_S = 10  # else another node is asked: one that has just lost the
 ONCE_WITHIN_S = 600
 ONCE_METHODS = {f"/{name['service']}/{name['method']}" for name in ONCE}
 KNOWN_FOR_S = 240  # the cluster forgets a request id after 5 minutes, and would store the same again
-NOTHING_DONE = ("NO_LEADER", "OVERLOADED", "SHUTTING_DOWN", "TRANSACTION_REFUSED", *NO_ROOM)
+NOTHING_DONE = ("NO_LEADER", "OVERLOADED", "SHUTTING_DOWN", "TLS_FAILED", "TRANSACTION_REFUSED", *NO_ROOM)
 FIRST_PAUSE_S = 0.05
 PAUSE_MAX_S = 2
 ATTEMPT_MIN_S = 0.2  # a shorter one would time out, and turn a clear refusal into an unknown outcome
@@ -36,8 +37,8 @@ JITTER = random.SystemRandom()  # leaves the program's own seeded sequence alone
 class Waits:
     """Tells the log that calls wait: once for each cause and again now and then, however many threads wait."""
 
-    def __init__(self, nodes: str = "") -> None:
-        self.nodes = nodes
+    def __init__(self, nodes: str = "", remark: Callable[[grpc.RpcError], str] = lambda _: "") -> None:
+        self.nodes, self.remark = nodes, remark
         self.lock = threading.Lock()
         self.told_at: dict[str, float] = {}
 
@@ -46,6 +47,8 @@ class Waits:
         if reason(error):
             return sentence(error)
         where = f" at {self.nodes}" if self.nodes else ""
+        if remark := self.remark(error):
+            return f"no answer from the cluster{where}. {remark}"
         way_out = "is it running, and are these its nodes? (`ticketrail dev` starts one, TICKETRAIL_ENDPOINTS names it)"
         return f"no answer from the cluster{where}: {way_out}"
 
@@ -90,6 +93,8 @@ class Attempts:
         """The seconds until the next attempt, or None if this error is the end."""
         is_open = reason(error) not in NOTHING_DONE  # whether the attempt took effect
         if not is_passing(error) or (self.is_once and is_open):
+            return None
+        if reason(error) == "TLS_FAILED" and not goes_on(self.request):
             return None
         now = time.monotonic()
         if isinstance(self.request, (PublishRequest, TransactRequest)):
@@ -138,6 +143,15 @@ class Repeat(grpc.UnaryUnaryClientInterceptor):
             if (pause_s := attempts.pause_after(call)) is None:
                 return call
             time.sleep(pause_s)
+
+
+def goes_on(request: object) -> bool:
+    """Whether it continues the work of a producer, a consumer or a reader. These wait for a mended certificate."""
+    if isinstance(request, PublishRequest):
+        return request.HasField("producer")
+    if isinstance(request, TransactRequest):
+        return bool(request.settlements)
+    return isinstance(request, ReadStreamRequest) and request.HasField("wait")
 
 
 def known_again(request: Any) -> Any:

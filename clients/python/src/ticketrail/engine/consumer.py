@@ -223,6 +223,8 @@ class Consumer:
             self.name_taken_since = min(self.name_taken_since, monotonic())
             if monotonic() > self.name_taken_since + NAME_FREED_WITHIN_S:
                 raise error
+        elif why == "TLS_FAILED" and not self.has_opened:
+            raise error  # its settings are wrong; later it is the cluster's certificates, which somebody will mend
         elif not is_passing(error) and error.code() not in BROKEN:
             raise error
         self.outage.note_failure(sentence(error))
