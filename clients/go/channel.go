@@ -10,13 +10,13 @@ import (
 )
 
 // dial opens one channel to all nodes. proto/README.md explains its options.
-func dial(options Options) (*grpc.ClientConn, error) {
-	known, err := newNodes(options.Endpoints, options.Logger)
-	if err != nil {
-		return nil, err
+func dial(options Options, known *nodes) (*grpc.ClientConn, error) {
+	transport := []grpc.DialOption{grpc.WithInsecure()}
+	if known.handshakes != nil {
+		transport = known.handshakes.dialOptions()
 	}
-	ours, calls := namespace(options.Namespace), &repeater{options: options}
-	conn, err := grpc.Dial("nodes:///ticketrail", grpc.WithResolvers(known.resolver), grpc.WithInsecure(), grpc.WithUserAgent(program),
+	ours, calls := namespace(options.Namespace), &repeater{options: options, handshakes: known.handshakes}
+	conn, err := grpc.Dial("nodes:///ticketrail", append(transport, grpc.WithResolvers(known.resolver), grpc.WithUserAgent(program),
 		grpc.WithDefaultServiceConfig(serviceConfig),
 		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat), grpc.WithStreamInterceptor(ours.open),
 		// Else HTTPS_PROXY gets the connections.
@@ -27,7 +27,7 @@ func dial(options Options) (*grpc.ClientConn, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 3 * time.Second,
 			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second}}),
 		// For the largest message that there can be, and so that gRPC repeats requests over 256 KiB.
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax), grpc.MaxRetryRPCBufferSize(frameBytesMax)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax), grpc.MaxRetryRPCBufferSize(frameBytesMax)))...)
 	if err != nil {
 		return nil, err
 	}

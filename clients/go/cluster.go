@@ -31,6 +31,12 @@ type Options struct {
 	Logger Logger
 	// DebugLogger gets the stack of each handler that panics. By default nobody does.
 	DebugLogger Logger
+	// CA is the certificate authority of a cluster with TLS: the path of a file such as ticketrail-ca.pem, or PEM text. It turns TLS on.
+	// The default is the variable TICKETRAIL_CA. Without one, Endpoints with "https://" are verified with the CAs of the system.
+	CA string
+	// ServerName is the name that each node's certificate must have. It turns TLS on, too. The default is the variable
+	// TICKETRAIL_SERVER_NAME. Without one, a certificate must be for the node's host or for "ticketrail".
+	ServerName string
 }
 
 // Logger takes lines from many goroutines. A *log.Logger is one.
@@ -42,6 +48,7 @@ type Logger interface {
 type Cluster struct {
 	options      Options
 	limits       timeLimits
+	handshakes   *handshakes
 	conn         *grpc.ClientConn
 	publisher    pb.PublisherServiceClient
 	consumer     pb.ConsumerServiceClient
@@ -60,7 +67,7 @@ func DefaultName() string {
 	return fmt.Sprintf("%s (%d)", program, os.Getpid())
 }
 
-// Connect does not wait for a node, so a program may start before its cluster. It fails only for endpoints that it cannot read.
+// Connect does not wait for a node, so a program may start before its cluster. It fails only for endpoints or a CA that it cannot read.
 func Connect(options Options) (*Cluster, error) {
 	options.Endpoints = firstSet(options.Endpoints, os.Getenv("TICKETRAIL_NODES"), os.Getenv("TICKETRAIL_ENDPOINTS"), "127.0.0.1:7400,7401,7402")
 	options.Namespace = firstSet(options.Namespace, os.Getenv("TICKETRAIL_NAMESPACE"))
@@ -68,13 +75,23 @@ func Connect(options Options) (*Cluster, error) {
 	if options.Logger == nil {
 		options.Logger = log.Default()
 	}
-	conn, err := dial(options)
+	verifier, err := newVerifier(options)
+	if err != nil {
+		return nil, err
+	}
+	options.CA = "" // a text may have a key in it, and somebody may print a Cluster
+	known, err := newNodes(options.Endpoints, verifier, options.Logger)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := dial(options, known)
 	if err != nil {
 		return nil, err
 	}
 	return &Cluster{
 		options:      options,
 		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, settings: settingsTimeout},
+		handshakes:   known.handshakes,
 		conn:         conn,
 		publisher:    pb.NewPublisherServiceClient(conn),
 		consumer:     pb.NewConsumerServiceClient(conn),

@@ -43,6 +43,8 @@ var (
 	ErrLeaseLost = errors.New("the lease is lost")
 	// ErrOutOfRange means that the stream has cut this position, or has not reached it. The text says what the stream keeps.
 	ErrOutOfRange = errors.New("the stream does not have the position")
+	// ErrTLSFailed means that no node has a certificate that this client accepts, or that none speaks TLS. It matches ErrUnavailable, too.
+	ErrTLSFailed = errors.New("TLS has failed with all nodes")
 )
 
 // Error is why a call failed. It also matches the error of its context, if that ended the call.
@@ -97,6 +99,8 @@ func (e *Error) Is(kind error) bool {
 		return e.Reason == "LEASE_LOST"
 	case ErrOutOfRange:
 		return e.Reason == "POSITION_OUT_OF_RANGE"
+	case ErrTLSFailed:
+		return e.Reason == "TLS_FAILED"
 	}
 	return false
 }
@@ -127,6 +131,9 @@ func newError(err error, trailer metadata.MD) *Error {
 	reason := details["reason"]
 	delete(details, "reason")
 	failure := &Error{Code: told.Code(), Reason: reason, Message: told.Message(), Metadata: details, status: told}
+	if reason == "TLS_REQUIRED" {
+		failure.Message += "; pass it in TICKETRAIL_CA or as Options.CA"
+	}
 	for _, detail := range told.Proto().GetDetails() {
 		var refusal pb.TransactionRefusal
 		if strings.HasSuffix(detail.GetTypeUrl(), "/ticketrail.v1.TransactionRefusal") && proto.Unmarshal(detail.GetValue(), &refusal) == nil {
@@ -179,7 +186,7 @@ func (e *Error) isTemporary() bool {
 }
 
 func (e *Error) mayBeDone() bool {
-	return e.Code == codes.DeadlineExceeded || e.Code == codes.Unavailable && e.Reason != "NO_LEADER" && e.Reason != "SHUTTING_DOWN"
+	return e.Code == codes.DeadlineExceeded || e.Code == codes.Unavailable && e.Reason != "NO_LEADER" && e.Reason != "SHUTTING_DOWN" && e.Reason != "TLS_FAILED"
 }
 
 func (e *Error) retryAfter() time.Duration {

@@ -220,6 +220,10 @@ type link struct {
 func (f *fixture) link() *link {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	f.ok(err)
+	return f.linkAt(listener)
+}
+
+func (f *fixture) linkAt(listener net.Listener) *link {
 	l := &link{address: listener.Addr().String()}
 	f.Cleanup(func() { _ = listener.Close(); l.cut(true) })
 	node, _, _ := strings.Cut(strings.TrimPrefix(endpoints(f.T), "http://"), ",")

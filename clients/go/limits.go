@@ -33,6 +33,14 @@ const (
 	repeatLogInterval = 15 * time.Second
 )
 
+// TLS.
+const (
+	pemBytesMax  = 4 << 20
+	pathBytesMax = 1000
+	// Of the names of a certificate or the CAs of a file, in one sentence.
+	namesToldMax = 8
+)
+
 // Workers.
 const (
 	// Leases are extended so often, or three times in a lease if that is shorter. The answers show that the node is alive.

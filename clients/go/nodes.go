@@ -20,10 +20,17 @@ import (
 // Names are looked up, and connections replaced, so often.
 const renewedAfter = 2 * time.Second
 
+// With TLS, the ServerName of an address has the number of renewals and the index of its node. It is never sent in a handshake.
+const encryptedNodeName = "ticketrail-%d-%d"
+
 type node struct {
 	host, port string
 	ips        []string // as they were last found
 	isMissed   bool     // the log has said that the name is not found
+}
+
+func (n *node) String() string {
+	return net.JoinHostPort(n.host, n.port)
 }
 
 // nodes tells gRPC all addresses of all names, also when they change.
@@ -33,16 +40,18 @@ type nodes struct {
 	told     []resolver.Address
 	renewals int
 	logger   Logger
+	// Nil without TLS.
+	handshakes *handshakes
 }
 
 // newNodes reads `a:7400,[fd00::2]:7400,7401` as the command line does: a port alone belongs to the host before it.
-func newNodes(text string, logger Logger) (*nodes, error) {
+func newNodes(text string, verifier *verifier, logger Logger) (*nodes, error) {
 	if strings.ContainsAny(text, "@?") {
 		// Without the text, which may have a password.
 		return nil, invalid("an endpoint takes no user, password or query: write nodes as host:port,host:port")
 	}
 	n := &nodes{resolver: manual.NewBuilderWithScheme("nodes"), logger: logger}
-	for _, part := range strings.Split(strings.ReplaceAll(text, "http://", ""), ",") {
+	for _, part := range strings.Split(strings.NewReplacer("http://", "", "https://", "").Replace(text), ",") {
 		if part = strings.Trim(part, " /"); part == "" {
 			continue
 		}
@@ -57,6 +66,9 @@ func newNodes(text string, logger Logger) (*nodes, error) {
 	}
 	if len(n.all) == 0 {
 		return nil, invalid("the list of nodes is empty: write it as host:port,host:port")
+	}
+	if verifier != nil {
+		n.handshakes = newHandshakes(verifier, n.all, logger)
 	}
 	n.told = n.lookUp()
 	n.resolver.InitialState(resolver.State{Addresses: n.told})
@@ -88,10 +100,19 @@ func (n *nodes) lookUp() (addresses []resolver.Address) {
 		go func(one *node) { defer lookups.Done(); one.lookUp(n.logger) }(one)
 	}
 	lookups.Wait()
-	for _, one := range n.all {
+	for index, one := range n.all {
+		var own []string
 		for _, ip := range one.ips {
-			// To gRPC an address with another ServerName is another address.
-			addresses = append(addresses, resolver.Address{Addr: net.JoinHostPort(ip, one.port), ServerName: fmt.Sprint("ticketrail-", n.renewals)})
+			own = append(own, net.JoinHostPort(ip, one.port))
+		}
+		// To gRPC an address with another ServerName is another address.
+		name := fmt.Sprint("ticketrail-", n.renewals)
+		if n.handshakes != nil {
+			name = fmt.Sprintf(encryptedNodeName, n.renewals, index)
+			n.handshakes.expect(index, own)
+		}
+		for _, address := range own {
+			addresses = append(addresses, resolver.Address{Addr: address, ServerName: name})
 		}
 	}
 	return addresses

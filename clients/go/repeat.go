@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 
 	pb "ticketrail.example/ticketrail/v1"
@@ -16,9 +17,10 @@ import (
 
 // repeater makes the calls of one connection.
 type repeater struct {
-	options  Options
-	mutex    sync.Mutex
-	loggedAt time.Time
+	options    Options
+	handshakes *handshakes
+	mutex      sync.Mutex
+	loggedAt   time.Time
 }
 
 // singleAttempt marks a call whose caller repeats it, or does without the answer.
@@ -48,13 +50,21 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		var trailer metadata.MD
 		sentAt := time.Now()
 		limited, end := context.WithTimeout(ctx, timeout)
+		if r.handshakes != nil && conn.GetState() != connectivity.Ready {
+			r.handshakes.interrupt(limited, end)
+		}
 		err := call(limited, method, request, answer, conn, append([]grpc.CallOption{grpc.Trailer(&trailer)}, options...)...)
+		isInterrupted := limited.Err() == context.Canceled && ctx.Err() == nil
 		end()
 		if err == nil {
 			return nil
 		}
 		failure := newError(err, trailer)
-		if !failure.isTemporary() || once && failure.mayBeDone() || isSingleAttempt(options) {
+		if isInterrupted && failure.Code == codes.Canceled {
+			failure = unavailable("no node answers")
+		}
+		failure = r.handshakes.explained(failure)
+		if !failure.isTemporary() || once && failure.mayBeDone() || failure.Is(ErrTLSFailed) && !goesOn(request) || isSingleAttempt(options) {
 			return failure.endedBy(ctx)
 		}
 		if (isPublish || isTransaction) && failure.Code == codes.DeadlineExceeded && timeout < onlyAttemptTimeout {
@@ -84,6 +94,19 @@ func (r *repeater) log(call string, failure *Error) {
 	} else {
 		r.options.Logger.Printf("%s is repeated until it is done: %v", call, failure)
 	}
+}
+
+// goesOn says whether a request continues the work of a producer, a consumer or a reader. These wait for a certificate to be mended.
+func goesOn(request any) bool {
+	switch request := request.(type) {
+	case *pb.PublishRequest:
+		return request.Producer != nil
+	case *pb.TransactRequest:
+		return len(request.Settlements) > 0
+	case *pb.ReadStreamRequest:
+		return request.Wait != nil
+	}
+	return false
 }
 
 func isSingleAttempt(options []grpc.CallOption) bool {

@@ -61,7 +61,7 @@ func (s *session) findQueue(ctx context.Context) error {
 		if err := s.fates.refresh(ctx, s.worker.cluster.limits.silence); !errors.As(err, &failure) {
 			return err
 		}
-		if ctx.Err() == nil && s.isRefusal(failure) {
+		if ctx.Err() == nil && (s.isRefusal(failure) || failure.Is(ErrTLSFailed)) {
 			return s.worker.cluster.withNearestQueue(ctx, s.Queue, failure)
 		}
 		if ctx.Err() == nil {
@@ -235,7 +235,7 @@ func (s *session) streamEnded(failure *Error) {
 		s.cancelHandlers()
 		s.fail(failure)
 	default:
-		s.outage.continues(failure, time.Now())
+		s.outage.continues(s.worker.cluster.handshakes.explained(failure), time.Now())
 		s.reopenAt = time.Now()
 		if !wasOpen {
 			s.reopenAt = s.reopenAt.Add(failure.retryAfter() / 2) // and the rest of a tick

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ticketrail_tests::cluster::Cluster;
 use ticketrail_tests::cluster::program::profile_folder;
+use ticketrail_tests::cluster::{Cluster, Program};
 
 use crate::examples::{built_in_go, prepared, root, run};
 
@@ -64,6 +64,9 @@ async fn the_tests_of_the_module_and_of_old_programs_pass() {
     }
     let cluster = Cluster::builder().nodes(1).start().await;
     cluster.has_newest_version().await;
+    // The tests of TLS start a node of their own.
+    let program = tokio::task::spawn_blocking(|| Program::Product.path());
+    let program = fs::canonicalize(program.await.unwrap()).unwrap();
     let script = r#"test -z "$(gofmt -l . | tee /dev/stderr)" && go test -count=1 -parallel=8 -vet=all "$0""#;
     for (module, package) in [("clients/go", "."), ("examples/go", "./connect")] {
         let mut tests = tokio::process::Command::new(with_debian());
@@ -71,6 +74,7 @@ async fn the_tests_of_the_module_and_of_old_programs_pass() {
             .args(["sh", "-c", script, package])
             .current_dir(root().join(module))
             .env("GOCACHE", cache())
+            .env("TICKETRAIL_BIN", &program)
             .env("TICKETRAIL_ENDPOINTS", cluster.address(1))
             .env_remove("TICKETRAIL_NODES");
         succeeds(&mut tests).await;

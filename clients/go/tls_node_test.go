@@ -1,0 +1,98 @@
+package ticketrail_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketrail.example/ticketrail"
+)
+
+// It is not parallel, since it sets variables.
+func TestANodeOfInitSecure(t *testing.T) {
+	ctx, end := context.WithTimeout(context.Background(), 3*deadline)
+	defer end()
+	f := &fixture{T: t, ctx: ctx, log: &lines{}}
+	folder, port := t.TempDir(), freePort()
+	endpoint, ca := fmt.Sprint("127.0.0.1:", port), filepath.Join(folder, "ticketrail-ca.pem")
+	f.output(f.program(folder, "init", "--secure", "--nodes", endpoint, "--to", folder, "--data-dir", filepath.Join(folder, "data")))
+	node := f.program(folder, "serve", "--config", filepath.Join(folder, "ticketrail-1.toml"))
+	node.Stderr = os.Stderr
+	f.ok(node.Start())
+	defer func() { _, _ = node.Process.Kill(), node.Wait() }()
+
+	f.Cluster = f.connectWith(ticketrail.Options{Endpoints: endpoint, CA: ca})
+	f.queue("orders", ticketrail.QueueSettings{}, "7", strings.Repeat("8", 1<<20))
+	worker := f.start(f.Cluster, ticketrail.Consumer{Queue: "orders", Handler: newHolder().handle})
+	f.acknowledged("orders", 2)
+	f.ok(worker.Stop(ctx))
+
+	for words, options := range map[string]ticketrail.Options{
+		"Options.CA (TLS_REQUIRED)": {Endpoints: endpoint},
+		"issued by `Ticketrail CA":  {Endpoints: "https://" + endpoint},
+		"not to its `peer_listen`":  {Endpoints: fmt.Sprint("127.0.0.1:", port+100), CA: ca},
+	} {
+		if _, err := f.connectWith(options).Stats(ctx, "orders"); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("got %v, want %q", err, words)
+		}
+	}
+
+	page, err := os.ReadFile("../../proto/README.md")
+	f.ok(err)
+	_, block, _ := strings.Cut(string(page), "```go\n")
+	block, _, _ = strings.Cut(block, "```")
+	block = strings.NewReplacer("10.0.0.1:7400", endpoint, "ticketrail-ca.pem", ca).Replace(block)
+	f.ok(os.WriteFile(filepath.Join(folder, "main.go"), []byte(block), 0o600))
+	f.equal(f.output(exec.CommandContext(ctx, "go", "run", filepath.Join(folder, "main.go"))), "node 1\n")
+
+	// As the examples connect.
+	t.Setenv("TICKETRAIL_NODES", endpoint)
+	t.Setenv("TICKETRAIL_CA", ca)
+	_, err = f.connectWith(ticketrail.Options{}).Stats(ctx, "orders")
+	f.ok(err)
+	t.Setenv("TICKETRAIL_SERVER_NAME", "c.test")
+	_, err = f.connectWith(ticketrail.Options{}).Stats(ctx, "orders")
+	f.fails(err, ticketrail.ErrTLSFailed, "correct `TICKETRAIL_SERVER_NAME`")
+}
+
+// program is `ticketrail`, without the variables and the contexts of this machine.
+func (f *fixture) program(folder string, arguments ...string) *exec.Cmd {
+	if os.Getenv("TICKETRAIL_BIN") == "" {
+		f.Fatal("set TICKETRAIL_BIN to the program `ticketrail`, such as target/debug/ticketrail")
+	}
+	command := exec.CommandContext(f.ctx, os.Getenv("TICKETRAIL_BIN"), arguments...)
+	command.Env = []string{"TICKETRAIL_CONTEXTS_FILE=" + filepath.Join(folder, "contexts.toml")}
+	return command
+}
+
+func (f *fixture) output(command *exec.Cmd) string {
+	f.Helper()
+	said, err := command.CombinedOutput()
+	if err != nil {
+		f.Fatalf("%v: %v: %s", command, err, said)
+	}
+	return string(said)
+}
+
+// freePort is below those that the system hands out. A node also takes the ports 100 and 200 above it.
+func freePort() int {
+	for random := rand.New(rand.NewSource(time.Now().UnixNano())); ; {
+		port, free := 8000+random.Intn(1000), 0
+		for _, step := range []int{0, 100, 200} {
+			if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+step)); err == nil {
+				_ = listener.Close()
+				free++
+			}
+		}
+		if free == 3 {
+			return port
+		}
+	}
+}
