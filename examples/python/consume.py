@@ -11,7 +11,7 @@ import sys
 import time
 
 import grpc
-from ticketrail import connect  # a plain gRPC channel to all nodes
+from ticketrail import connect, reason  # `connect` gives a gRPC channel to all nodes
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import consumer_service_pb2_grpc as consuming_grpc
 
@@ -47,6 +47,8 @@ def main(queue_name: str) -> None:
                 open_frame.session_id = b""  # away for too long: what was leased is delivered again by itself
             elif error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.ABORTED):
                 raise
+            elif reason(error) == "TLS_FAILED" and not open_frame.session_id:
+                raise  # it was never connected, so TICKETRAIL_CA is probably wrong
             print("the stream broke; once more:", error.details(), file=sys.stderr)
             time.sleep(0.1)
 

@@ -6,7 +6,7 @@ retry-service-config.json tells it, and the producer's sequence makes a repeated
 
 import sys
 
-from ticketrail import connect  # a plain gRPC channel to all nodes
+from ticketrail import connect  # a gRPC channel to all nodes
 from ticketrail.v1 import message_pb2 as messages
 from ticketrail.v1 import publisher_service_pb2 as publishing
 from ticketrail.v1 import publisher_service_pb2_grpc as publishing_grpc

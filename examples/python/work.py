@@ -9,7 +9,7 @@ import sys
 import uuid
 
 from google.protobuf.duration_pb2 import Duration
-from ticketrail import connect  # a plain gRPC channel to all nodes
+from ticketrail import connect  # a gRPC channel to all nodes
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import consumer_service_pb2_grpc as consuming_grpc
 

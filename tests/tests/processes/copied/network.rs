@@ -76,12 +76,12 @@ async fn ipv6_and_names(copier: &Copier, cluster: &Cluster) {
 
 async fn wrong_lists_are_named(copier: &Copier, cluster: &Cluster) {
     let with_tls = format!("https://{}", cluster.address(1));
-    for nodes in ["localhost", &with_tls] {
+    let no_port = "`localhost` is not host:port";
+    for (nodes, named) in [("localhost", no_port), (&with_tls, "it does not speak TLS")] {
         let mut publish = copier.start_at(nodes, "publish", &["none", "1"]);
         assert!(!publish.ended().await.success());
         let errors = publish.errors();
-        let named = format!("`{nodes}` is not host:port");
-        assert!(errors.contains(&named), "{errors}");
+        assert!(errors.contains(named), "{errors}");
     }
 }
 
