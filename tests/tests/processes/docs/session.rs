@@ -62,9 +62,11 @@ impl Session {
         if let Some(python) = &python {
             path = format!("{}:{path}", python.parent().unwrap().display());
         }
+        let contexts = folder.path().join("contexts.toml");
         let environment = [
             ("PATH", format!("{}:{path}", programs.display())),
             ("TICKETRAIL_ENDPOINTS", dev.endpoints()),
+            ("TICKETRAIL_CONTEXTS_FILE", contexts.display().to_string()),
         ];
         let network: [u8; 2] = [rand::random_range(1..255), rand::random()];
         Self {
@@ -156,7 +158,11 @@ impl Session {
             let log = self.folder.path().join(format!("serve-{}.log", self.files));
             let command = command.replacen("ticketrail", "setpriv --pdeathsig KILL ticketrail", 1);
             let command = command.split(" #").next().unwrap_or_default();
-            return (false, format!("{command} >{} 2>&1 &", log.display()));
+            let data = match node_of_settings(command) {
+                Some(node) => format!("--data-dir machine-{node}"),
+                None => String::new(),
+            };
+            return (false, format!("{command} {data} >{} 2>&1 &", log.display()));
         }
         let endless = block.notes.endless.as_ref();
         match endless.is_some_and(|word| command.contains(word)) {
@@ -221,6 +227,12 @@ impl Session {
         });
         shown.collect()
     }
+}
+
+/// The node whose file of `ticketrail init` a command names. That file has the data folder of a real machine.
+fn node_of_settings(command: &str) -> Option<&str> {
+    let (_, file) = command.split_once("--config ticketrail-")?;
+    Some(file.split_once(".toml")?.0)
 }
 
 fn needs_python(block: &Block) -> bool {

@@ -1,7 +1,7 @@
 //! Whether an output looks as a page says: what differs from run to run is made alike on both sides, so that the
 //! pages can show what was really seen.
 //!
-//! Alike are, always: times and rates with their unit, times of day, receipts, identities of clusters, ports that a client got
+//! Alike are, always: times and rates with their unit, dates, times of day, receipts, identities of clusters, ports that a client got
 //! from its system, and how many blanks stand between two words. Where the page's comment says so, all numbers and sizes, or who leads. A line `...` of a page
 //! stands for any lines.
 
@@ -71,7 +71,7 @@ fn word_shape(word: &str, varies: Varies) -> String {
         _ if word.strip_suffix("/s").is_some_and(is_number) => "RATE",
         _ if is_receipt(word) => "RECEIPT",
         _ if is_identity(word) => "IDENTITY",
-        _ if is_moment(word) => "MOMENT",
+        _ if is_moment(word) || is_day_or_minute(word) => "MOMENT",
         _ if is_client(word) => "CLIENT",
         "leader" | "follower" if varies.roles => "ROLE",
         // A column in which a number may stand or not.
@@ -126,6 +126,12 @@ fn is_moment(word: &str) -> bool {
     moment.is_some_and(|rest| rest.chars().all(of_moment))
 }
 
+/// A half of `2028-12-25 19:50 UTC`.
+fn is_day_or_minute(word: &str) -> bool {
+    let zeros = word.replace(|c: char| c.is_ascii_digit(), "0");
+    ["0000-00-00", "00:00"].contains(&zeros.as_str())
+}
+
 /// Where a client connects from.
 fn is_client(word: &str) -> bool {
     let address = word.parse::<SocketAddr>();
@@ -154,6 +160,7 @@ fn what_varies_is_alike_and_what_does_not_is_not() {
         "at 2027-01-31T18:30:00Z, 127.0.0.1:50001",
         strict
     ));
+    assert!(same("2028-12-25 19:50 UTC", "2029-01-02 08:05 UTC", strict));
     assert!(!same("127.0.0.1:7400", "127.0.0.1:7401", strict));
     assert!(!same("message 7 stored", "message 8 stored", strict));
     assert!(!same("one", "one\ntwo", strict));
