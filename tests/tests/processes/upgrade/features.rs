@@ -32,6 +32,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.streams().await;
     asking.keys().await;
     asking.transactions().await;
+    asking.tls_policy().await;
 }
 
 struct Asking {
@@ -396,6 +397,15 @@ impl Asking {
             "replacing a message",
             messages.replace_message(replace).await,
         );
+    }
+
+    /// The one policy that nodes without certificates can take.
+    async fn tls_policy(&mut self) {
+        let allow = SetTlsPolicyRequest {
+            policy: TlsPolicy::AllowPlain.into(),
+        };
+        let answer = self.clients.cluster.set_tls_policy(allow).await;
+        self.expect(3, "a TLS policy", answer);
     }
 
     /// Each one in a new queue, and as a change of one that is there.

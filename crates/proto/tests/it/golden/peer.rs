@@ -499,3 +499,17 @@ fn reporting_workers() {
     };
     golden("peer/report_workers_response", &response);
 }
+
+#[test]
+fn checking_tls() {
+    let request = CheckTlsRequest {
+        header: header(),
+        between_nodes: true,
+    };
+    golden("peer/check_tls_request", &request);
+    let response = CheckTlsResponse {
+        header: header(),
+        why_not: "it has no certificate".to_owned(),
+    };
+    golden("peer/check_tls_response", &response);
+}
