@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::time::Duration;
 
+use hyper_util::rt::TokioIo;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
@@ -13,6 +14,7 @@ use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
+use ticketrail_tls::Connector;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, IntoRequest, Request, Status};
 use tonic_types::StatusExt as _;
@@ -54,12 +56,31 @@ impl Clients {
     /// When it is no address.
     #[must_use]
     pub fn of(address: &str) -> Self {
-        let endpoint =
-            Endpoint::from_shared(format!("http://{address}")).expect("host:port is a URI");
-        let channel = endpoint
+        let channel = endpoint(address)
             .connect_timeout(Duration::from_secs(2))
             .tcp_nodelay(true)
             .connect_lazy();
+        Self::on(address, channel)
+    }
+
+    /// The same with TLS.
+    ///
+    /// # Panics
+    /// When it is no address.
+    #[must_use]
+    pub fn over_tls(address: &str, connector: Connector) -> Self {
+        let target = address.to_owned();
+        let connect = tower::service_fn(move |_| {
+            let (connector, target) = (connector.clone(), target.clone());
+            async move { connector.connect(&target).await.map(TokioIo::new) }
+        });
+        Self::on(
+            address,
+            endpoint(address).connect_with_connector_lazy(connect),
+        )
+    }
+
+    fn on(address: &str, channel: Channel) -> Self {
         macro_rules! client {
             ($client:ident) => {
                 $client::new(channel.clone())
@@ -81,6 +102,10 @@ impl Clients {
             channel,
         }
     }
+}
+
+fn endpoint(address: &str) -> Endpoint {
+    Endpoint::from_shared(format!("http://{address}")).expect("host:port is a URI")
 }
 
 /// A request with a deadline, which the server hears of.

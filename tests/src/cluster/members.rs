@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::Mutex;
@@ -25,18 +26,9 @@ impl Cluster {
     /// # Panics
     /// When there is one of this number.
     pub fn prepare_node(&mut self, id: NodeId, entrance: Entrance) {
-        let root = self.folder.as_ref().expect("a cluster that lives").path();
         let others = self.nodes.values().next().expect("a cluster has nodes");
         let program = *others.program.lock().expect("not poisoned");
-        let node = Node {
-            address: format!("127.0.0.1:{}", ports::free()),
-            peer_address: format!("127.0.0.1:{}", ports::free()),
-            folder: root.join(format!("node-{id}")),
-            disk: None,
-            program: Mutex::new(program),
-            environment: Mutex::default(),
-            process: Mutex::default(),
-        };
+        let node = self.new_node(id, program);
         let join = format!("join = \"{}\"\n", self.endpoints());
         let how = match entrance {
             Entrance::Join => join,
@@ -46,6 +38,47 @@ impl Cluster {
         start::write_config(&node.folder, &format!("{}{how}", start::own(id, &node)));
         let before = self.nodes.insert(id, node);
         assert!(before.is_none(), "node {id} is there already");
+    }
+
+    /// One more node, with a file of settings that `ticketrail init` wrote; it is not started. It listens on other ports than the file
+    /// says, as in a container. So the test puts a [`Tap`](super::Tap) at each address of the file.
+    ///
+    /// # Panics
+    /// When there is one of this number, or the file has no settings.
+    pub fn adopt(&mut self, id: NodeId, file: &Path) {
+        let node = self.new_node(id, Program::Product);
+        fs::create_dir_all(&node.folder).expect("a folder for the node");
+        symlink(file, node.folder.join("node.toml")).expect("a link to the settings");
+        let before = self.nodes.insert(id, node);
+        assert!(before.is_none(), "node {id} is there already");
+
+        let text = fs::read_to_string(file).expect("a file of settings");
+        let settings: toml::Table = text.parse().expect("settings are TOML");
+        let written = |name: &str| settings.get(name).and_then(toml::Value::as_str);
+        if let Some(digits) = written("cluster_id") {
+            self.cluster_id = u128::from_str_radix(digits, 16).expect("hexadecimal digits");
+        }
+        self.set_environment(id, "TICKETRAIL_LISTEN", self.address(id));
+        self.set_environment(id, "TICKETRAIL_PEER_LISTEN", self.peer_address(id));
+        self.set_environment(id, "TICKETRAIL_DATA_DIR", self.data_dir(id).display());
+        // First members take their addresses from `bootstrap`.
+        if written("join").is_some() {
+            let told = |name| written(name).expect("`init` writes both addresses");
+            self.set_environment(id, "TICKETRAIL_ADVERTISE", told("listen"));
+            self.set_environment(id, "TICKETRAIL_PEER_ADVERTISE", told("peer_listen"));
+        }
+    }
+
+    fn new_node(&self, id: NodeId, program: Program) -> Node {
+        Node {
+            address: format!("127.0.0.1:{}", ports::free()),
+            peer_address: format!("127.0.0.1:{}", ports::free()),
+            folder: self.folder().join(format!("node-{id}")),
+            disk: None,
+            program: Mutex::new(program),
+            environment: Mutex::default(),
+            process: Mutex::default(),
+        }
     }
 
     /// Takes a node out of the test's sight; kills it if it runs.
@@ -119,9 +152,12 @@ impl Cluster {
     /// # Panics
     /// When it does not end as it should.
     pub async fn ticketrail(&self, arguments: &[&str]) -> Output {
-        let endpoints = ["--endpoints".to_owned(), self.endpoints()];
-        let arguments = arguments.iter().map(|text| (*text).to_owned());
-        run(endpoints.into_iter().chain(arguments).collect()).await
+        let mut all = vec!["--endpoints".to_owned(), self.endpoints()];
+        if let Some(trusted) = self.trusted() {
+            all.extend(["--ca".to_owned(), trusted.file.display().to_string()]);
+        }
+        all.extend(arguments.iter().map(|text| (*text).to_owned()));
+        run(all).await
     }
 
     /// As [`Cluster::ticketrail`], for what must succeed; what it said.

@@ -18,6 +18,7 @@ mod proxy;
 mod small_disk;
 mod spec;
 mod start;
+mod tap;
 mod wait;
 
 pub mod checks;
@@ -28,6 +29,7 @@ pub mod ports;
 pub mod producer;
 pub mod program;
 pub mod streams;
+pub mod tls;
 pub mod traffic;
 pub mod users;
 
@@ -47,6 +49,7 @@ pub use proxy::{Behaviour, Link};
 pub use small_disk::{FileSystem, SmallDisk};
 pub use spec::QueueSpec;
 pub use start::{Builder, Turn, turn};
+pub use tap::{Heard, Tap};
 pub use traffic::Traffic;
 pub use wait::{duration, from_proto, millis, secs, until};
 
@@ -73,6 +76,7 @@ pub struct Cluster {
     folder: Option<TempDir>,
     mesh: Option<Mesh>,
     client_links: BTreeMap<NodeId, Link>,
+    trusted: Mutex<Option<tls::Trusted>>,
     _turn: Option<start::Turn>,
 }
 
@@ -129,10 +133,25 @@ impl Cluster {
         self.node(id).folder.join("data")
     }
 
-    /// New clients of a node, on a connection of their own.
+    /// A node's file of settings.
+    #[must_use]
+    pub fn settings_file(&self, id: NodeId) -> PathBuf {
+        fs::canonicalize(self.node(id).folder.join("node.toml")).expect("a node has settings")
+    }
+
+    /// The folder around those of the nodes, for other files of a test.
+    #[must_use]
+    pub fn folder(&self) -> &Path {
+        self.folder.as_ref().expect("a cluster that lives").path()
+    }
+
+    /// New clients of a node, on a connection of their own; with TLS after [`Cluster::trust`].
     #[must_use]
     pub fn on(&self, id: NodeId) -> Clients {
-        Clients::of(self.address(id))
+        match self.connector() {
+            Some(connector) => Clients::over_tls(self.address(id), connector),
+            None => Clients::of(self.address(id)),
+        }
     }
 
     /// Describes a queue to create.

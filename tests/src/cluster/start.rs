@@ -175,6 +175,7 @@ impl Builder {
             folder: Some(folder),
             mesh,
             client_links,
+            trusted: Mutex::default(),
             _turn: Some(turn),
         };
         for ((id, name), value) in self.environment {
