@@ -3,6 +3,7 @@
 
 mod gaps;
 pub(crate) mod load;
+mod users;
 
 use std::time::{Duration, Instant};
 
