@@ -25,6 +25,7 @@
 //! | `TICKETRAIL_CUT_OFF_SECONDS` | `20` | `60` | how long a node is away in `cut_off` |
 //! | `TICKETRAIL_ROLLING_RESTARTS` | `1` | `5` | rounds of `rolling` |
 //! | `TICKETRAIL_ROLLING_RATE` | `1000` | `10000` (release) | messages per second of `rolling` |
+//! | `TICKETRAIL_TLS_CLIENTS` | `300` | `10000` (release; prints the time) | clients that connect again at once in `tls::crowd` |
 //! | `TICKETRAIL_OVERLOAD_SECONDS` | does not run | `300` (1,000 stuck consumers, 10,000 idle connections) | `overload` |
 //! | `TICKETRAIL_SOAK_SECONDS` | 10, with short leases | `600` (a queue with default settings) | `soak` of `ordinary_use` |
 //! | `TICKETRAIL_SHOP_AWAY_SECONDS`, `TICKETRAIL_SHOP_ORDERS` | `2`, `60` | `120`, `3510` | the outage and the orders of `handlers::shop` |
@@ -73,6 +74,7 @@ mod settings;
 mod standard_error;
 mod streams;
 mod systemd;
+mod tls;
 mod top;
 mod transactions;
 mod well;

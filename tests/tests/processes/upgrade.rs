@@ -1,4 +1,5 @@
-//! A cluster of a release is upgraded node by node while it works; nobody who uses it notices.
+//! A cluster of a release is upgraded node by node while it works; nobody who uses it notices. On the way it gets TLS, and loses it
+//! again: see `tls/rollout.rs`.
 
 pub(crate) mod features;
 mod letters;
@@ -17,6 +18,7 @@ use ticketrail_tests::release::Release;
 
 use self::old_program::OldProgram;
 use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
+use crate::tls::rollout::{OldPrograms, Rollout};
 use crate::{number, skipped};
 
 /// A queue whose leases outlast the upgrade.
@@ -24,7 +26,7 @@ const SLOW_QUEUE: &str = "slow work";
 const STOP_MAX: Duration = secs(15);
 
 /// Stops a node as an operator does, and starts it with another program.
-async fn change_program(cluster: &Cluster, id: NodeId, program: Program) {
+pub(crate) async fn change_program(cluster: &Cluster, id: NodeId, program: Program) {
     cluster.terminate(id);
     let status = cluster.ended(id, STOP_MAX).await;
     assert!(status.success(), "node {id} ended with {status}");
@@ -105,7 +107,8 @@ async fn upgrade_from(release: Release) {
         letters::no_old_node_takes_two_for_one(&cluster).await;
     }
 
-    let load = Load::start(&cluster, rate).await;
+    let rollout = Rollout::prepare(&cluster).await;
+    let mut load = Load::start(&cluster, rate).await;
     load.flows(&cluster, "before").await;
     let ids = cluster.ids();
     for (done, id) in ids.iter().enumerate() {
@@ -115,10 +118,13 @@ async fn upgrade_from(release: Release) {
             // Somebody has second thoughts.
             change_program(&cluster, *id, Program::Released(release)).await;
             load.flows(&cluster, "with the old program again").await;
+            // Two nodes get their certificates with the upgrade, and the third one later.
+            ids[..2].iter().for_each(|id| rollout.give(&cluster, *id));
             change_program(&cluster, *id, Program::Product).await;
             load.flows(&cluster, "with the new program again").await;
             // The one node that knows better leads two that do not.
             cluster.ok(&["cluster", "transfer", &id.to_string()]).await;
+            Rollout::is_plain_with_old_nodes(&cluster, *id).await;
             features::ask_for_each(&cluster, *id, release.state_version).await;
             if let Some(program) = &old_program {
                 program.run(&cluster, "fill").await;
@@ -160,6 +166,14 @@ async fn upgrade_from(release: Release) {
     if let Some(program) = &old_program {
         program.run(&cluster, "finish").await;
     }
+
+    let old = OldPrograms {
+        release,
+        python: old_program.as_ref(),
+    };
+    rollout
+        .there_and_back(&cluster, ids[2], &mut load, &old)
+        .await;
 
     // From now on there is no way back for a disk that has seen it...
     load.flows(&cluster, "at the new version").await;

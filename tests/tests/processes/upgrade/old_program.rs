@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Output;
 
 use tempfile::TempDir;
 use ticketrail_tests::cluster::program::profile_folder;
@@ -39,19 +40,30 @@ impl OldProgram {
 
     /// Runs a part of it, which checks its own answers; what it printed.
     pub(crate) async fn run(&self, cluster: &Cluster, part: &str) -> String {
-        let mut command = tokio::process::Command::new(&self.python);
-        command.arg(&self.source).arg(part).kill_on_drop(true);
-        command.env("PYTHONPATH", self.home.path().join("examples/python"));
-        command.env("TICKETRAIL_NODES", cluster.endpoints());
-        let output = tokio::time::timeout(secs(90), command.output())
-            .await
-            .unwrap()
-            .unwrap();
+        let output = self.output(cluster, part).await;
         assert!(
             output.status.success(),
             "{part}: {}",
             String::from_utf8_lossy(&output.stderr)
         );
         String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Runs a part that must fail; its error.
+    pub(crate) async fn fails(&self, cluster: &Cluster, part: &str) -> String {
+        let output = self.output(cluster, part).await;
+        assert!(!output.status.success(), "{part} succeeded");
+        String::from_utf8(output.stderr).unwrap()
+    }
+
+    async fn output(&self, cluster: &Cluster, part: &str) -> Output {
+        let mut command = tokio::process::Command::new(&self.python);
+        command.arg(&self.source).arg(part).kill_on_drop(true);
+        command.env("PYTHONPATH", self.home.path().join("examples/python"));
+        command.env("TICKETRAIL_NODES", cluster.endpoints());
+        tokio::time::timeout(secs(90), command.output())
+            .await
+            .unwrap()
+            .unwrap()
     }
 }
