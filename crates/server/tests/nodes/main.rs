@@ -27,4 +27,5 @@ mod side_by_side;
 mod stop;
 mod streams;
 mod support;
+mod tls;
 mod watch;

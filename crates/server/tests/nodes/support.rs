@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hyper_util::rt::TokioIo;
 use tempfile::TempDir;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
@@ -17,12 +18,14 @@ use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
 use ticketrail_server::{
-    Listeners, RunError, WrittenConfig, WrittenLimits, WrittenStop, WrittenTracing, run_on,
+    Listeners, RunError, WrittenConfig, WrittenLimits, WrittenStop, WrittenTls, WrittenTracing,
+    run_on,
 };
+use ticketrail_tls::Connector;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, Endpoint, Uri};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
@@ -37,12 +40,16 @@ pub(crate) struct Cluster {
     bootstrap: Option<String>,
     limits: WrittenLimits,
     tracing: WrittenTracing,
+    /// What the test connects with; `None` is plain.
+    pub(crate) connector: Option<Connector>,
 }
 
 pub(crate) struct Node {
     pub(crate) id: u64,
     pub(crate) client_address: String,
     pub(crate) peer_address: String,
+    /// Counts from its next start on.
+    pub(crate) tls: WrittenTls,
     stop: Option<oneshot::Sender<()>>,
     running: Option<JoinHandle<Result<(), RunError>>>,
 }
@@ -68,10 +75,27 @@ impl Cluster {
         .await
     }
 
+    /// Starts a node for each of these settings, and reaches them with TLS.
+    pub(crate) async fn start_with_tls(each: Vec<WrittenTls>, connector: Connector) -> Self {
+        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+        let mut cluster = Self::start_each(each, limits, tracing).await;
+        cluster.connector = Some(connector);
+        cluster
+    }
+
     async fn start_as(count: u64, limits: WrittenLimits, tracing: WrittenTracing) -> Self {
+        let plain = (0..count).map(|_| WrittenTls::default());
+        Self::start_each(plain.collect(), limits, tracing).await
+    }
+
+    async fn start_each(
+        each: Vec<WrittenTls>,
+        limits: WrittenLimits,
+        tracing: WrittenTracing,
+    ) -> Self {
         let mut nodes = Vec::new();
         let mut listeners = Vec::new();
-        for id in 1..=count {
+        for (id, tls) in (1..).zip(each) {
             let bound = Listeners {
                 clients: loopback("0").await,
                 peers: loopback("0").await,
@@ -80,6 +104,7 @@ impl Cluster {
                 id,
                 client_address: bound.clients.local_addr().unwrap().to_string(),
                 peer_address: bound.peers.local_addr().unwrap().to_string(),
+                tls,
                 stop: None,
                 running: None,
             });
@@ -95,6 +120,7 @@ impl Cluster {
             bootstrap: Some(bootstrap),
             limits,
             tracing,
+            connector: None,
         };
         for (place, bound) in listeners.into_iter().enumerate() {
             cluster.run(place, bound);
@@ -113,6 +139,7 @@ impl Cluster {
             bootstrap: self.bootstrap.clone(),
             limits: self.limits.clone(),
             tracing: self.tracing.clone(),
+            tls: node.tls.clone(),
             stop: WrittenStop {
                 timeout_ms: Some(STOP.as_millis() as u64),
             },
@@ -253,7 +280,11 @@ impl Cluster {
     }
 
     pub(crate) fn channel(&self, place: usize) -> Channel {
-        channel(&self.nodes[place].client_address)
+        let address = &self.nodes[place].client_address;
+        match &self.connector {
+            Some(connector) => over_tls(endpoint(address), connector.clone()),
+            None => channel(address),
+        }
     }
 
     /// The place of the leader, once all agree.
@@ -327,9 +358,18 @@ async fn listen(address: &str) -> TcpListener {
 }
 
 pub(crate) fn channel(address: &str) -> Channel {
-    Endpoint::from_shared(format!("http://{address}"))
-        .unwrap()
-        .connect_lazy()
+    endpoint(address).connect_lazy()
+}
+
+pub(crate) fn endpoint(address: &str) -> Endpoint {
+    Endpoint::from_shared(format!("http://{address}")).unwrap()
+}
+
+pub(crate) fn over_tls(endpoint: Endpoint, connector: Connector) -> Channel {
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |uri: Uri| {
+        let (connector, address) = (connector.clone(), uri.authority().unwrap().to_string());
+        async move { connector.connect(&address).await.map(TokioIo::new) }
+    }))
 }
 
 pub(crate) fn item(queue: &str, body: impl Into<Bytes>) -> v1::PublishItem {
