@@ -71,6 +71,10 @@ impl Certificate {
         })
     }
 
+    pub(crate) fn is_self_signed(&self) -> bool {
+        self.subject == self.issuer
+    }
+
     /// Whether it has exactly this name. A wildcard does not count.
     #[must_use]
     pub fn has_name(&self, name: &str) -> bool {

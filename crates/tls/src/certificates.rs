@@ -9,8 +9,7 @@ use crate::connect::Connector;
 use crate::error::Error;
 use crate::identity::Identity;
 use crate::settings::Settings;
-use crate::trust::Trust;
-use crate::verify::{Verifier, Wanted};
+use crate::verify::Verifier;
 
 /// The certificates of a node. Clones share them: after a [reload](Self::reload), every new connection uses the new ones, and open
 /// connections go on.
@@ -159,10 +158,7 @@ impl Certificates {
         let checked = &self.configs().checked;
         match &checked.nodes {
             Some(nodes) => nodes.verifier.clone(),
-            None => Verifier {
-                trust: checked.trust.clone().unwrap_or_else(Trust::system),
-                wanted: Wanted::HostOrCluster,
-            },
+            None => checked.verifier_of_client_ports(),
         }
     }
 

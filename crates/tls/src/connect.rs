@@ -1,11 +1,14 @@
 //! A client's half of the handshake.
 
+use std::io;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use rustls::client::{Resumption, WantsClientCert};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ConfigBuilder};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -56,10 +59,7 @@ impl Connector {
     /// See [`HandshakeFailure`].
     pub async fn connect(&self, address: &str) -> Result<Stream<TcpStream>, HandshakeError> {
         let late = |what| HandshakeError::new(HandshakeFailure::Connection, what);
-        let stream = timeout(limits::CONNECT_WAIT_MAX, TcpStream::connect(address)).await;
-        let stream = stream.map_err(|_| late("no connection in time"))??;
-        stream.set_nodelay(true)?;
-
+        let stream = connect_tcp(address, limits::CONNECT_WAIT_MAX).await?;
         let verifier = self.verifier();
         let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
         let name = match &verifier.wanted {
@@ -101,6 +101,26 @@ impl Connector {
         }
         error
     }
+}
+
+/// Opens a TCP connection to `host:port` that sends at once. The host's addresses share the time, so a silent one hides no other.
+///
+/// # Errors
+/// The host is not known, or why its last address failed.
+pub async fn connect_tcp(address: &str, wait: Duration) -> io::Result<TcpStream> {
+    let found = timeout(limits::LOOKUP_WAIT_MAX, lookup_host(address)).await;
+    let found = found.map_err(|_| io::Error::other("its name was not resolved in time"))??;
+    let found: Vec<SocketAddr> = found.collect();
+    let share = wait / u32::try_from(found.len().max(1)).unwrap_or(u32::MAX);
+    let mut failure = io::Error::other("its name has no address");
+    for one in found {
+        match timeout(share, TcpStream::connect(one)).await {
+            Ok(Ok(stream)) => return stream.set_nodelay(true).map(|()| stream),
+            Ok(Err(error)) => failure = error,
+            Err(_) => failure = io::Error::other("no connection in time"),
+        }
+    }
+    Err(failure)
 }
 
 pub(crate) fn builder(verifier: Verifier) -> ConfigBuilder<ClientConfig, WantsClientCert> {

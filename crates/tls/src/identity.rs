@@ -9,6 +9,7 @@ use crate::certificate::Certificate;
 use crate::error::Error;
 use crate::provider::provider;
 use crate::settings::KeyPair;
+use crate::trust::Trust;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
@@ -16,11 +17,13 @@ pub(crate) struct Identity {
     pub(crate) origin: String,
     /// The certificate of the key, then the others in their order.
     pub(crate) chain: Vec<Certificate>,
+    /// The certificate, the one that issued it, and so on, up to a trusted CA and without it. A file may have others, such as old CAs.
+    pub(crate) path: Vec<Certificate>,
     pub(crate) certified: Arc<CertifiedKey>,
 }
 
 impl Identity {
-    pub(crate) fn read(pair: &KeyPair) -> Result<Self, Error> {
+    pub(crate) fn read(pair: &KeyPair, trust: Option<&Trust>) -> Result<Self, Error> {
         let mut chain = pair.certificate.certificates()?;
         let key = pair.key.key()?;
         let key = provider().key_provider.load_private_key(key).map_err(|_| {
@@ -50,6 +53,7 @@ impl Identity {
         let sent = chain.iter().map(|one| one.der.clone()).collect();
         Ok(Self {
             origin: pair.certificate.origin().to_owned(),
+            path: path(&chain, trust),
             chain,
             certified: Arc::new(CertifiedKey::new(sent, key)),
         })
@@ -59,20 +63,25 @@ impl Identity {
         &self.chain[0]
     }
 
-    /// The certificate, the one that issued it, and so on, as far as the chain has them. A file may have others, such as old CAs.
-    pub(crate) fn path(&self) -> impl Iterator<Item = &Certificate> {
-        let issuer = |issued: &&Certificate| {
-            let others = self.chain[1..].iter();
-            let issuers = others.filter(|one| one.subject == issued.issuer);
-            let issuer = issuers.max_by_key(|one| one.not_after);
-            issuer.filter(|_| issued.subject != issued.issuer)
-        };
-        std::iter::successors(Some(self.leaf()), issuer).take(self.chain.len())
-    }
-
     /// When the first certificate of the path expires.
     pub(crate) fn not_after(&self) -> SystemTime {
-        let ends = self.path().map(|one| one.not_after);
+        let ends = self.path.iter().map(|one| one.not_after);
         ends.min().unwrap_or(self.leaf().not_after)
     }
+}
+
+fn path(chain: &[Certificate], trust: Option<&Trust>) -> Vec<Certificate> {
+    let is_root = |one: &Certificate| {
+        one.is_self_signed()
+            || trust.is_some_and(|trust| trust.has(one))
+            || Trust::system().has(one)
+    };
+    let issuer = |issued: &&Certificate| {
+        let issuers = chain[1..].iter().filter(|one| one.subject == issued.issuer);
+        issuers
+            .max_by_key(|one| one.not_after)
+            .filter(|one| !is_root(one))
+    };
+    let path = std::iter::successors(Some(&chain[0]), issuer);
+    path.take(chain.len()).cloned().collect()
 }

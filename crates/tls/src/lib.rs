@@ -28,7 +28,7 @@ mod verify;
 pub use accept::{ClientProtocol, NodeProtocol, begins_with_tls};
 pub use certificate::{Certificate, time_text};
 pub use certificates::{Certificates, Reload, Use};
-pub use connect::Connector;
+pub use connect::{Connector, connect_tcp};
 pub use error::{Error, HandshakeError, HandshakeFailure};
 #[cfg(feature = "issue")]
 pub use issue::{Ca, Issued};

@@ -16,11 +16,15 @@ pub(crate) const NODE_CLOCK_SKEW: Duration = DAY;
 
 /// The largest file that is read. Debian's bundle of all public CAs has 220 KiB.
 pub(crate) const PEM_BYTES_MAX: u64 = 4 << 20;
+/// The base64 of the shortest private key. An error quotes no value that may be one.
+pub(crate) const KEY_CHARS_MIN: usize = 64;
 /// The most names of one list that a sentence quotes.
 pub(crate) const NAMES_TOLD_MAX: usize = 8;
 /// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
 pub(crate) const NAME_CHARS_MAX: usize = 253;
 
+/// How long the addresses of a host may take to be looked up.
+pub(crate) const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long a client waits for a TCP connection.
 pub(crate) const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a client waits for the handshake. It may wait behind thousands that connect at the same time.

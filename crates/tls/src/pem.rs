@@ -46,7 +46,10 @@ impl Pem {
 
     /// Takes a text. Sentences call it `origin`.
     pub fn text(origin: impl Into<String>, text: &str) -> Self {
-        let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']);
+        // `cat` of files that do not end with a line break, and a variable that has its line breaks as two characters.
+        let text = text.replace("----------", "-----\n-----");
+        let text = text.replace('\u{feff}', "").replace("\\n", "\n");
+        let lines = text.split(['\r', '\n']);
         let lines = lines.map(str::trim).filter(|line| !line.is_empty());
         Self {
             origin: origin.into(),
@@ -64,7 +67,15 @@ impl Pem {
         if value.contains(DASHES) || value.trim().contains('\n') {
             return Ok(Self::text(format!("`{name}`"), value));
         }
-        let mut pem = Self::file(value).map_err(|error| Error(format!("`{name}`: {error}")))?;
+        let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+        let may_be_key =
+            value.len() >= limits::KEY_CHARS_MIN && value.trim().bytes().all(is_base64);
+        let mut pem = Self::file(value).map_err(|error| match may_be_key {
+            true => Error(format!(
+                "`{name}` is neither PEM, which begins with `-----BEGIN`, nor a file that can be read: if it is base64, decode it"
+            )),
+            false => Error(format!("`{name}`: {error}")),
+        })?;
         pem.origin = format!("`{name}` ({value})");
         Ok(pem)
     }
@@ -120,7 +131,14 @@ impl Pem {
             return Err(self.error("is empty: if it is being copied, wait for that to end"));
         }
         let ends = |line: &&str| line.starts_with(END) && line.ends_with(DASHES);
-        let begins = |line: &&str| line.starts_with('-') && !ends(line);
+        let begins = |line: &&str| line.starts_with(BEGIN);
+        if self
+            .text
+            .lines()
+            .any(|line| line.contains(BEGIN) && line.contains(END))
+        {
+            return Err(self.error("has lost its line breaks: PEM needs `-----BEGIN` and `-----END` on lines of their own"));
+        }
         match self.text.lines().filter(begins).count() == self.text.lines().filter(ends).count() {
             true => Ok(()),
             false => Err(self.error(

@@ -53,8 +53,8 @@ pub(crate) struct BetweenNodes {
 impl Settings {
     /// A certificate that expired a short while ago passes: the other nodes still accept it, so the node must be able to restart.
     pub(crate) fn check(&self, now: SystemTime) -> Result<Checked, Error> {
-        let for_clients = Identity::read(&self.for_clients)?;
         let trust = self.ca.as_ref().map(Trust::read).transpose()?;
+        let for_clients = Identity::read(&self.for_clients, trust.as_ref())?;
         let nodes = match (&self.node_name, &trust) {
             (Some(name), Some(trust)) => {
                 Some(self.between_nodes(name, trust, &for_clients, now)?)
@@ -82,7 +82,7 @@ impl Settings {
     ) -> Result<BetweenNodes, Error> {
         name_of(name)?;
         let identity = match &self.for_nodes {
-            Some(pair) => Identity::read(pair)?,
+            Some(pair) => Identity::read(pair, Some(trust))?,
             None => for_clients.clone(),
         };
         let verifier = Verifier {
@@ -108,9 +108,18 @@ impl Checked {
         [&self.for_clients].into_iter().chain(for_nodes)
     }
 
+    /// How a node without TLS between nodes checks the port for clients of another. That has a certificate like its own.
+    pub(crate) fn verifier_of_client_ports(&self) -> Verifier {
+        let cas = self.trust.iter().flat_map(Trust::certificates);
+        Verifier {
+            trust: Trust::system_and(cas.chain(&self.for_clients.chain).cloned()),
+            wanted: Wanted::HostOrCluster,
+        }
+    }
+
     /// The CA that issued the node's certificate. A bundle may have others, which are on their way in or out.
     pub(crate) fn ca(&self) -> Option<&Certificate> {
-        let path: Vec<&Certificate> = self.identities().last()?.path().collect();
+        let path = &self.identities().last()?.path;
         let has_issued = |ca: &&Certificate| path.iter().any(|one| one.issuer == ca.subject);
         let all = self.trust.as_ref()?.certificates().iter();
         all.filter(has_issued).max_by_key(|ca| ca.not_after)
@@ -144,22 +153,53 @@ impl Checked {
 
     /// A CA is replaced in steps, and each step has a bundle that trusts the certificates before and after it.
     fn check_same_ca(&self, new: &Identity, old: &Self, before: &Identity) -> Result<(), Error> {
-        let trusts = |checked: &Self, identity: &Identity| {
-            let when = identity.path().map(|one| one.not_before).max();
-            let check = |(trust, when)| check_issuer(trust, &identity.chain, when).is_ok();
-            checked.trust.as_ref().zip(when).is_some_and(check)
+        let trusts = |checked: &Self, identity| {
+            (checked.trust.as_ref()).is_some_and(|trust| has_issued(trust, identity))
         };
-        let overlap = trusts(old, new) || trusts(self, before);
-        if !trusts(old, before) || (overlap && trusts(self, new)) {
+        if !trusts(old, before) {
+            return check_without_ca(new, before);
+        }
+        if trusts(self, new) && (trusts(old, new) || trusts(self, before)) {
             return Ok(());
         }
-        let (found, wanted) = (&new.leaf().issuer, &before.leaf().issuer);
+        let other = match (&new.leaf().issuer, &before.leaf().issuer) {
+            (found, wanted) if found != wanted => {
+                format!("was issued by `{found}`, and the one in use by another CA, `{wanted}`")
+            }
+            (found, _) => format!(
+                "lacks its intermediate certificates, or was issued by a CA named `{found}` that has another key"
+            ),
+        };
         let why = format!(
-            "was issued by `{found}`, and the one in use by another CA, `{wanted}`. Clients and nodes may not trust it yet: first \
-             give them all a bundle with both CAs. {RESTART}"
+            "{other}. Clients and nodes may not trust it yet: first give them all a bundle with both CAs. {RESTART}"
         );
         Err(refusal(new, &why))
     }
+}
+
+/// The same for a certificate that only clients check, such as a public one.
+fn check_without_ca(new: &Identity, before: &Identity) -> Result<(), Error> {
+    let system = Trust::system();
+    let why = match has_issued(&system, before) {
+        true if !has_issued(&system, new) => {
+            "is not trusted by this machine's CAs, and the one in use is"
+        }
+        false if new.path.len() == 1 && before.path.len() > 1 && !has_issued(&system, new) => {
+            "has no intermediate certificate, and the one in use has"
+        }
+        _ => return Ok(()),
+    };
+    let issuer = &new.leaf().issuer;
+    let why = format!(
+        "(issued by `{issuer}`) {why}: give the whole chain, such as certbot's `fullchain.pem`. {RESTART}"
+    );
+    Err(refusal(new, &why))
+}
+
+/// Whatever the date: the certificate in use may have expired.
+fn has_issued(trust: &Trust, identity: &Identity) -> bool {
+    let valid = identity.path.iter().map(|one| one.not_before).max();
+    valid.is_some_and(|when| check_issuer(trust, &identity.chain, when).is_ok())
 }
 
 fn check_dates(identity: &Identity, now: SystemTime) -> Result<(), Error> {

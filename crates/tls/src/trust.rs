@@ -16,30 +16,38 @@ pub struct Trust(Arc<Anchors>);
 #[derive(Debug)]
 struct Anchors {
     roots: RootCertStore,
-    /// Empty for those of the system.
     certificates: Vec<Certificate>,
-    origin: String,
+    /// `None` for those of the system.
+    origin: Option<String>,
     path: Option<PathBuf>,
 }
 
+impl Anchors {
+    fn new(certificates: Vec<Certificate>, origin: Option<&str>) -> Self {
+        // rustls would let any of them issue certificates, also the server's own in a full chain. Old roots do not say that they are CAs.
+        let issuers = certificates
+            .iter()
+            .filter(|one| one.is_ca || one.is_self_signed());
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(issuers.map(|one| one.der.clone()));
+        Self {
+            roots,
+            certificates,
+            origin: origin.map(str::to_owned),
+            path: None,
+        }
+    }
+}
+
 impl Trust {
-    /// Trusts every certificate of a PEM text, and no other.
+    /// Trusts the certificates of a PEM text, and those that its CAs have issued.
     ///
     /// # Errors
     /// It is incomplete or damaged, or has no certificate.
     pub fn read(pem: &Pem) -> Result<Self, Error> {
-        let certificates = pem.certificates()?;
-        let mut roots = RootCertStore::empty();
-        let (added, _) =
-            roots.add_parsable_certificates(certificates.iter().map(|one| one.der.clone()));
-        if added == 0 {
-            return Err(pem.error("has no certificate that can be used as a CA"));
-        }
         Ok(Self(Arc::new(Anchors {
-            roots,
-            certificates,
-            origin: pem.origin().to_owned(),
             path: pem.path().map(Into::into),
+            ..Anchors::new(pem.certificates()?, Some(pem.origin()))
         })))
     }
 
@@ -48,22 +56,35 @@ impl Trust {
     pub fn system() -> Self {
         static SYSTEM: OnceLock<Trust> = OnceLock::new();
         let read = || {
-            let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            Self(Arc::new(Anchors {
-                roots,
-                certificates: Vec::new(),
-                origin: String::new(),
-                path: None,
-            }))
+            let found = rustls_native_certs::load_native_certs().certs;
+            let certificates = found.iter().filter_map(Certificate::parse).collect();
+            Self(Arc::new(Anchors::new(certificates, None)))
         };
         SYSTEM.get_or_init(read).clone()
+    }
+
+    /// Trusts the CAs of the operating system, and these.
+    pub(crate) fn system_and(more: impl Iterator<Item = Certificate>) -> Self {
+        let all = Self::system()
+            .certificates()
+            .iter()
+            .cloned()
+            .chain(more)
+            .collect();
+        Self(Arc::new(Anchors::new(all, None)))
     }
 
     /// Whether these are the CAs of the operating system.
     #[must_use]
     pub fn is_system(&self) -> bool {
-        self.0.certificates.is_empty()
+        self.0.origin.is_none()
+    }
+
+    /// Whether this CA is trusted, whoever has signed this certificate of it.
+    pub(crate) fn has(&self, ca: &Certificate) -> bool {
+        let is_it =
+            |one: &Certificate| one.subject == ca.subject && one.public_key == ca.public_key;
+        self.certificates().iter().any(is_it)
     }
 
     /// The CAs that the file has now; `None` if these are from no file, or if it has the same or cannot be read.
@@ -82,11 +103,11 @@ impl Trust {
 
     /// The end of a sentence that has named an issuer.
     pub(crate) fn instead_of(&self, issuer: &str) -> String {
-        let Anchors { origin, .. } = &*self.0;
+        let Some(origin) = &self.0.origin else {
+            return "which is not among this machine's CAs".to_owned();
+        };
         let subjects = self.certificates().iter().map(|one| &one.subject);
-        if self.is_system() {
-            "which is not among this machine's CAs".to_owned()
-        } else if subjects.clone().any(|subject| subject == issuer) {
+        if subjects.clone().any(|subject| subject == issuer) {
             format!("but the CA of that name in {origin} has another key")
         } else {
             format!("but {origin} trusts only {}", quoted(subjects))

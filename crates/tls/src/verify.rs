@@ -164,7 +164,13 @@ fn explain(error: &rustls::Error, trust: &Trust, chain: &[Certificate], now: Sys
                 chain[0].subject
             )
         }
-        _ if chain[0].is_ca && chain[0].subject != chain[0].issuer => {
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => format!(
+            "was signed by `{}` in a way that is not supported: use RSA with SHA-256, SHA-384 or SHA-512, ECDSA P-256 or P-384 with \
+             SHA-256 or SHA-384, or Ed25519",
+            chain[0].issuer
+        ),
+        _ if chain[0].is_ca && !chain[0].is_self_signed() => {
             format!("is that of a CA (`{}`), not of a node", chain[0].subject)
         }
         CertificateError::UnknownIssuer | CertificateError::BadSignature => unknown(trust, chain),

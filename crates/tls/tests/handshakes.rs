@@ -403,6 +403,24 @@ fn files_are_read_as_people_save_them_or_the_cause_is_named() {
         read(&[0x30, 0x82, 0x01, 0xff]),
         &["node.pem` is binary", "openssl"],
     );
+    let glued = issued.certificate.trim_end().to_owned() + &issued.key + "---\n";
+    for text in [&glued, &glued.replace('\n', "\\n")] {
+        read(text.as_bytes()).unwrap();
+    }
+    assert_says(
+        read(glued.replace('\n', " ").as_bytes()),
+        &["has lost its line breaks"],
+    );
+    let bare: String = issued
+        .key
+        .lines()
+        .filter(|line| !line.starts_with('-'))
+        .collect();
+    let error = Pem::setting("tls.key", &bare).unwrap_err().to_string();
+    assert!(
+        error.contains("base64") && !error.contains(&bare[..20]),
+        "{error}"
+    );
     assert_says(read(b"<html>404</html>"), &["it is not PEM"]);
     assert_says(
         read(text.replace("PRIVATE", "ENCRYPTED PRIVATE").as_bytes()),

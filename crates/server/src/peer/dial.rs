@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use hyper_util::rt::TokioIo;
-use ticketrail_tls::{HandshakeError, HandshakeFailure, NodeProtocol, Stream};
+use ticketrail_tls::{HandshakeError, HandshakeFailure, NodeProtocol, Stream, connect_tcp};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -159,7 +159,7 @@ pub(crate) fn channel_to_client_port(
         (endpoint(address)?, address.to_owned(), encryption.clone());
     Ok(endpoint.connect_with_connector_lazy(service_fn(move |_| {
         let dialled = dial_client_port(address.clone(), encryption.clone());
-        async move { in_time(dialled).await.map(TokioIo::new) }
+        async move { dialled.await.map(TokioIo::new) }
     })))
 }
 
@@ -191,7 +191,14 @@ fn note_failure(encryption: &Encryption, port: Party, address: &str, error: &Han
 }
 
 fn refused(error: &HandshakeError) -> io::Error {
-    io::Error::other(format!("TLS is required, but {error}"))
+    let advice = match error.failure() {
+        HandshakeFailure::NotTls => {
+            ": give it a certificate. If the cluster has gone back to plain while this node was down, stop this node, delete \
+             `tls-policy` in its data folder, and remove `tls.require`"
+        }
+        _ => "",
+    };
+    io::Error::other(format!("TLS is required, but {error}{advice}"))
 }
 
 /// With `http`, whatever the connection has: tonic would want to shake the hands of `https` itself.
@@ -201,9 +208,7 @@ fn endpoint(address: &str) -> Result<Endpoint, String> {
 }
 
 async fn connect(address: &str) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
+    connect_tcp(address, limits::PEER_CONNECT_WAIT_MAX).await
 }
 
 async fn in_time<T>(connecting: impl Future<Output = io::Result<T>>) -> io::Result<T> {

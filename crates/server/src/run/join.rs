@@ -49,10 +49,13 @@ pub(super) async fn cluster_id(
             let answer = async {
                 let mut client = client(endpoint, encryption)?;
                 let asked = client.get_cluster(v1::GetClusterRequest {});
-                Ok::<_, Status>(timed(asked).await?.into_inner().cluster_id)
+                Ok::<_, Status>(timed(asked).await?.into_inner())
             };
             match answer.await {
-                Ok(id) => match <[u8; 16]>::try_from(&id[..]) {
+                Ok(seen) if !encryption.inherit(seen.tls.as_ref()) => {
+                    return Err(RunError::Start(not_without_tls(endpoint, encryption)));
+                }
+                Ok(seen) => match <[u8; 16]>::try_from(&seen.cluster_id[..]) {
                     Ok(id) => return Ok(u128::from_be_bytes(id)),
                     Err(_) => {
                         let message = format!("`{endpoint}` answers without a cluster id");
@@ -78,9 +81,10 @@ pub(super) async fn cluster_id(
 }
 
 fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
-    let why = match encryption.certificates(Party::Client) {
-        Some(_) => "the handshake with it failed, as the log says above",
-        None => "this node has no certificate",
+    let why = match [Party::Client, Party::Node].map(|party| encryption.certificates(party)) {
+        [None, _] => "this node has no certificate",
+        [_, None] => "this node has `tls.between_nodes = false`, or does not trust that member",
+        _ => "the handshake with it failed, as the log says above",
     };
     format!(
         "this node cannot join: the cluster at `{endpoint}` requires TLS, and {why}. A node needs a certificate of the cluster's CA: \
@@ -101,6 +105,10 @@ pub(super) async fn cluster_of(
         let seen = answer.into_inner();
         let is_member = seen.nodes.iter().any(|member| member.node_id == node.0);
         let id: [u8; 16] = seen.cluster_id[..].try_into().ok()?;
+        if is_member {
+            // If it cannot, the members refuse it and say why.
+            encryption.inherit(seen.tls.as_ref());
+        }
         is_member.then_some(u128::from_be_bytes(id))
     });
     join_all(asked).await.into_iter().flatten().next()

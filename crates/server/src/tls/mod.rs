@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_core::TlsPolicy;
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
 use ticketrail_tls::{Certificates, HandshakeError, HandshakeFailure};
 use tokio_util::sync::CancellationToken;
 
@@ -59,6 +60,8 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     policy: TlsPolicy,
+    /// That is from the member through which this node came in.
+    is_inherited: bool,
     /// By [`Party`], like the next.
     exposed: [CancellationToken; 2],
     told: [LogThrottle; 2],
@@ -97,6 +100,7 @@ impl Encryption {
                 config,
                 state: Mutex::new(State {
                     policy: TlsPolicy::AllowPlain,
+                    is_inherited: false,
                     exposed: Default::default(),
                     told: Default::default(),
                 }),
@@ -156,6 +160,26 @@ impl Encryption {
             .state()
             .map(|state| state.exposed[party as usize].child_token());
         token.unwrap_or_default()
+    }
+
+    /// Takes the policy of a member, if it is stricter. A new node would be open until it has caught up with the log, and for ever in
+    /// a cluster that requires TLS only by its settings. Returns whether this node's certificates allow that policy.
+    pub(crate) fn inherit(&self, member: Option<&v1::NodeTls>) -> bool {
+        let policy = match member.map(v1::NodeTls::policy) {
+            Some(v1::TlsPolicy::Require) => TlsPolicy::Require,
+            Some(v1::TlsPolicy::RequireForClients) => TlsPolicy::RequireForClients,
+            _ => TlsPolicy::AllowPlain,
+        };
+        if policy > self.strictest() {
+            return false;
+        }
+        if policy > self.policy() {
+            self.enforce(policy);
+            if let Some(mut state) = self.state() {
+                state.is_inherited = true;
+            }
+        }
+        true
     }
 
     /// Enforces a policy as far as this node's certificates allow, and ends the connections that it newly refuses.

@@ -27,7 +27,7 @@ pub(crate) struct PolicyFile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Kept {
     pub(super) policy: TlsPolicy,
-    /// It is from the log, and not from `tls.require`.
+    /// It is from the log or a member, and not from `tls.require`.
     pub(super) is_of_cluster: bool,
 }
 
@@ -46,6 +46,14 @@ impl PolicyFile {
             cluster_id,
         };
         let path = folder.join(FILE);
+        if encryption.state().is_some_and(|state| state.is_inherited) {
+            let kept = Kept {
+                policy: encryption.policy(),
+                is_of_cluster: true,
+            };
+            file.write(kept)
+                .map_err(|error| format!("`{}` cannot be written: {error}", path.display()))?;
+        }
         let kept = file.read().map_err(|error| {
             format!(
                 "`{}` cannot be read: {error}. Delete it to start with `tls.require` as the policy",
@@ -60,7 +68,7 @@ impl PolicyFile {
                 None => "its settings have no `tls.certificate`",
             };
             return Err(format!(
-                "this node required TLS when it last ran, but {lacks}: give it its `[tls]` again. To turn TLS off, first run \
+                "the cluster requires TLS, as this node knows from its last run, but {lacks}: give it its `[tls]` again. To turn TLS off, first run \
                  `ticketrail cluster tls allow-plain`; if that was done while this node was down, delete `{}`",
                 path.display()
             ));
