@@ -83,7 +83,7 @@ for data in '/srv/my disk' /home/somebody/data; do
 done
 # With TLS. The service reads its key, and no other user does.
 inside systemctl stop ticketrail
-eval "$("$program" init --secure --nodes '[fd00::1]' --data-dir /srv/secure --to "$folder/secure" 2>/dev/null | grep -E '^  (scp|ssh) ')" </dev/null
+eval "$("$program" init --secure --nodes '[fd00::1]' --data-dir /srv/secure --to "$folder/secure" 2>/dev/null | grep -E '^  (scp|ssh|printf) ')" </dev/null
 docker cp "$folder/secure/ticketrail-ca.pem" "$name:/root/ca.pem" >/dev/null 2>&1
 inside ticketrail health --endpoints 127.0.0.1:7400 --ca /root/ca.pem --wait --timeout 30s || failed
 [ "$(inside stat -c '%U %a' /etc/ticketrail/ticketrail.toml)" = 'ticketrail 600' ]
