@@ -316,9 +316,9 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "TOO_MANY_JOBS" => Some(
             "wait until one has ended, or end one: `ticketrail dead jobs`, `ticketrail dead cancel JOB`",
         ),
-        "UNIMPLEMENTED" => {
-            Some("is this a Ticketrail server, of a version that fits this program?")
-        }
+        "UNIMPLEMENTED" => Some(
+            "is this a Ticketrail server, of a version that fits this program? It may also be the port for nodes (7500), not that for clients (7400)",
+        ),
         _ => tls_advice(error),
     }
 }

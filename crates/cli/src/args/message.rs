@@ -133,6 +133,10 @@ pub(crate) struct Consume {
     /// TICKETRAIL_OFFSET, TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID,
     /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID and TICKETRAIL_HEADER_<KEY>. It also gets
     /// TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses the same cluster and namespace.
+    ///
+    /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA is that of a
+    /// context which no option changes, it gets TICKETRAIL_CONTEXT, too. That wins over the other variables, so `ticketrail` in
+    /// the command follows a change of the context.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
     /// Run up to N commands at a time

@@ -1,12 +1,14 @@
 //! The certificate authority (CA) that a command trusts, read once.
 
 use std::path::Path;
+use std::sync::Once;
 
 use ticketrail_client::Code;
 use ticketrail_tls::{Pem, Trust};
 
 use crate::args::By;
 use crate::failure::{Failure, Result};
+use crate::show;
 
 /// One or more CAs that can be used.
 pub(crate) struct Ca {
@@ -24,6 +26,7 @@ impl Ca {
             By::Flag | By::Nobody => "--ca",
         };
         let pem = Pem::setting(name, value).map_err(invalid)?;
+        warn_of_key(name, &pem);
         if !Path::new(value).is_file() {
             return Self::of(Pem::text(pem.origin(), pem.as_str()));
         }
@@ -63,6 +66,18 @@ impl Ca {
             is_inside &= line.trim_matches('-') != "END CERTIFICATE";
         }
         text
+    }
+}
+
+fn warn_of_key(option: &str, pem: &Pem) {
+    // A command that fails reads its options a second time.
+    static WARNED: Once = Once::new();
+    if pem.as_str().contains("PRIVATE KEY-----") {
+        WARNED.call_once(|| {
+            show::remark(&format!(
+                "warning: {option} contains a private key, which no client needs: keep it secret, and give clients only ticketrail-ca.pem"
+            ));
+        });
     }
 }
 

@@ -143,6 +143,7 @@ pub(crate) fn json(tls: &NodeTls) -> Value {
         "policy": policy(tls.policy()),
         "between_nodes": tls.between_nodes,
         "certificates": certificates.collect::<Vec<_>>(),
+        "trusted_cas": tls.trusted_cas,
         "reload_failure": Some(&tls.reload_failure).filter(|why| !why.is_empty()),
         "plain_peers": peers.collect::<Vec<_>>(),
         "plain_client_count": tls.plain_client_count,

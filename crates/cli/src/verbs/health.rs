@@ -40,6 +40,10 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
         said = look(context, of).await;
     }
     let hints = hints(context, &said);
+    let see = match said.iter().all(|one| one.is_well() || one.fails_tls()) {
+        true => "TLS failed",
+        false => "see `ticketrail cluster status`, and the log of the node",
+    };
     let mut unwell = Vec::new();
     for one in said {
         let state = one.state(well);
@@ -60,7 +64,7 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
     match unwell.as_slice() {
         [] => Ok(()),
         some => Err(Failure::Unwell(format!(
-            "not {well}: {}; see `ticketrail cluster status`, and the log of the node{hints}",
+            "not {well}: {}; {see}{hints}",
             some.join(", ")
         ))),
     }
@@ -116,11 +120,17 @@ impl Said {
         matches!(self.is_well, Ok(true))
     }
 
+    /// Something answers there, so the node is not down.
+    fn fails_tls(&self) -> bool {
+        matches!(&self.is_well, Err(error) if error.reason() == "TLS_FAILED")
+    }
+
     fn state(&self, well: &str) -> String {
         match (&self.is_well, &self.refuses) {
             (Ok(true), Some(refused)) => format!("{well}, but {}", refused.message),
             (Ok(true), None) => well.to_owned(),
             (Ok(false), _) => format!("not {well}"),
+            (Err(error), _) if self.fails_tls() => format!("not reached: {}", error.message()),
             (Err(error), _) => format!("down: {}", error.message()),
         }
     }

@@ -160,6 +160,22 @@ fn renew_follows_paths_and_leaves_a_public_certificate_alone() {
 }
 
 #[test]
+fn renew_names_the_files_of_the_other_kind() {
+    let operator = Operator::new();
+    operator.ok("init --secure --nodes a");
+    operator.ok("certificate create --nodes 2=b");
+    operator.write("ticketrail-2.toml", "node_id = 2");
+    operator.refused(
+        "certificate renew ticketrail-1.toml ticketrail-2.toml",
+        "name `ticketrail-2.pem` instead",
+    );
+    let said = operator.ok("certificate renew ticketrail-2.pem");
+    assert!(said.contains("warning: ticketrail-1.toml has a"), "{said}");
+    let said = operator.ok("certificate renew ticketrail-1.toml ticketrail-2.pem");
+    assert!(!said.contains("was not named"), "{said}");
+}
+
+#[test]
 fn renew_says_when_the_ca_ends_first() {
     let operator = Operator::new();
     let (ca, node) = ca_and_node(100);

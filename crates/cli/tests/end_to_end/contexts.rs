@@ -78,7 +78,7 @@ fn a_context_with_a_ca_never_goes_plain(user: &User<'_>, node: &str) {
     let add = format!("context add secure --endpoints {node} --ca ca.pem --use");
     user.is_told(&add, 2, &["INVALID_CA", "ca.pem"]);
     fs::write(user.0.join("ca.pem"), ca.certificate + &ca.key).unwrap();
-    user.is_told(&add, 0, &["current"]);
+    user.is_told(&add, 0, &["current", "contains a private key"]);
     fs::remove_file(user.0.join("ca.pem")).unwrap();
     let stored = fs::read_to_string(user.0.join("contexts.toml")).unwrap();
     assert!(stored.contains("BEGIN CERTIFICATE") && !stored.contains("KEY--"));
@@ -88,6 +88,7 @@ fn a_context_with_a_ca_never_goes_plain(user: &User<'_>, node: &str) {
     for verb in ["queue list", "health", "cluster status", "consume orders"] {
         user.is_told(verb, 3, &told);
     }
+    user.is_told("health", 3, &["is not reached", "; TLS failed"]);
     user.is_told(&format!("health --endpoints {node}"), 0, &["ready"]);
     user.is_told("health --context here", 0, &["ready"]);
 }

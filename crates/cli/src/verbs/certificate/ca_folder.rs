@@ -122,10 +122,6 @@ impl CaFolder {
         files.replace(&self.bundle_file(), self.text_of(next))
     }
 
-    pub(in crate::verbs) fn is_new(&self) -> bool {
-        self.is_new
-    }
-
     pub(in crate::verbs) fn bundle(&self) -> &str {
         &self.bundle
     }

@@ -10,8 +10,8 @@ use super::super::cluster::ask_members;
 use super::super::file_set::{FileSet, Readers, in_folder, is_there, quoted_path};
 use super::super::host::{SETTINGS_FOLDER, host_and_port, install, is_here};
 use super::{
-    CaFolder, INSTALLED_CA, INSTALLED_NODE, InUse, New, to_json, to_use_context, warn_of_end,
-    with_commands,
+    Advised, CaFolder, INSTALLED_CA, INSTALLED_NODE, InUse, New, to_json, to_use_context,
+    warn_of_end, with_commands,
 };
 use crate::args::CreateCertificates;
 use crate::failure::{Failure, Result};
@@ -181,7 +181,7 @@ fn tell_the_rest(nodes: &[Node], folder: &CaFolder) {
     let addresses: Vec<String> = nodes.iter().map(address).collect();
     show::remark(&format!(
         "then use TLS from here, and see what is left to do:\n{}\n  ticketrail cluster tls",
-        to_use_context(&addresses, folder)
+        to_use_context(&addresses, folder, Advised::Running(None))
     ));
 }
 

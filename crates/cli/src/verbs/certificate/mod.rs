@@ -25,6 +25,7 @@ use super::Context;
 use super::file_set::quoted_path;
 use super::host::{host_and_port, quoted_address};
 use crate::args::{self, Validity};
+use crate::contexts::ContextsFile;
 use crate::failure::{Failure, Result};
 use crate::show::{Show, time_json};
 
@@ -110,27 +111,63 @@ pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Cert
     }
 }
 
-/// The lines after which `ticketrail` reaches these nodes with TLS. The context has the name of the first one's host.
-pub(super) fn to_use_context(addresses: &[String], folder: &CaFolder) -> String {
-    let first = addresses.first().and_then(|first| host_and_port(first));
-    let host = first.map_or(CLUSTER_NAME, |(host, _)| host.trim_matches(['[', ']']));
-    let name = host.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
-    let add = match folder.is_new() {
-        true => "ticketrail context add NAME --use",
-        // The command that made the CA has printed a context of this name.
-        false => "ticketrail context add NAME --use --replace",
+/// The cluster that a context is advised for.
+#[derive(Clone, Copy)]
+pub(super) enum Advised<'a> {
+    New,
+    /// With the context by which the command has reached it.
+    Running(Option<&'a str>),
+}
+
+/// The lines after which `ticketrail` reaches these nodes with TLS.
+pub(super) fn to_use_context(
+    addresses: &[String],
+    folder: &CaFolder,
+    advised: Advised<'_>,
+) -> String {
+    let file = ContextsFile::read().unwrap_or_default();
+    let name = context_name(&file, addresses, advised);
+    let stored = file.contexts.get(&name);
+    let add = match stored {
+        None => "ticketrail context add NAME --use",
+        Some(_) => "ticketrail context add NAME --use --replace",
     };
-    let cluster = format!(
-        "{} --endpoints {} --ca {}",
-        name.trim_start_matches('-'),
+    let mut cluster = format!(
+        "{name} --endpoints {} --ca {}",
         quoted_address(&addresses.join(",")),
         quoted_path(&folder.bundle_file())
     );
+    if let Some(namespace) = stored.and_then(|stored| stored.namespace.as_ref()) {
+        cluster = format!("{cluster} --namespace {namespace}");
+    }
     let lines = format!("  {}", add.replace("NAME", &cluster));
     match std::env::var_os("TICKETRAIL_ENDPOINTS") {
         Some(_) => format!("  unset TICKETRAIL_ENDPOINTS\n{lines}"),
         None => lines,
     }
+}
+
+/// The context in use, or else the first node's host: with a number, if another cluster's context has that name.
+fn context_name(file: &ContextsFile, addresses: &[String], advised: Advised<'_>) -> String {
+    if let Advised::Running(Some(used)) = advised {
+        return used.to_owned();
+    }
+    let first = addresses.first().and_then(|first| host_and_port(first));
+    let host = first.map_or(CLUSTER_NAME, |(host, _)| host.trim_matches(['[', ']']));
+    let host = host.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+    let host = host.trim_start_matches('-');
+    let is_ours = |endpoint: &str| {
+        let address = endpoint.rsplit('/').next().unwrap_or(endpoint);
+        matches!(advised, Advised::Running(_)) && addresses.iter().any(|one| one == address)
+    };
+    let (mut name, mut number) = (host.to_owned(), 1);
+    while let Some(stored) = file.contexts.get(&name)
+        && !stored.endpoints.split(',').any(is_ours)
+    {
+        number += 1;
+        name = format!("{host}-{number}");
+    }
+    name
 }
 
 /// From a day ago, for machines whose clocks are behind.
@@ -164,4 +201,19 @@ fn to_json(file: &Path, certificate: &Certificate) -> Value {
 fn with_commands(file: &Path, what: &str, commands: &[String]) -> String {
     let lines: String = commands.iter().map(|line| format!("\n  {line}")).collect();
     format!("{}: {what}{lines}", quoted_path(file))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_context_of_another_cluster_is_never_advised() {
+        let file: ContextsFile = toml::from_str("contexts.a.endpoints = 'https://a:1'").unwrap();
+        let name = |address: &str, advised| context_name(&file, &[address.to_owned()], advised);
+        assert_eq!(name("a:1", Advised::New), "a-2");
+        assert_eq!(name("a:2", Advised::Running(None)), "a-2");
+        assert_eq!(name("a:1", Advised::Running(None)), "a");
+        assert_eq!(name("a:1", Advised::Running(Some("shop"))), "shop");
+    }
 }

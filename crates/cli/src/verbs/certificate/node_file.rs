@@ -79,9 +79,13 @@ impl NodeFile {
             (Some(own), for_clients) => (own, for_clients),
             (None, Some(own)) => (own, None),
             (None, None) => {
+                let beside = path.with_extension("pem");
+                let instead = match beside.is_file() {
+                    true => format!("name `{}` instead, which is beside it", beside.display()),
+                    false => "name the file that has the node's certificate, or make one with `ticketrail certificate create`".to_owned(),
+                };
                 return Err(Failure::Refused(format!(
-                    "`{}` has no `certificate` under `[tls]`: name the file that has the node's certificate, or make one with \
-                     `ticketrail certificate create`",
+                    "`{}` has no `certificate` under `[tls]`: {instead}",
                     path.display()
                 )));
             }

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, NODE_NAME, time_text};
 
-use super::super::file_set::{FileSet, folder_of, quoted_path};
+use super::super::file_set::{FileSet, folder_of, in_folder, quoted_path};
 use super::super::host::{SETTINGS, SETTINGS_FOLDER, install, is_here};
 use super::node_file::{NodeFile, Pair};
 use super::{CaFolder, INSTALLED_CA, INSTALLED_NODE, New, to_json, warn_of_end, with_commands};
@@ -137,7 +137,38 @@ pub(super) fn tell(
     for ca in folder.with_keys() {
         warn_of_end(ca, nodes.iter().map(|node| &node.certificate));
     }
+    for file in left_out(nodes, folder) {
+        show::remark(&format!(
+            "warning: {} has a certificate of this CA, too, and was not named: it is left as it is",
+            quoted_path(&file)
+        ));
+    }
     Ok(())
+}
+
+/// The other files `ticketrail-N` beside the first node's that have a certificate of these CAs. A pattern finds only one kind.
+fn left_out(nodes: &[Node], folder: &CaFolder) -> Vec<PathBuf> {
+    let Some(beside) = nodes.first().map(|node| folder_of(&node.file.path)) else {
+        return Vec::new();
+    };
+    let real = |file: &NodeFile| fs::canonicalize(&file.own.certificate.file).ok();
+    let named: Vec<_> = nodes.iter().map(|node| real(&node.file)).collect();
+    let files = FileSet::default();
+    let other = |entry: fs::DirEntry| {
+        let name = entry.file_name().into_string().ok()?;
+        let (id, kind) = name.strip_prefix("ticketrail-")?.split_once('.')?;
+        if id.parse::<u64>().is_err() || !matches!(kind, "toml" | "pem") {
+            return None;
+        }
+        let file = NodeFile::read(&in_folder(beside, &name), &files).ok()?;
+        let (_, certificate) = file.own.leaf(&files).ok()?;
+        let is_left_out = folder.trusts(&certificate.issuer) && !named.contains(&real(&file));
+        is_left_out.then_some(file.path)
+    };
+    let entries = fs::read_dir(Path::new(".").join(beside)).into_iter();
+    let mut found: Vec<PathBuf> = entries.flatten().flatten().filter_map(other).collect();
+    found.sort();
+    found
 }
 
 impl Node {

@@ -6,13 +6,14 @@
 //! | `issue` | both CAs | the new CA |
 //! | `finish` | the new CA | the new CA |
 //!
-//! A node does not tell which CAs it trusts, but it tells its certificate. So `trust` also renews the certificates: a node that shows
-//! the one in its file has taken the step.
+//! A node has taken a step if it trusts the new CA, and shows the certificate in its file. `trust` also renews the certificates with
+//! the old CA, so that repeating it takes `issue` back.
 
 use std::fs;
 
 use ticketrail_client::overview::KnownNode;
-use ticketrail_tls::Ca;
+use ticketrail_client::proto::NodeTls;
+use ticketrail_tls::{Ca, Certificate};
 
 use super::super::Context;
 use super::super::cluster::ask_members;
@@ -47,7 +48,7 @@ pub(super) async fn run(
         check_file(step, node, next, &files)?;
     }
     if let Some(context) = context.filter(|_| step != CaStep::Trust) {
-        check_members(&context()?, &nodes).await?;
+        check_members(&context()?, &nodes, next).await?;
     }
 
     let issuer = match step {
@@ -79,9 +80,15 @@ pub(super) async fn run(
     renew::tell(show, &nodes, &folder, what, install)?;
     if step == CaStep::Trust && issuer.is_none() {
         show::remark(
-            "warning: without the old key the certificates stay the same, so the next step cannot tell whether a node trusts the new \
-             CA: look for \"new certificates are in use\" in the log of each node",
+            "warning: without the old key the certificates stay the same. So repeating `trust` cannot take `issue` back: before that \
+             step, be sure that every client has both CAs",
         );
+    }
+    if step == CaStep::Trust && nodes.iter().any(|node| !node.file.is_settings) {
+        show::remark(&format!(
+            "a node's .pem file has no CA: these nodes need {} too, as the file of their `tls.ca`",
+            quoted_path(&folder.bundle_file())
+        ));
     }
     show::remark(&then(step, args, &folder));
     Ok(())
@@ -105,8 +112,8 @@ fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
     )))
 }
 
-/// Whether each member uses one of the files as it is now. This also finds a file that was not named.
-async fn check_members(context: &Context, nodes: &[Node]) -> Result {
+/// Whether each member trusts the new CA, and uses one of the files as it is now. This also finds a file that was not named.
+async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
     let answers = ask_members(context).await;
     if answers.newest().is_none() {
         let nobody = || Failure::Usage("--endpoints names no node".to_owned());
@@ -120,7 +127,7 @@ async fn check_members(context: &Context, nodes: &[Node]) -> Result {
     let all = answers.nodes();
     let members = all.iter().filter(|known| known.node.is_some());
     let behind = members.filter_map(|member| {
-        let why = why_behind(member, nodes)?;
+        let why = why_behind(member, nodes, next)?;
         Some(format!("\n  node {} {why}", member.node_id))
     });
     match behind.collect::<String>() {
@@ -132,7 +139,7 @@ async fn check_members(context: &Context, nodes: &[Node]) -> Result {
     }
 }
 
-fn why_behind(member: &KnownNode<'_>, nodes: &[Node]) -> Option<String> {
+fn why_behind(member: &KnownNode<'_>, nodes: &[Node], next: &Ca) -> Option<String> {
     let Some(own) = member.own else {
         let error = member.error.map(|error| format!(": {}", error.message()));
         return Some(format!("does not answer{}", error.unwrap_or_default()));
@@ -143,12 +150,29 @@ fn why_behind(member: &KnownNode<'_>, nodes: &[Node]) -> Option<String> {
     if !tls.reload_failure.is_empty() {
         return Some(format!("does not use its files: {}", tls.reload_failure));
     }
-    let is_used = |node: &Node| {
-        let mut in_use = tls.certificates.iter();
-        in_use.any(|one| one.serial_number == node.certificate.serial_number)
-    };
-    let is_behind = !nodes.iter().any(is_used);
-    is_behind.then(|| "uses a certificate that is in none of these files".to_owned())
+    let of_files: Vec<&Certificate> = nodes.iter().map(|node| &node.certificate).collect();
+    what_lacks(tls, &of_files, &next.certificate().subject).map(str::to_owned)
+}
+
+fn what_lacks(tls: &NodeTls, of_files: &[&Certificate], new_ca: &str) -> Option<&'static str> {
+    let (mut is_current, mut is_named) = (false, false);
+    for used in &tls.certificates {
+        for file in of_files {
+            is_current |= used.serial_number == file.serial_number;
+            is_named |= used.subject == file.subject && used.names == file.names;
+        }
+    }
+    // A node with TLS for clients alone needs no CA.
+    let needs_ca = tls.between_nodes || !tls.trusted_cas.is_empty();
+    let lacks_ca = needs_ca && !tls.trusted_cas.iter().any(|ca| ca == new_ca);
+    match (is_current, is_named) {
+        (false, false) => Some("uses a certificate that is in none of these files"),
+        (false, true) => Some("still has its previous file"),
+        (true, _) if lacks_ca => {
+            Some("does not trust the new CA: it still has its previous settings, or file of CAs")
+        }
+        (true, _) => None,
+    }
 }
 
 /// Adds the new CA to those of a node's settings, or takes the old ones away. CAs that the folder does not know stay.
@@ -204,5 +228,40 @@ fn then(step: CaStep, args: &NodeFiles, folder: &CaFolder) -> String {
             "{bundle} has only the new CA now, and the old key is deleted. Give the file to every client and context: until then they \
              trust the old CA, too\nkeep a copy of the new key"
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_client::proto::CertificateInUse;
+
+    use super::super::{New, valid_for};
+    use super::*;
+    use crate::args::Validity;
+
+    #[test]
+    fn a_member_needs_its_file_and_the_new_ca() {
+        let (ca, _) = Ca::create(valid_for(1)).unwrap();
+        let issue = |id| New::of_node(&ca, (id, "a"), Validity::default(), 0).unwrap();
+        let [file, previous, other] = [1, 1, 2].map(|id| issue(id).certificate);
+        for (used, trusted, expected) in [
+            (&file, "new", "nothing"),
+            (&file, "old", "does not trust the new CA"),
+            (&previous, "new", "its previous file"),
+            (&other, "new", "none of these files"),
+        ] {
+            let tls = NodeTls {
+                certificates: vec![CertificateInUse {
+                    subject: used.subject.clone(),
+                    names: used.names.clone(),
+                    serial_number: used.serial_number.clone(),
+                    ..Default::default()
+                }],
+                trusted_cas: vec![trusted.to_owned()],
+                ..Default::default()
+            };
+            let said = what_lacks(&tls, &[&file], "new").unwrap_or("nothing");
+            assert!(said.contains(expected), "{said}: {expected}");
+        }
     }
 }

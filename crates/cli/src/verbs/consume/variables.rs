@@ -3,7 +3,7 @@
 use ticketrail_client::Delivery;
 use tokio::process::Command;
 
-use crate::args::Global;
+use crate::args::{By, Global};
 use crate::show::message::header_text;
 use crate::verbs::source::Source;
 
@@ -44,10 +44,11 @@ pub(super) fn set(command: &mut Command, global: &Global, source: &Source, deliv
     }
     command
         .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
-        .env("TICKETRAIL_NAMESPACE", &global.namespace)
-        // The other variables say all that the context said, also to programs that know no contexts.
-        .env_remove("TICKETRAIL_CONTEXT");
+        .env("TICKETRAIL_NAMESPACE", &global.namespace);
+    // The other variables say all that the context said, also to programs that know no contexts.
+    let context = global.context.clone().filter(|_| follows_context(global));
     for (name, value) in [
+        ("TICKETRAIL_CONTEXT", &context),
         ("TICKETRAIL_CA", &global.ca),
         ("TICKETRAIL_SERVER_NAME", &global.server_name),
     ] {
@@ -77,6 +78,19 @@ pub(super) fn set(command: &mut Command, global: &Global, source: &Source, deliv
     let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
     // The environment cannot hold a zero byte; it stays in the message.
     command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
+}
+
+/// Whether a command is to read the context again, whose CA may be replaced meanwhile. A named context wins over the variables, so
+/// it is handed on only if no option has changed what it says.
+fn follows_context(global: &Global) -> bool {
+    let given = global.given;
+    let options = [
+        given.endpoints,
+        given.ca,
+        given.server_name,
+        given.namespace,
+    ];
+    global.ca.is_some() && options == [By::Nobody; 4]
 }
 
 fn header_name(key: &str) -> String {

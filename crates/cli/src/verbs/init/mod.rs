@@ -13,7 +13,7 @@ use ticketrail_server::WrittenConfig;
 use self::cluster::{Cluster, Member};
 use self::secure::Secure;
 use super::Context;
-use super::certificate::{time_for_programs, to_use_context};
+use super::certificate::{Advised, time_for_programs, to_use_context};
 use super::file_set::{FileSet, Readers, in_folder, quoted_path};
 use super::host::{host_and_port, is_here, quoted_address};
 use crate::args::Init;
@@ -111,12 +111,21 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
         }
         show.done(&sentence, &object)?;
     }
-    tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref());
+    let advised = match args.join {
+        true => Advised::Running(context.global.context.as_deref()),
+        false => Advised::New,
+    };
+    tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref(), advised);
     Ok(())
 }
 
 /// How to reach the nodes, and what is unwise about them.
-fn tell_the_rest(nodes: &[Node], cluster: Option<&Cluster>, secure: Option<&Secure>) {
+fn tell_the_rest(
+    nodes: &[Node],
+    cluster: Option<&Cluster>,
+    secure: Option<&Secure>,
+    advised: Advised<'_>,
+) {
     let members = cluster.iter().flat_map(|cluster| &cluster.members);
     let stays = |member: &&Member| nodes.iter().all(|node| node.replaces != Some(member.id));
     let new = nodes.iter().map(|node| node.at(0));
@@ -126,7 +135,7 @@ fn tell_the_rest(nodes: &[Node], cluster: Option<&Cluster>, secure: Option<&Secu
         .chain(new)
         .collect();
     let to_reach = match secure.filter(|_| cluster.is_none_or(Cluster::has_certificates)) {
-        Some(secure) => to_use_context(&endpoints, &secure.folder),
+        Some(secure) => to_use_context(&endpoints, &secure.folder, advised),
         None => format!(
             "  export TICKETRAIL_ENDPOINTS={}",
             quoted_address(&endpoints.join(","))

@@ -106,6 +106,8 @@ fn certificates(survey: &Survey) -> Option<String> {
 fn remarks(survey: &Survey) -> Vec<String> {
     let mut remarks: Vec<String> = survey.unanswered().collect();
     remarks.extend(tls::remarks(survey.with_tls(), survey.now));
+    remarks.extend(survey.different_cas());
+    remarks.extend(survey.different_policies());
     remarks
 }
 
@@ -124,6 +126,8 @@ fn object(survey: &Survey) -> Value {
             "program": client.program,
             "connections": client.connections,
             "calls": client.calls,
+            "last_call": client.last_call,
+            "refused_calls": client.refused_calls,
             "gone_for_seconds": survey::gone_for(client).as_secs_f64(),
         })
     });

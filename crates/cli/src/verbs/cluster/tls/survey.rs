@@ -1,5 +1,6 @@
 //! What all members say about their TLS and their plain clients, and which step follows from it.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
@@ -99,11 +100,52 @@ impl Survey {
         named(self.members.iter().filter(|member| fits(member)))
     }
 
+    /// A remark if a node trusts several CAs, or not those of the others.
+    pub(super) fn different_cas(&self) -> Option<String> {
+        let groups = self.grouped(|own| {
+            let mut cas: Vec<String> = own.trusted_cas.iter().map(|ca| format!("`{ca}`")).collect();
+            cas.sort();
+            (!cas.is_empty()).then(|| cas.join(" and "))
+        });
+        let has_several = self.with_tls().any(|(_, own)| own.trusted_cas.len() > 1);
+        (has_several || groups.len() > 1).then(|| {
+            format!(
+                "more than one CA is trusted, as while a CA is replaced: {}",
+                groups.join("; ")
+            )
+        })
+    }
+
+    /// A remark if the nodes with certificates do not enforce the same.
+    pub(super) fn different_policies(&self) -> Option<String> {
+        let groups = self.grouped(|own| Some(show::tls::policy(own.policy()).to_owned()));
+        (groups.len() > 1).then(|| {
+            format!(
+                "the nodes enforce different policies: {}. Set one for all, with `ticketrail cluster tls require` or \
+                 `ticketrail cluster tls allow-plain`",
+                groups.join("; ")
+            )
+        })
+    }
+
+    /// Each value with the members that have it: `require at nodes 1, 2`.
+    fn grouped(&self, value: impl Fn(&NodeTls) -> Option<String>) -> Vec<String> {
+        let mut groups: BTreeMap<String, Vec<&Member>> = BTreeMap::new();
+        for member in &self.members {
+            if let Some(value) = member.tls().and_then(&value) {
+                groups.entry(value).or_default().push(member);
+            }
+        }
+        let all = groups.into_iter();
+        all.filter_map(|(value, at)| Some(format!("{value} at {}", named(at.into_iter())?)))
+            .collect()
+    }
+
     /// None if TLS is required wherever the nodes use it.
     pub(super) fn next_step(&self) -> Option<String> {
         if let Some(nodes) = self.named(|member| matches!(member.said, Said::NoCertificate)) {
             return Some(format!(
-                "give {nodes} a certificate; `ticketrail certificate create` makes them, and says how to install them"
+                "give {nodes} a certificate and `[tls]`, unless you are turning TLS off; if you have no files for that yet, `ticketrail certificate create` makes them"
             ));
         }
         let between_nodes = self.with_tls().all(|(_, own)| own.between_nodes);
@@ -191,18 +233,34 @@ pub(super) fn gone_for(client: &PlainClient) -> Duration {
 
 /// None without clients.
 pub(super) fn table(clients: &[(u64, PlainClient)]) -> Option<String> {
-    let mut table = show::table(&["#NODE", "HOST", "PROGRAM", "#CONNECTIONS", "#CALLS", "SEEN"]);
+    let mut table = show::table(&[
+        "#NODE",
+        "HOST",
+        "PROGRAM",
+        "#CONNECTIONS",
+        "#CALLS",
+        "SEEN",
+        "LAST CALL",
+    ]);
     for (node, client) in clients {
         table.add_row([
             node.to_string(),
             client.host.clone(),
             name(&client.program),
             client.connections.to_string(),
-            show_count(client.calls),
+            match client.refused_calls {
+                0 => show_count(client.calls),
+                refused => format!(
+                    "{} ({} refused)",
+                    show_count(client.calls),
+                    show_count(refused)
+                ),
+            },
             match client.connections {
                 0 => format!("{} ago", show_about(gone_for(client))),
                 _ => "now".to_owned(),
             },
+            name(&client.last_call),
         ]);
     }
     (!clients.is_empty()).then(|| show::lines(&table))
@@ -235,6 +293,31 @@ pub(super) mod tests {
             plain_clients: vec![(1, client)],
             now: SystemTime::now(),
         }
+    }
+
+    #[test]
+    fn nodes_that_differ_are_named() {
+        let node = |policy: TlsPolicy, cas: &[&str]| {
+            Said::Tls(NodeTls {
+                policy: policy.into(),
+                trusted_cas: cas.iter().map(|ca| (*ca).to_owned()).collect(),
+                ..Default::default()
+            })
+        };
+        let strict = || node(TlsPolicy::Require, &["a"]);
+        let alike = survey([strict(), strict()], 0);
+        assert_eq!(alike.different_cas().or(alike.different_policies()), None);
+        let mixed = survey([strict(), node(TlsPolicy::AllowPlain, &["b", "a"])], 0);
+        let cas = mixed.different_cas().unwrap();
+        assert!(
+            cas.ends_with("`a` at node 1; `a` and `b` at node 2"),
+            "{cas}"
+        );
+        let policies = mixed.different_policies().unwrap();
+        assert!(
+            policies.contains("allow-plain at node 2; require at node 1"),
+            "{policies}"
+        );
     }
 
     #[test]
