@@ -88,6 +88,15 @@ fn build(kind: &str, name: &str) -> PathBuf {
         .args(["build", "--workspace", kind, name])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .stdin(Stdio::null());
+    // Cargo has set these for the test. The build script of ring watches them, so it and all above it would be compiled anew.
+    let is_of_package = |name: &str| {
+        name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") || name == "OUT_DIR"
+    };
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(is_of_package) {
+            cargo.env_remove(name);
+        }
+    }
     if folder.ends_with("release") {
         cargo.arg("--release");
     } else {
