@@ -14,7 +14,7 @@
 //! A file `diverges-at` that is there at the start names an entry of the log that this node applies otherwise
 //! than the others: a state that goes wrong in memory.
 //!
-//! `TICKETRAIL_METRICS_LISTEN` counts as it does for the program that is shipped.
+//! `TICKETRAIL_METRICS_LISTEN`, `TICKETRAIL_TLS_CERTIFICATE` and `TICKETRAIL_TLS_CA` count as they do for the program that is shipped.
 //!
 //! For tests only, and no part of what is installed.
 
@@ -66,6 +66,11 @@ async fn serve() -> anyhow::Result<()> {
     if let Ok(listen) = env::var("TICKETRAIL_METRICS_LISTEN") {
         config.metrics.listen = Some(listen);
     }
+    let tls = &mut config.tls;
+    tls.certificate = env::var("TICKETRAIL_TLS_CERTIFICATE")
+        .ok()
+        .or(tls.certificate.take());
+    tls.ca = env::var("TICKETRAIL_TLS_CA").ok().or(tls.ca.take());
     let config = config.validate()?;
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
