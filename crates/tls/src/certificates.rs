@@ -9,6 +9,7 @@ use crate::connect::Connector;
 use crate::error::Error;
 use crate::identity::Identity;
 use crate::settings::Settings;
+use crate::trust::Trust;
 use crate::verify::Verifier;
 
 /// The certificates of a node. Clones share them: after a [reload](Self::reload), every new connection uses the new ones, and open
@@ -139,6 +140,14 @@ impl Certificates {
         ];
         let there = |(used_for, certificate): (Use, Option<_>)| Some((used_for, certificate?));
         all.into_iter().filter_map(there).collect()
+    }
+
+    /// The subjects of the CAs that it was given.
+    #[must_use]
+    pub fn trusted_cas(&self) -> Vec<String> {
+        let configs = self.configs();
+        let all = configs.checked.trust.iter().flat_map(Trust::certificates);
+        all.map(|ca| ca.subject.clone()).collect()
     }
 
     /// Whether the node uses TLS with other nodes. A reload does not change this.

@@ -44,6 +44,12 @@ impl Identity {
             )));
         };
         chain[..=place].rotate_right(1);
+        if chain[0].names.is_empty() && chain[0].is_ca {
+            return Err(pair.certificate.error(&format!(
+                "has the certificate of a CA (`{}`), whose key belongs on no node: give the node a certificate of its own, with DNS names",
+                chain[0].subject
+            )));
+        }
         if chain[0].names.is_empty() {
             return Err(pair.certificate.error(&format!(
                 "has a certificate (`{}`) without a subject alternative name, and a common name does not count: issue it again with DNS names",

@@ -90,8 +90,10 @@ impl Settings {
             wanted: Wanted::Node(name.to_owned()),
         };
         verifier.check(&identity.chain, None, now).map_err(|why| {
-            let advice = "Give this node a valid certificate of that CA with the name of nodes, and any intermediate certificates \
-                          after it; `ticketrail certificate` makes and renews them";
+            let advice = match identity.leaf().has_name(name) {
+                true => "Check that `tls.ca` is this cluster's, and that the certificate is valid and has its intermediate ones after it",
+                false => "Issue it with that name, or set `tls.node_name` on all nodes to one that only their certificates have",
+            };
             refusal(&identity, &format!("{why}. {advice}"))
         })?;
         Ok(BetweenNodes {
@@ -142,10 +144,16 @@ impl Checked {
         }
         let (new, before) = (&self.for_clients, old.for_clients.leaf());
         let is_for_clients = |own: &&String| Some(*own) != name(old).as_ref();
-        let kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
+        let mut kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
+        if kept.len() > 1 {
+            // The file of another node has that name, too.
+            kept.retain(|name| *name != limits::CLUSTER_NAME);
+        }
         if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
             let (found, wanted) = (quoted(&new.leaf().names), quoted(kept));
-            let why = format!("is for {found}, but clients know this node as {wanted}. {RESTART}");
+            let why = format!(
+                "is for {found}, but clients know this node as {wanted}: is it another node's? {RESTART}"
+            );
             return Err(refusal(new, &why));
         }
         Ok(())

@@ -318,9 +318,9 @@ fn a_running_node_keeps_its_certificate_until_a_good_one_comes() {
             "is not that of a node",
         ),
         (
-            ours.issue(&[NODE_NAME, "b.example"], -1..1),
+            ours.issue(&[CLUSTER_NAME, NODE_NAME, "b.example"], -1..1),
             &ours.pem,
-            "clients know this node as `ticketrail`, `a.example`",
+            "clients know this node as `a.example`",
         ),
         (ours.issue(&NAMES, -9..-1), &ours.pem, "expired on"),
         (
