@@ -16,8 +16,8 @@ use tonic::codegen::http::header::USER_AGENT;
 
 pub(crate) use destinations::Destination;
 use destinations::Destinations;
-pub(crate) use plain::PlainClient;
 use plain::PlainClients;
+pub(crate) use plain::{PlainCall, PlainClient};
 
 use crate::tls::Protection;
 
@@ -84,15 +84,18 @@ impl Clients {
     }
 
     /// An exposed client makes a call that is no health check.
-    pub(crate) fn calls_plain(&self, client: &Client) {
+    pub(crate) fn calls_plain(&self, client: &Client, call: PlainCall<'_>) {
         let mut as_plain = client.as_plain();
         match &*as_plain {
             AsPlain::Unlisted => {
                 let program = (client.address.ip(), client.program().to_owned());
-                self.plain.calls(program.clone(), true);
+                self.plain.calls(program.clone(), call, true);
+                if call.is_refused {
+                    tracing::info!(from = %client.address.ip(), program = client.program(), "a client without TLS is refused");
+                }
                 *as_plain = AsPlain::Listed(program);
             }
-            AsPlain::Listed(program) => self.plain.calls(program.clone(), false),
+            AsPlain::Listed(program) => self.plain.calls(program.clone(), call, false),
             AsPlain::Ended => {}
         }
     }

@@ -327,6 +327,8 @@ pub(crate) const POLICY_READ_WAIT_MAX: Duration = Duration::from_secs(2);
 pub(crate) const TLS_TRY_AGAIN: Duration = Duration::from_secs(5);
 /// How long a node may take to try TLS with all others: more than [`PEER_CONNECT_WAIT_MAX`].
 pub(crate) const CHECK_TLS_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Trusted CAs in one answer.
+pub(crate) const CAS_TOLD_MAX: usize = 16;
 /// Programs that call without TLS, in one answer.
 pub(crate) const PLAIN_CLIENTS_TOLD_MAX: usize = 1_000;
 

@@ -88,6 +88,9 @@ pub struct NodeTls {
     /// The number of open client connections that TLS_POLICY_REQUIRE refuses. Those that only check the health do not count.
     #[prost(uint32, tag = "6")]
     pub plain_client_count: u32,
+    /// The subjects of the CAs in its setting `tls.ca`; at most 16. There are two while a CA is replaced.
+    #[prost(string, repeated, tag = "7")]
+    pub trusted_cas: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A certificate that a node uses.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -252,6 +255,12 @@ pub struct PlainClient {
     /// The time since its last connection ended. 0 while one is open.
     #[prost(message, optional, tag = "5")]
     pub gone_for: ::core::option::Option<::prost_types::Duration>,
+    /// The method of its last call, such as `Publish`.
+    #[prost(string, tag = "6")]
+    pub last_call: ::prost::alloc::string::String,
+    /// How many of its calls were refused with TLS_REQUIRED.
+    #[prost(uint64, tag = "7")]
+    pub refused_calls: u64,
 }
 /// A connection of a client.
 #[derive(Clone, PartialEq, ::prost::Message)]

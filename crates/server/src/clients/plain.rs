@@ -20,7 +20,17 @@ pub(crate) struct PlainClients(Mutex<HashMap<Program, Seen>>);
 struct Seen {
     connections: u32,
     calls: u64,
+    refused_calls: u64,
+    last_call: String,
     last: Instant,
+}
+
+/// A call without TLS.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PlainCall<'a> {
+    /// Its gRPC path.
+    pub(crate) path: &'a str,
+    pub(crate) is_refused: bool,
 }
 
 /// One of them.
@@ -30,13 +40,15 @@ pub(crate) struct PlainClient {
     pub(crate) program: String,
     pub(crate) connections: u32,
     pub(crate) calls: u64,
+    pub(crate) refused_calls: u64,
+    pub(crate) last_call: String,
     /// Zero while it has a connection.
     pub(crate) gone_for: Duration,
 }
 
 impl PlainClients {
     /// A plain connection makes a call, perhaps its first.
-    pub(super) fn calls(&self, program: Program, is_first: bool) {
+    pub(super) fn calls(&self, program: Program, call: PlainCall<'_>, is_first: bool) {
         let mut all = self.lock();
         // Those with a connection stay, and the bound of connections bounds them. Half of the others go at once, which keeps this cheap.
         if is_first
@@ -54,10 +66,17 @@ impl PlainClients {
         let seen = all.entry(program).or_insert(Seen {
             connections: 0,
             calls: 0,
+            refused_calls: 0,
+            last_call: String::new(),
             last,
         });
         seen.connections += u32::from(is_first);
         seen.calls += 1;
+        seen.refused_calls += u64::from(call.is_refused);
+        let method = call.path.rsplit('/').next().unwrap_or_default();
+        seen.last_call.clear();
+        seen.last_call
+            .extend(method.chars().take(super::PROGRAM_CHARS_MAX));
         seen.last = last;
     }
 
@@ -81,6 +100,8 @@ impl PlainClients {
             program: program.clone(),
             connections: seen.connections,
             calls: seen.calls,
+            refused_calls: seen.refused_calls,
+            last_call: seen.last_call.clone(),
             gone_for: match seen.connections {
                 0 => seen.last.elapsed(),
                 _ => Duration::ZERO,
@@ -109,11 +130,15 @@ mod tests {
     async fn those_that_left_are_remembered_within_a_bound_and_those_that_stay_are_never_forgotten()
     {
         let clients = PlainClients::default();
-        clients.calls(program("stays"), true);
-        clients.calls(program("stays"), false);
+        clients.calls(program("stays"), PlainCall::default(), true);
+        let refused = PlainCall {
+            path: "/ticketrail.v1.PublisherService/Publish",
+            is_refused: true,
+        };
+        clients.calls(program("stays"), refused, false);
         let count = 5 * limits::PLAIN_CLIENTS_TOLD_MAX;
         for number in 1..=count {
-            clients.calls(program(number), true);
+            clients.calls(program(number), PlainCall::default(), true);
             clients.left(&program(number));
             tokio::time::advance(Duration::from_secs(1)).await;
         }
@@ -124,6 +149,10 @@ mod tests {
             (one.program.clone(), one.calls, one.gone_for.as_secs())
         };
         assert_eq!(told(0), ("stays".to_owned(), 2, 0));
+        assert_eq!(
+            (list[0].last_call.as_str(), list[0].refused_calls),
+            ("Publish", 1)
+        );
         assert_eq!(told(1), (count.to_string(), 1, 1));
         assert_eq!(
             (list.len(), clients.connection_count()),

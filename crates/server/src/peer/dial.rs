@@ -196,7 +196,8 @@ fn refused(error: &HandshakeError) -> io::Error {
             ": give it a certificate. If the cluster has gone back to plain while this node was down, stop this node, delete \
              `tls-policy` in its data folder, and remove `tls.require`"
         }
-        _ => "",
+        HandshakeFailure::Connection => return io::Error::other(error.to_string()),
+        HandshakeFailure::Untrusted | HandshakeFailure::Refused => "",
     };
     io::Error::other(format!("TLS is required, but {error}{advice}"))
 }

@@ -5,6 +5,7 @@ use ticketrail_proto::v1;
 use ticketrail_tls::{Certificate, Use};
 
 use super::Party;
+use crate::limits;
 use crate::node::Node;
 
 impl Node {
@@ -28,6 +29,11 @@ impl Node {
                     node_id: node.0,
                     why,
                 })
+                .collect(),
+            trusted_cas: certificates
+                .trusted_cas()
+                .into_iter()
+                .take(limits::CAS_TOLD_MAX)
                 .collect(),
             plain_client_count: self.clients.plain.connection_count(),
         })

@@ -23,7 +23,7 @@ pub(crate) async fn reload_certificates(encryption: Encryption) {
     loop {
         warned.again_after(limits::EXPIRY_TELL, || warn_of_expiry(certificates));
         sleep(limits::CERTIFICATES_LOOK).await;
-        let config = config.clone();
+        let (config, was_failing) = (config.clone(), certificates.reload_failure().is_some());
         match spawn_blocking(move || config.certificates.reload(config.read_again())).await {
             Ok(Reload::Replaced) => {
                 tell_in_use(certificates, "new certificates are in use");
@@ -31,6 +31,9 @@ pub(crate) async fn reload_certificates(encryption: Encryption) {
             }
             Ok(Reload::Failed(why)) => {
                 tracing::warn!(%why, "the new certificates are not used, and the old ones stay");
+            }
+            Ok(Reload::Unchanged) if was_failing && certificates.reload_failure().is_none() => {
+                tracing::info!("the files have the certificates in use again");
             }
             Ok(Reload::Unchanged) | Err(_) => {}
         }
@@ -44,6 +47,7 @@ fn tell_in_use(certificates: &Certificates, message: &str) {
         issuer = shown.issuer,
         serial_number = shown.serial_number,
         expires = time_text(shown.not_after),
+        cas = certificates.trusted_cas().len(),
         between_nodes = certificates.is_between_nodes(),
         "{message}"
     );

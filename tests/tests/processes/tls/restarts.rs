@@ -27,7 +27,7 @@ pub(super) async fn a_node_remembers_that_tls_is_required(site: &Site) {
     cluster.set_tls_settings(ID, None);
     assert_says(
         &site.does_not_start(ID).await,
-        &["required TLS", "no `tls.certificate`"],
+        &["requires TLS", "no `tls.certificate`"],
     );
 
     // Now only its data folder says so.

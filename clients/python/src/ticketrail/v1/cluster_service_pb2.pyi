@@ -251,6 +251,7 @@ class NodeTls(google.protobuf.message.Message):
     RELOAD_FAILURE_FIELD_NUMBER: builtins.int
     PLAIN_PEERS_FIELD_NUMBER: builtins.int
     PLAIN_CLIENT_COUNT_FIELD_NUMBER: builtins.int
+    TRUSTED_CAS_FIELD_NUMBER: builtins.int
     policy: global___TlsPolicy.ValueType
     """The policy that the node enforces."""
     between_nodes: builtins.bool
@@ -269,6 +270,10 @@ class NodeTls(google.protobuf.message.Message):
     def plain_peers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PlainPeer]:
         """The members that this node reaches without TLS although it tried TLS."""
 
+    @property
+    def trusted_cas(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The subjects of the CAs in its setting `tls.ca`; at most 16. There are two while a CA is replaced."""
+
     def __init__(
         self,
         *,
@@ -278,8 +283,9 @@ class NodeTls(google.protobuf.message.Message):
         reload_failure: builtins.str = ...,
         plain_peers: collections.abc.Iterable[global___PlainPeer] | None = ...,
         plain_client_count: builtins.int = ...,
+        trusted_cas: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["between_nodes", b"between_nodes", "certificates", b"certificates", "plain_client_count", b"plain_client_count", "plain_peers", b"plain_peers", "policy", b"policy", "reload_failure", b"reload_failure"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["between_nodes", b"between_nodes", "certificates", b"certificates", "plain_client_count", b"plain_client_count", "plain_peers", b"plain_peers", "policy", b"policy", "reload_failure", b"reload_failure", "trusted_cas", b"trusted_cas"]) -> None: ...
 
 global___NodeTls = NodeTls
 
@@ -595,6 +601,8 @@ class PlainClient(google.protobuf.message.Message):
     CONNECTIONS_FIELD_NUMBER: builtins.int
     CALLS_FIELD_NUMBER: builtins.int
     GONE_FOR_FIELD_NUMBER: builtins.int
+    LAST_CALL_FIELD_NUMBER: builtins.int
+    REFUSED_CALLS_FIELD_NUMBER: builtins.int
     host: builtins.str
     """Its IP address, as the node sees it."""
     program: builtins.str
@@ -603,6 +611,10 @@ class PlainClient(google.protobuf.message.Message):
     """The number of its connections that are open."""
     calls: builtins.int
     """The number of calls and streams that it has started."""
+    last_call: builtins.str
+    """The method of its last call, such as `Publish`."""
+    refused_calls: builtins.int
+    """How many of its calls were refused with TLS_REQUIRED."""
     @property
     def gone_for(self) -> google.protobuf.duration_pb2.Duration:
         """The time since its last connection ended. 0 while one is open."""
@@ -615,9 +627,11 @@ class PlainClient(google.protobuf.message.Message):
         connections: builtins.int = ...,
         calls: builtins.int = ...,
         gone_for: google.protobuf.duration_pb2.Duration | None = ...,
+        last_call: builtins.str = ...,
+        refused_calls: builtins.int = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["gone_for", b"gone_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["calls", b"calls", "connections", b"connections", "gone_for", b"gone_for", "host", b"host", "program", b"program"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["calls", b"calls", "connections", b"connections", "gone_for", b"gone_for", "host", b"host", "last_call", b"last_call", "program", b"program", "refused_calls", b"refused_calls"]) -> None: ...
 
 global___PlainClient = PlainClient
 

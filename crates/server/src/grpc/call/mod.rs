@@ -21,7 +21,7 @@ use tower::{Layer, Service};
 
 use self::kind::{is_standard, kind_of};
 use self::unread::in_pieces;
-use crate::clients::{Client, Clients};
+use crate::clients::{Client, Clients, PlainCall};
 use crate::limits;
 use crate::listen::Connection;
 use crate::metrics::Calls;
@@ -113,13 +113,15 @@ impl CallLayer {
         };
         let path = request.uri().path();
         let is_exposed = connection.protection == Protection::Exposed && !path.starts_with(HEALTH);
+        let is_refused = is_exposed && self.encryption.refuses_plain(Party::Client);
         if let Some(client) = &connection.client {
             client.calls(path, request.headers());
             if is_exposed {
-                self.clients.calls_plain(client);
+                self.clients
+                    .calls_plain(client, PlainCall { path, is_refused });
             }
         }
-        match is_exposed && self.encryption.refuses_plain(Party::Client) {
+        match is_refused {
             true => Err(Party::Client.tls_required()),
             false => Ok(()),
         }
@@ -331,6 +333,8 @@ fn problem_of(code: Code, text: &str) -> Problem {
         Code::Unavailable | Code::ResourceExhausted => {
             Problem::overloaded("calls", limits::RETRY_AFTER)
         }
+        // The connection ended while the request was read, so nobody gets this answer.
+        Code::Unknown if text.starts_with("h2") => Problem::outcome_unknown(limits::RETRY_AFTER),
         _ => {
             tracing::warn!(?code, text, "a status without a reason");
             Problem::new(Reason::Internal, "the server failed; please report this")

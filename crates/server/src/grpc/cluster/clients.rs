@@ -50,6 +50,8 @@ fn plain(client: PlainClient) -> v1::PlainClient {
         program: client.program,
         connections: client.connections,
         calls: client.calls,
+        refused_calls: client.refused_calls,
+        last_call: client.last_call,
         gone_for: Some(duration_to_proto(client.gone_for)),
     }
 }
