@@ -67,10 +67,11 @@ fn shape(line: &str, varies: Varies) -> String {
 
 fn word_shape(word: &str, varies: Varies) -> String {
     let shape = match word {
+        // Before times: random digits may read `1234567d`.
+        _ if is_identity(word) => "IDENTITY",
         _ if is_time(word) => "TIME",
         _ if word.strip_suffix("/s").is_some_and(is_number) => "RATE",
         _ if is_receipt(word) => "RECEIPT",
-        _ if is_identity(word) => "IDENTITY",
         _ if is_moment(word) || is_day_or_minute(word) => "MOMENT",
         _ if is_client(word) => "CLIENT",
         "leader" | "follower" if varies.roles => "ROLE",

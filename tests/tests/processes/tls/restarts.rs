@@ -21,6 +21,13 @@ pub(super) async fn a_node_remembers_that_tls_is_required(site: &Site) {
     let cluster = &site.cluster;
     // Forced, since the plain clients of this test are on the list.
     site.ok("ticketrail cluster tls require --force").await;
+    // The settings required it already, so the command did not wait for this.
+    let kept = cluster.data_dir(ID).join("tls-policy");
+    until("the node to keep the policy", READY_WITHIN, async || {
+        let text = fs::read_to_string(&kept).unwrap_or_default();
+        text.contains("require cluster").then_some(()).ok_or(text)
+    })
+    .await;
     let mut settings = cluster.tls_settings(ID);
     site.stop(ID).await;
 
