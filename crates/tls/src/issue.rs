@@ -49,7 +49,7 @@ impl Ca {
     /// # Errors
     /// The system has no randomness.
     pub fn create(valid: Range<SystemTime>) -> Result<(Self, Issued), Error> {
-        let key = rcgen::KeyPair::generate().map_err(failed)?;
+        let key = new_key()?;
         let digits = key.der_bytes()[1..5].iter();
         let digits: String = digits.map(|byte| format!("{byte:02x}")).collect();
         let mut params = of_ca(&format!("{NAME} {digits}"));
@@ -117,7 +117,7 @@ impl Ca {
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         params.use_authority_key_identifier_extension = true;
-        let key = rcgen::KeyPair::generate().map_err(failed)?;
+        let key = new_key()?;
         Ok(Issued {
             certificate: params.signed_by(&key, &self.issuer).map_err(failed)?.pem(),
             key: key.serialize_pem(),
@@ -137,6 +137,11 @@ impl fmt::Debug for Issued {
     }
 }
 
+/// rcgen's default is P-384, with which a handshake takes ten times as long.
+fn new_key() -> Result<rcgen::KeyPair, Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)
+}
+
 fn of_ca(subject: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = common_name(subject);
@@ -153,4 +158,21 @@ fn common_name(subject: &str) -> DistinguishedName {
 
 fn failed(error: rcgen::Error) -> Error {
     Error(format!("a certificate cannot be made: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_keys_are_p256() {
+        const OID_OF_P256: [u8; 8] = [0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
+        let valid = SystemTime::UNIX_EPOCH..SystemTime::now();
+        let (ca, own) = Ca::create(valid.clone()).unwrap();
+        for issued in [own, ca.issue("node", &["a"], valid).unwrap()] {
+            let certificates = issued.pair().certificate.certificates().unwrap();
+            let mut parts = certificates[0].public_key.windows(OID_OF_P256.len());
+            assert!(parts.any(|part| part == OID_OF_P256));
+        }
+    }
 }
