@@ -8,6 +8,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
@@ -252,7 +253,8 @@ where
     let gone = || HandshakeError::new(HandshakeFailure::Connection, "the connection ended");
     // A turn is taken only with the whole hello, so a slow client holds none.
     let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
-    let turn = Arc::clone(turns).acquire_owned().await;
+    let turn = timeout(limits::TURN_WAIT_MAX, Arc::clone(turns).acquire_owned()).await;
+    let turn = turn.map_err(|_| gone())?;
     // Work for those who gave up would make the next ones give up, too.
     if hello.io.has_ended() {
         return Err(gone());

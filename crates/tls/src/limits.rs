@@ -29,6 +29,8 @@ pub(crate) const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a client waits for the handshake. It may wait behind thousands that connect at the same time.
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a handshake may wait for its turn at a node. Both sides must have time left to finish it, or a crowd would get nothing done.
+pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_secs(HANDSHAKE_WAIT_MAX.as_secs() / 2);
 
 /// The bytes that one read takes from a socket. rustls alone would take 4 KiB.
 pub(crate) const READ_BYTES: usize = 64 << 10;
