@@ -15,6 +15,8 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     provider
         .cipher_suites
         .sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    // rustls prefers P-384 whenever both sides have it, which makes a handshake ten times as expensive. Every client has one of these.
+    provider.kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
     Arc::new(provider)
 });
 
@@ -23,3 +25,17 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
 }
 
 pub(crate) const HAS_THE_VERSIONS: &str = "ring supports TLS 1.2 and 1.3";
+
+#[cfg(test)]
+mod tests {
+    use rustls::NamedGroup;
+
+    use super::*;
+
+    #[test]
+    fn only_cheap_key_exchanges_are_offered() {
+        let provider = provider();
+        let groups = provider.kx_groups.iter().map(|group| group.name());
+        assert!(groups.eq([NamedGroup::X25519, NamedGroup::secp256r1]));
+    }
+}
