@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     /// The consumers of a queue, once all nodes answer and they are as wanted.
-    async fn consumers_when(
+    pub(crate) async fn consumers_when(
         &self,
         place: usize,
         queue: &str,

@@ -49,24 +49,18 @@ async fn streams_and_long_polls_are_told_that_the_node_stops() {
         .into_inner();
     consume.message().await.unwrap().expect("opened");
     publish.message().await.unwrap().expect("opened");
-    let poller = cluster.consumer(0);
-    let receive = |wait| {
-        let request = v1::ReceiveRequest {
-            queue: "orders".to_owned(),
-            wait,
-            ..Default::default()
-        };
-        let mut poller = poller.clone();
-        Box::pin(async move { poller.receive(request).await })
+    let mut poller = cluster.consumer(0);
+    let request = v1::ReceiveRequest {
+        queue: "orders".to_owned(),
+        consumer_name: "poller".to_owned(),
+        wait: seconds(20),
+        ..Default::default()
     };
-    let mut poll = receive(seconds(20));
-    // The poll is there once one that came after it on the same connection is answered.
-    tokio::select! {
-        biased;
-        answer = &mut poll => panic!("nothing to answer: {answer:?}"),
-        answer = receive(None) => drop(answer.unwrap()),
-    }
-    let poll = tokio::spawn(poll);
+    let poll = tokio::spawn(async move { poller.receive(request).await });
+    // A poll that has not begun to wait is refused instead.
+    let waits = |queue: &v1::QueueConsumers| queue.consumers.iter().any(|one| one.name == "poller");
+    cluster.consumers_when(0, "orders", waits).await;
+    assert!(!poll.is_finished(), "there is nothing to answer");
 
     cluster.stop(0).await.unwrap();
     let told = consume.message().await.unwrap().unwrap().frame;
