@@ -74,12 +74,6 @@ impl Trust {
         Self(Arc::new(Anchors::new(all, None)))
     }
 
-    /// Whether these are the CAs of the operating system.
-    #[must_use]
-    pub fn is_system(&self) -> bool {
-        self.0.origin.is_none()
-    }
-
     /// Whether this CA is trusted, whoever has signed this certificate of it.
     pub(crate) fn has(&self, ca: &Certificate) -> bool {
         let is_it =
