@@ -290,6 +290,8 @@ type GetClusterResponse struct {
 	TimeNow *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=time_now,json=timeNow,proto3" json:"time_now,omitempty"`
 	// The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none.
 	Tls *NodeTls `protobuf:"bytes,19,opt,name=tls,proto3" json:"tls,omitempty"`
+	// What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything.
+	Openness *Openness `protobuf:"bytes,20,opt,name=openness,proto3" json:"openness,omitempty"`
 }
 
 func (x *GetClusterResponse) Reset() {
@@ -457,6 +459,71 @@ func (x *GetClusterResponse) GetTls() *NodeTls {
 	return nil
 }
 
+func (x *GetClusterResponse) GetOpenness() *Openness {
+	if x != nil {
+		return x.Openness
+	}
+	return nil
+}
+
+// What a client without a login may do.
+type Openness struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster.
+	AnonymousRights []string `protobuf:"bytes,1,rep,name=anonymous_rights,json=anonymousRights,proto3" json:"anonymous_rights,omitempty"`
+	// The answering node listens for clients on another address than loopback.
+	ReachableByOthers bool `protobuf:"varint,2,opt,name=reachable_by_others,json=reachableByOthers,proto3" json:"reachable_by_others,omitempty"`
+}
+
+func (x *Openness) Reset() {
+	*x = Openness{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[2]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *Openness) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Openness) ProtoMessage() {}
+
+func (x *Openness) ProtoReflect() protoreflect.Message {
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[2]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Openness.ProtoReflect.Descriptor instead.
+func (*Openness) Descriptor() ([]byte, []int) {
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Openness) GetAnonymousRights() []string {
+	if x != nil {
+		return x.AnonymousRights
+	}
+	return nil
+}
+
+func (x *Openness) GetReachableByOthers() bool {
+	if x != nil {
+		return x.ReachableByOthers
+	}
+	return false
+}
+
 // The TLS of one node.
 type NodeTls struct {
 	state         protoimpl.MessageState
@@ -483,7 +550,7 @@ type NodeTls struct {
 func (x *NodeTls) Reset() {
 	*x = NodeTls{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[2]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[3]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -496,7 +563,7 @@ func (x *NodeTls) String() string {
 func (*NodeTls) ProtoMessage() {}
 
 func (x *NodeTls) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[2]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[3]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +576,7 @@ func (x *NodeTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTls.ProtoReflect.Descriptor instead.
 func (*NodeTls) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{2}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *NodeTls) GetPolicy() TlsPolicy {
@@ -586,7 +653,7 @@ type CertificateInUse struct {
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[3]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[4]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -599,7 +666,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[3]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[4]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -612,7 +679,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{3}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CertificateInUse) GetUsedFor() CertificateUse {
@@ -679,7 +746,7 @@ type PlainPeer struct {
 func (x *PlainPeer) Reset() {
 	*x = PlainPeer{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[4]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[5]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -692,7 +759,7 @@ func (x *PlainPeer) String() string {
 func (*PlainPeer) ProtoMessage() {}
 
 func (x *PlainPeer) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[4]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[5]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +772,7 @@ func (x *PlainPeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlainPeer.ProtoReflect.Descriptor instead.
 func (*PlainPeer) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{4}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PlainPeer) GetNodeId() uint64 {
@@ -735,7 +802,7 @@ type SetTlsPolicyRequest struct {
 func (x *SetTlsPolicyRequest) Reset() {
 	*x = SetTlsPolicyRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[5]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[6]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -748,7 +815,7 @@ func (x *SetTlsPolicyRequest) String() string {
 func (*SetTlsPolicyRequest) ProtoMessage() {}
 
 func (x *SetTlsPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[5]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[6]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +828,7 @@ func (x *SetTlsPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTlsPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetTlsPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{5}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetTlsPolicyRequest) GetPolicy() TlsPolicy {
@@ -784,7 +851,7 @@ type SetTlsPolicyResponse struct {
 func (x *SetTlsPolicyResponse) Reset() {
 	*x = SetTlsPolicyResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[6]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[7]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -797,7 +864,7 @@ func (x *SetTlsPolicyResponse) String() string {
 func (*SetTlsPolicyResponse) ProtoMessage() {}
 
 func (x *SetTlsPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[6]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[7]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +877,7 @@ func (x *SetTlsPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTlsPolicyResponse.ProtoReflect.Descriptor instead.
 func (*SetTlsPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{6}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SetTlsPolicyResponse) GetUnchanged() bool {
@@ -842,7 +909,7 @@ type PublishesRefused struct {
 func (x *PublishesRefused) Reset() {
 	*x = PublishesRefused{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[7]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[8]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -855,7 +922,7 @@ func (x *PublishesRefused) String() string {
 func (*PublishesRefused) ProtoMessage() {}
 
 func (x *PublishesRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[7]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[8]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +935,7 @@ func (x *PublishesRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishesRefused.ProtoReflect.Descriptor instead.
 func (*PublishesRefused) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{7}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PublishesRefused) GetBound() string {
@@ -942,7 +1009,7 @@ type DiskUse struct {
 func (x *DiskUse) Reset() {
 	*x = DiskUse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[8]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[9]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -955,7 +1022,7 @@ func (x *DiskUse) String() string {
 func (*DiskUse) ProtoMessage() {}
 
 func (x *DiskUse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[8]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[9]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1035,7 @@ func (x *DiskUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUse.ProtoReflect.Descriptor instead.
 func (*DiskUse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{8}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DiskUse) GetLogBytes() uint64 {
@@ -1068,7 +1135,7 @@ type WatchClusterRequest struct {
 func (x *WatchClusterRequest) Reset() {
 	*x = WatchClusterRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[9]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[10]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1081,7 +1148,7 @@ func (x *WatchClusterRequest) String() string {
 func (*WatchClusterRequest) ProtoMessage() {}
 
 func (x *WatchClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[9]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[10]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1161,7 @@ func (x *WatchClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchClusterRequest.ProtoReflect.Descriptor instead.
 func (*WatchClusterRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{9}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchClusterRequest) GetInterval() *durationpb.Duration {
@@ -1117,7 +1184,7 @@ type WatchClusterResponse struct {
 func (x *WatchClusterResponse) Reset() {
 	*x = WatchClusterResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[10]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[11]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1130,7 +1197,7 @@ func (x *WatchClusterResponse) String() string {
 func (*WatchClusterResponse) ProtoMessage() {}
 
 func (x *WatchClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[10]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[11]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1210,7 @@ func (x *WatchClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchClusterResponse.ProtoReflect.Descriptor instead.
 func (*WatchClusterResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{10}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WatchClusterResponse) GetCluster() *GetClusterResponse {
@@ -1163,7 +1230,7 @@ type ListClientsRequest struct {
 func (x *ListClientsRequest) Reset() {
 	*x = ListClientsRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[11]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[12]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1176,7 +1243,7 @@ func (x *ListClientsRequest) String() string {
 func (*ListClientsRequest) ProtoMessage() {}
 
 func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[11]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[12]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1256,7 @@ func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListClientsRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{11}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{12}
 }
 
 // The clients that are connected to a node.
@@ -1213,7 +1280,7 @@ type ListClientsResponse struct {
 func (x *ListClientsResponse) Reset() {
 	*x = ListClientsResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[12]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[13]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1226,7 +1293,7 @@ func (x *ListClientsResponse) String() string {
 func (*ListClientsResponse) ProtoMessage() {}
 
 func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[12]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[13]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1306,7 @@ func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListClientsResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{12}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListClientsResponse) GetNodeId() uint64 {
@@ -1295,7 +1362,7 @@ type PlainClient struct {
 func (x *PlainClient) Reset() {
 	*x = PlainClient{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[13]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[14]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1308,7 +1375,7 @@ func (x *PlainClient) String() string {
 func (*PlainClient) ProtoMessage() {}
 
 func (x *PlainClient) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[13]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[14]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1388,7 @@ func (x *PlainClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlainClient.ProtoReflect.Descriptor instead.
 func (*PlainClient) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{13}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PlainClient) GetHost() string {
@@ -1396,12 +1463,14 @@ type Client struct {
 	Destinations []*ClientDestination `protobuf:"bytes,7,rep,name=destinations,proto3" json:"destinations,omitempty"`
 	// The connection uses TLS.
 	Encrypted bool `protobuf:"varint,8,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	// The user of its last call. Since release 0.3.0.
+	User string `protobuf:"bytes,9,opt,name=user,proto3" json:"user,omitempty"`
 }
 
 func (x *Client) Reset() {
 	*x = Client{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[14]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[15]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1414,7 +1483,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[14]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[15]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1496,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{14}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Client) GetAddress() string {
@@ -1486,6 +1555,13 @@ func (x *Client) GetEncrypted() bool {
 	return false
 }
 
+func (x *Client) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 // A queue or an exchange that a connection publishes to.
 type ClientDestination struct {
 	state         protoimpl.MessageState
@@ -1507,7 +1583,7 @@ type ClientDestination struct {
 func (x *ClientDestination) Reset() {
 	*x = ClientDestination{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[15]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[16]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1520,7 +1596,7 @@ func (x *ClientDestination) String() string {
 func (*ClientDestination) ProtoMessage() {}
 
 func (x *ClientDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[15]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[16]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1609,7 @@ func (x *ClientDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDestination.ProtoReflect.Descriptor instead.
 func (*ClientDestination) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{15}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClientDestination) GetNamespace() string {
@@ -1594,7 +1670,7 @@ type ClientConsumer struct {
 func (x *ClientConsumer) Reset() {
 	*x = ClientConsumer{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[16]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[17]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1607,7 +1683,7 @@ func (x *ClientConsumer) String() string {
 func (*ClientConsumer) ProtoMessage() {}
 
 func (x *ClientConsumer) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[16]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[17]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1696,7 @@ func (x *ClientConsumer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConsumer.ProtoReflect.Descriptor instead.
 func (*ClientConsumer) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{16}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClientConsumer) GetNamespace() string {
@@ -1682,7 +1758,7 @@ type AddNodeRequest struct {
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[17]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[18]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1695,7 +1771,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[17]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[18]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1784,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{17}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AddNodeRequest) GetNodeId() uint64 {
@@ -1747,7 +1823,7 @@ type AddNodeResponse struct {
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[18]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[19]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1760,7 +1836,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[18]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[19]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +1849,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{18}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AddNodeResponse) GetUnchanged() bool {
@@ -1803,7 +1879,7 @@ type PromoteNodeRequest struct {
 func (x *PromoteNodeRequest) Reset() {
 	*x = PromoteNodeRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[19]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[20]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1816,7 +1892,7 @@ func (x *PromoteNodeRequest) String() string {
 func (*PromoteNodeRequest) ProtoMessage() {}
 
 func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[19]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[20]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1905,7 @@ func (x *PromoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*PromoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{19}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PromoteNodeRequest) GetNodeId() uint64 {
@@ -1854,7 +1930,7 @@ type PromoteNodeResponse struct {
 func (x *PromoteNodeResponse) Reset() {
 	*x = PromoteNodeResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[20]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[21]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1867,7 +1943,7 @@ func (x *PromoteNodeResponse) String() string {
 func (*PromoteNodeResponse) ProtoMessage() {}
 
 func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[20]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[21]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1956,7 @@ func (x *PromoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*PromoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{20}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PromoteNodeResponse) GetUnchanged() bool {
@@ -1910,7 +1986,7 @@ type DemoteNodeRequest struct {
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[21]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[22]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1923,7 +1999,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[21]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[22]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2012,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{21}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DemoteNodeRequest) GetNodeId() uint64 {
@@ -1961,7 +2037,7 @@ type DemoteNodeResponse struct {
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[22]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[23]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1974,7 +2050,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[22]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[23]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2063,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{22}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DemoteNodeResponse) GetUnchanged() bool {
@@ -2017,7 +2093,7 @@ type RemoveNodeRequest struct {
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[23]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[24]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2030,7 +2106,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[23]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[24]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2119,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{23}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RemoveNodeRequest) GetNodeId() uint64 {
@@ -2068,7 +2144,7 @@ type RemoveNodeResponse struct {
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[24]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[25]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2081,7 +2157,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[24]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[25]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2170,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{24}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveNodeResponse) GetUnchanged() bool {
@@ -2124,7 +2200,7 @@ type TransferLeadershipRequest struct {
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[25]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[26]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2137,7 +2213,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[25]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[26]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2150,7 +2226,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{25}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TransferLeadershipRequest) GetNodeId() uint64 {
@@ -2175,7 +2251,7 @@ type TransferLeadershipResponse struct {
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[26]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[27]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2188,7 +2264,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[26]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[27]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2277,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{26}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderNodeId() uint64 {
@@ -2228,7 +2304,7 @@ type BackupRequest struct {
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[27]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[28]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2241,7 +2317,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[27]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[28]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2330,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{27}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{28}
 }
 
 // One frame of a backup.
@@ -2277,7 +2353,7 @@ type BackupResponse struct {
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[28]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[29]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2290,7 +2366,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[28]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[29]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2303,7 +2379,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{28}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (m *BackupResponse) GetFrame() isBackupResponse_Frame {
@@ -2396,7 +2472,7 @@ type BackupBegun struct {
 func (x *BackupBegun) Reset() {
 	*x = BackupBegun{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[29]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[30]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2409,7 +2485,7 @@ func (x *BackupBegun) String() string {
 func (*BackupBegun) ProtoMessage() {}
 
 func (x *BackupBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[29]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[30]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2498,7 @@ func (x *BackupBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegun.ProtoReflect.Descriptor instead.
 func (*BackupBegun) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{29}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BackupBegun) GetClusterId() []byte {
@@ -2482,7 +2558,7 @@ type BackupState struct {
 func (x *BackupState) Reset() {
 	*x = BackupState{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[30]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[31]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2495,7 +2571,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[30]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[31]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2584,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{30}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BackupState) GetData() []byte {
@@ -2540,7 +2616,7 @@ type BackupBodies struct {
 func (x *BackupBodies) Reset() {
 	*x = BackupBodies{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[31]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[32]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2553,7 +2629,7 @@ func (x *BackupBodies) String() string {
 func (*BackupBodies) ProtoMessage() {}
 
 func (x *BackupBodies) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[32]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2642,7 @@ func (x *BackupBodies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBodies.ProtoReflect.Descriptor instead.
 func (*BackupBodies) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{31}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BackupBodies) GetBodies() []*BackupBody {
@@ -2598,7 +2674,7 @@ type BackupBody struct {
 func (x *BackupBody) Reset() {
 	*x = BackupBody{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[32]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[33]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2611,7 +2687,7 @@ func (x *BackupBody) String() string {
 func (*BackupBody) ProtoMessage() {}
 
 func (x *BackupBody) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[33]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2700,7 @@ func (x *BackupBody) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBody.ProtoReflect.Descriptor instead.
 func (*BackupBody) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{32}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BackupBody) GetIndex() uint64 {
@@ -2658,7 +2734,7 @@ type BackupEnded struct {
 func (x *BackupEnded) Reset() {
 	*x = BackupEnded{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[33]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[34]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2671,7 +2747,7 @@ func (x *BackupEnded) String() string {
 func (*BackupEnded) ProtoMessage() {}
 
 func (x *BackupEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[34]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2760,7 @@ func (x *BackupEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnded.ProtoReflect.Descriptor instead.
 func (*BackupEnded) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{33}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BackupEnded) GetStateBytes() uint64 {
@@ -2723,7 +2799,7 @@ type OutcomeDigest struct {
 func (x *OutcomeDigest) Reset() {
 	*x = OutcomeDigest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[34]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[35]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2736,7 +2812,7 @@ func (x *OutcomeDigest) String() string {
 func (*OutcomeDigest) ProtoMessage() {}
 
 func (x *OutcomeDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[35]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2825,7 @@ func (x *OutcomeDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeDigest.ProtoReflect.Descriptor instead.
 func (*OutcomeDigest) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{34}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OutcomeDigest) GetIndex() uint64 {
@@ -2804,7 +2880,7 @@ type Node struct {
 func (x *Node) Reset() {
 	*x = Node{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[35]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[36]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2817,7 +2893,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[35]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[36]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +2906,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{35}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Node) GetNodeId() uint64 {
@@ -2932,7 +3008,7 @@ type SnapshotProgress struct {
 func (x *SnapshotProgress) Reset() {
 	*x = SnapshotProgress{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[36]
+		mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[37]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -2945,7 +3021,7 @@ func (x *SnapshotProgress) String() string {
 func (*SnapshotProgress) ProtoMessage() {}
 
 func (x *SnapshotProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[36]
+	mi := &file_ticketrail_v1_cluster_service_proto_msgTypes[37]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3034,7 @@ func (x *SnapshotProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotProgress.ProtoReflect.Descriptor instead.
 func (*SnapshotProgress) Descriptor() ([]byte, []int) {
-	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{36}
+	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SnapshotProgress) GetBytesDone() uint64 {
@@ -2986,7 +3062,7 @@ var file_ticketrail_v1_cluster_service_proto_rawDesc = []byte{
 	0x72, 0x6f, 0x74, 0x6f, 0x1a, 0x1f, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2f, 0x70, 0x72, 0x6f,
 	0x74, 0x6f, 0x62, 0x75, 0x66, 0x2f, 0x74, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x2e,
 	0x70, 0x72, 0x6f, 0x74, 0x6f, 0x22, 0x13, 0x0a, 0x11, 0x47, 0x65, 0x74, 0x43, 0x6c, 0x75, 0x73,
-	0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x22, 0xbe, 0x06, 0x0a, 0x12, 0x47,
+	0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x22, 0xf3, 0x06, 0x0a, 0x12, 0x47,
 	0x65, 0x74, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73,
 	0x65, 0x12, 0x1d, 0x0a, 0x0a, 0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x5f, 0x69, 0x64, 0x18,
 	0x01, 0x20, 0x01, 0x28, 0x0c, 0x52, 0x09, 0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x64,
@@ -3038,160 +3114,171 @@ var file_ticketrail_v1_cluster_service_proto_rawDesc = []byte{
 	0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x07, 0x74, 0x69, 0x6d, 0x65, 0x4e, 0x6f,
 	0x77, 0x12, 0x28, 0x0a, 0x03, 0x74, 0x6c, 0x73, 0x18, 0x13, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x16,
 	0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x4e,
-	0x6f, 0x64, 0x65, 0x54, 0x6c, 0x73, 0x52, 0x03, 0x74, 0x6c, 0x73, 0x22, 0xd6, 0x02, 0x0a, 0x07,
-	0x4e, 0x6f, 0x64, 0x65, 0x54, 0x6c, 0x73, 0x12, 0x30, 0x0a, 0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63,
-	0x79, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0e, 0x32, 0x18, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74,
-	0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63,
-	0x79, 0x52, 0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x12, 0x23, 0x0a, 0x0d, 0x62, 0x65, 0x74,
-	0x77, 0x65, 0x65, 0x6e, 0x5f, 0x6e, 0x6f, 0x64, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x08,
-	0x52, 0x0c, 0x62, 0x65, 0x74, 0x77, 0x65, 0x65, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x73, 0x12, 0x43,
-	0x0a, 0x0c, 0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x73, 0x18, 0x03,
-	0x20, 0x03, 0x28, 0x0b, 0x32, 0x1f, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69,
-	0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65,
-	0x49, 0x6e, 0x55, 0x73, 0x65, 0x52, 0x0c, 0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61,
-	0x74, 0x65, 0x73, 0x12, 0x25, 0x0a, 0x0e, 0x72, 0x65, 0x6c, 0x6f, 0x61, 0x64, 0x5f, 0x66, 0x61,
-	0x69, 0x6c, 0x75, 0x72, 0x65, 0x18, 0x04, 0x20, 0x01, 0x28, 0x09, 0x52, 0x0d, 0x72, 0x65, 0x6c,
-	0x6f, 0x61, 0x64, 0x46, 0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x12, 0x39, 0x0a, 0x0b, 0x70, 0x6c,
-	0x61, 0x69, 0x6e, 0x5f, 0x70, 0x65, 0x65, 0x72, 0x73, 0x18, 0x05, 0x20, 0x03, 0x28, 0x0b, 0x32,
-	0x18, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e,
-	0x50, 0x6c, 0x61, 0x69, 0x6e, 0x50, 0x65, 0x65, 0x72, 0x52, 0x0a, 0x70, 0x6c, 0x61, 0x69, 0x6e,
-	0x50, 0x65, 0x65, 0x72, 0x73, 0x12, 0x2c, 0x0a, 0x12, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x5f, 0x63,
-	0x6c, 0x69, 0x65, 0x6e, 0x74, 0x5f, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x18, 0x06, 0x20, 0x01, 0x28,
-	0x0d, 0x52, 0x10, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f,
-	0x75, 0x6e, 0x74, 0x12, 0x1f, 0x0a, 0x0b, 0x74, 0x72, 0x75, 0x73, 0x74, 0x65, 0x64, 0x5f, 0x63,
-	0x61, 0x73, 0x18, 0x07, 0x20, 0x03, 0x28, 0x09, 0x52, 0x0a, 0x74, 0x72, 0x75, 0x73, 0x74, 0x65,
-	0x64, 0x43, 0x61, 0x73, 0x22, 0xaf, 0x02, 0x0a, 0x10, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69,
-	0x63, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x55, 0x73, 0x65, 0x12, 0x38, 0x0a, 0x08, 0x75, 0x73, 0x65,
-	0x64, 0x5f, 0x66, 0x6f, 0x72, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0e, 0x32, 0x1d, 0x2e, 0x74, 0x69,
-	0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x65, 0x72, 0x74,
-	0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x55, 0x73, 0x65, 0x52, 0x07, 0x75, 0x73, 0x65, 0x64,
-	0x46, 0x6f, 0x72, 0x12, 0x18, 0x0a, 0x07, 0x73, 0x75, 0x62, 0x6a, 0x65, 0x63, 0x74, 0x18, 0x02,
-	0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x73, 0x75, 0x62, 0x6a, 0x65, 0x63, 0x74, 0x12, 0x16, 0x0a,
-	0x06, 0x69, 0x73, 0x73, 0x75, 0x65, 0x72, 0x18, 0x03, 0x20, 0x01, 0x28, 0x09, 0x52, 0x06, 0x69,
-	0x73, 0x73, 0x75, 0x65, 0x72, 0x12, 0x14, 0x0a, 0x05, 0x6e, 0x61, 0x6d, 0x65, 0x73, 0x18, 0x04,
-	0x20, 0x03, 0x28, 0x09, 0x52, 0x05, 0x6e, 0x61, 0x6d, 0x65, 0x73, 0x12, 0x23, 0x0a, 0x0d, 0x73,
-	0x65, 0x72, 0x69, 0x61, 0x6c, 0x5f, 0x6e, 0x75, 0x6d, 0x62, 0x65, 0x72, 0x18, 0x05, 0x20, 0x01,
-	0x28, 0x09, 0x52, 0x0c, 0x73, 0x65, 0x72, 0x69, 0x61, 0x6c, 0x4e, 0x75, 0x6d, 0x62, 0x65, 0x72,
-	0x12, 0x39, 0x0a, 0x0a, 0x65, 0x78, 0x70, 0x69, 0x72, 0x65, 0x73, 0x5f, 0x61, 0x74, 0x18, 0x06,
-	0x20, 0x01, 0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72,
-	0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70,
-	0x52, 0x09, 0x65, 0x78, 0x70, 0x69, 0x72, 0x65, 0x73, 0x41, 0x74, 0x12, 0x39, 0x0a, 0x0a, 0x76,
-	0x61, 0x6c, 0x69, 0x64, 0x5f, 0x66, 0x72, 0x6f, 0x6d, 0x18, 0x07, 0x20, 0x01, 0x28, 0x0b, 0x32,
-	0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75,
-	0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x09, 0x76, 0x61, 0x6c,
-	0x69, 0x64, 0x46, 0x72, 0x6f, 0x6d, 0x22, 0x36, 0x0a, 0x09, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x50,
-	0x65, 0x65, 0x72, 0x12, 0x17, 0x0a, 0x07, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18, 0x01,
-	0x20, 0x01, 0x28, 0x04, 0x52, 0x06, 0x6e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x12, 0x10, 0x0a, 0x03,
-	0x77, 0x68, 0x79, 0x18, 0x02, 0x20, 0x01, 0x28, 0x09, 0x52, 0x03, 0x77, 0x68, 0x79, 0x22, 0x47,
-	0x0a, 0x13, 0x53, 0x65, 0x74, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52, 0x65,
-	0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x30, 0x0a, 0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x18,
-	0x01, 0x20, 0x01, 0x28, 0x0e, 0x32, 0x18, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61,
-	0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52,
-	0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x22, 0x34, 0x0a, 0x14, 0x53, 0x65, 0x74, 0x54, 0x6c,
-	0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12,
-	0x1c, 0x0a, 0x09, 0x75, 0x6e, 0x63, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x64, 0x18, 0x01, 0x20, 0x01,
-	0x28, 0x08, 0x52, 0x09, 0x75, 0x6e, 0x63, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x64, 0x22, 0xbc, 0x01,
-	0x0a, 0x10, 0x50, 0x75, 0x62, 0x6c, 0x69, 0x73, 0x68, 0x65, 0x73, 0x52, 0x65, 0x66, 0x75, 0x73,
-	0x65, 0x64, 0x12, 0x14, 0x0a, 0x05, 0x62, 0x6f, 0x75, 0x6e, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28,
-	0x09, 0x52, 0x05, 0x62, 0x6f, 0x75, 0x6e, 0x64, 0x12, 0x18, 0x0a, 0x07, 0x73, 0x65, 0x74, 0x74,
-	0x69, 0x6e, 0x67, 0x18, 0x02, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x73, 0x65, 0x74, 0x74, 0x69,
-	0x6e, 0x67, 0x12, 0x22, 0x0a, 0x0d, 0x73, 0x68, 0x6f, 0x72, 0x74, 0x5f, 0x6e, 0x6f, 0x64, 0x65,
-	0x5f, 0x69, 0x64, 0x18, 0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0b, 0x73, 0x68, 0x6f, 0x72, 0x74,
-	0x4e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x12, 0x3a, 0x0a, 0x0b, 0x72, 0x65, 0x66, 0x75, 0x73, 0x65,
-	0x64, 0x5f, 0x66, 0x6f, 0x72, 0x18, 0x04, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f,
-	0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75,
-	0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x0a, 0x72, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x46,
-	0x6f, 0x72, 0x12, 0x18, 0x0a, 0x07, 0x6d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x18, 0x05, 0x20,
-	0x01, 0x28, 0x09, 0x52, 0x07, 0x6d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x22, 0xc4, 0x03, 0x0a,
-	0x07, 0x44, 0x69, 0x73, 0x6b, 0x55, 0x73, 0x65, 0x12, 0x1b, 0x0a, 0x09, 0x6c, 0x6f, 0x67, 0x5f,
-	0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x08, 0x6c, 0x6f, 0x67,
-	0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x26, 0x0a, 0x0f, 0x6c, 0x69, 0x76, 0x65, 0x5f, 0x62, 0x6f,
-	0x64, 0x79, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0d,
-	0x6c, 0x69, 0x76, 0x65, 0x42, 0x6f, 0x64, 0x79, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x26, 0x0a,
-	0x0f, 0x64, 0x65, 0x61, 0x64, 0x5f, 0x62, 0x6f, 0x64, 0x79, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73,
-	0x18, 0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0d, 0x64, 0x65, 0x61, 0x64, 0x42, 0x6f, 0x64, 0x79,
-	0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x24, 0x0a, 0x0e, 0x62, 0x6f, 0x64, 0x79, 0x5f, 0x62, 0x79,
-	0x74, 0x65, 0x73, 0x5f, 0x6d, 0x61, 0x78, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c, 0x62,
-	0x6f, 0x64, 0x79, 0x42, 0x79, 0x74, 0x65, 0x73, 0x4d, 0x61, 0x78, 0x12, 0x1f, 0x0a, 0x0b, 0x73,
-	0x70, 0x61, 0x72, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x05, 0x20, 0x01, 0x28, 0x04,
-	0x52, 0x0a, 0x73, 0x70, 0x61, 0x72, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x29, 0x0a, 0x10,
-	0x63, 0x68, 0x65, 0x63, 0x6b, 0x70, 0x6f, 0x69, 0x6e, 0x74, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73,
-	0x18, 0x06, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0f, 0x63, 0x68, 0x65, 0x63, 0x6b, 0x70, 0x6f, 0x69,
-	0x6e, 0x74, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x25, 0x0a, 0x0e, 0x73, 0x6e, 0x61, 0x70, 0x73,
-	0x68, 0x6f, 0x74, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x07, 0x20, 0x01, 0x28, 0x04, 0x52,
-	0x0d, 0x73, 0x6e, 0x61, 0x70, 0x73, 0x68, 0x6f, 0x74, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x25,
-	0x0a, 0x0e, 0x73, 0x6e, 0x61, 0x70, 0x73, 0x68, 0x6f, 0x74, 0x5f, 0x69, 0x6e, 0x64, 0x65, 0x78,
-	0x18, 0x08, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0d, 0x73, 0x6e, 0x61, 0x70, 0x73, 0x68, 0x6f, 0x74,
-	0x49, 0x6e, 0x64, 0x65, 0x78, 0x12, 0x1d, 0x0a, 0x0a, 0x66, 0x72, 0x65, 0x65, 0x5f, 0x62, 0x79,
-	0x74, 0x65, 0x73, 0x18, 0x09, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x66, 0x72, 0x65, 0x65, 0x42,
-	0x79, 0x74, 0x65, 0x73, 0x12, 0x1d, 0x0a, 0x0a, 0x73, 0x69, 0x7a, 0x65, 0x5f, 0x62, 0x79, 0x74,
-	0x65, 0x73, 0x18, 0x0a, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x73, 0x69, 0x7a, 0x65, 0x42, 0x79,
-	0x74, 0x65, 0x73, 0x12, 0x24, 0x0a, 0x0e, 0x66, 0x72, 0x65, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65,
-	0x73, 0x5f, 0x6d, 0x69, 0x6e, 0x18, 0x0b, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c, 0x66, 0x72, 0x65,
-	0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x4d, 0x69, 0x6e, 0x12, 0x28, 0x0a, 0x10, 0x66, 0x72, 0x65,
-	0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f, 0x61, 0x67, 0x61, 0x69, 0x6e, 0x18, 0x0c, 0x20,
-	0x01, 0x28, 0x04, 0x52, 0x0e, 0x66, 0x72, 0x65, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x41, 0x67,
-	0x61, 0x69, 0x6e, 0x22, 0x4c, 0x0a, 0x13, 0x57, 0x61, 0x74, 0x63, 0x68, 0x43, 0x6c, 0x75, 0x73,
-	0x74, 0x65, 0x72, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x35, 0x0a, 0x08, 0x69, 0x6e,
-	0x74, 0x65, 0x72, 0x76, 0x61, 0x6c, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67,
-	0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44,
-	0x75, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x08, 0x69, 0x6e, 0x74, 0x65, 0x72, 0x76, 0x61,
-	0x6c, 0x22, 0x53, 0x0a, 0x14, 0x57, 0x61, 0x74, 0x63, 0x68, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65,
-	0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x3b, 0x0a, 0x07, 0x63, 0x6c, 0x75,
-	0x73, 0x74, 0x65, 0x72, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x21, 0x2e, 0x74, 0x69, 0x63,
-	0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x47, 0x65, 0x74, 0x43, 0x6c,
-	0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x52, 0x07, 0x63,
-	0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x22, 0x14, 0x0a, 0x12, 0x4c, 0x69, 0x73, 0x74, 0x43, 0x6c,
-	0x69, 0x65, 0x6e, 0x74, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x22, 0xc3, 0x01, 0x0a,
-	0x13, 0x4c, 0x69, 0x73, 0x74, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x52, 0x65, 0x73, 0x70,
-	0x6f, 0x6e, 0x73, 0x65, 0x12, 0x17, 0x0a, 0x07, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18,
-	0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x06, 0x6e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x12, 0x2f, 0x0a,
-	0x07, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x18, 0x02, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x15,
-	0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43,
-	0x6c, 0x69, 0x65, 0x6e, 0x74, 0x52, 0x07, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x12, 0x21,
-	0x0a, 0x0c, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x5f, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x18, 0x03,
-	0x20, 0x01, 0x28, 0x0d, 0x52, 0x0b, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f, 0x75, 0x6e,
-	0x74, 0x12, 0x3f, 0x0a, 0x0d, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x5f, 0x63, 0x6c, 0x69, 0x65, 0x6e,
-	0x74, 0x73, 0x18, 0x04, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65,
-	0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c,
-	0x69, 0x65, 0x6e, 0x74, 0x52, 0x0c, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e,
-	0x74, 0x73, 0x22, 0xeb, 0x01, 0x0a, 0x0b, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65,
-	0x6e, 0x74, 0x12, 0x12, 0x0a, 0x04, 0x68, 0x6f, 0x73, 0x74, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09,
-	0x52, 0x04, 0x68, 0x6f, 0x73, 0x74, 0x12, 0x18, 0x0a, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61,
-	0x6d, 0x18, 0x02, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d,
-	0x12, 0x20, 0x0a, 0x0b, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x18,
-	0x03, 0x20, 0x01, 0x28, 0x0d, 0x52, 0x0b, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x69, 0x6f,
-	0x6e, 0x73, 0x12, 0x14, 0x0a, 0x05, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x18, 0x04, 0x20, 0x01, 0x28,
-	0x04, 0x52, 0x05, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x12, 0x34, 0x0a, 0x08, 0x67, 0x6f, 0x6e, 0x65,
-	0x5f, 0x66, 0x6f, 0x72, 0x18, 0x05, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f, 0x6f,
-	0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75, 0x72,
-	0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x07, 0x67, 0x6f, 0x6e, 0x65, 0x46, 0x6f, 0x72, 0x12, 0x1b,
-	0x0a, 0x09, 0x6c, 0x61, 0x73, 0x74, 0x5f, 0x63, 0x61, 0x6c, 0x6c, 0x18, 0x06, 0x20, 0x01, 0x28,
-	0x09, 0x52, 0x08, 0x6c, 0x61, 0x73, 0x74, 0x43, 0x61, 0x6c, 0x6c, 0x12, 0x23, 0x0a, 0x0d, 0x72,
-	0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x5f, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x18, 0x07, 0x20, 0x01,
-	0x28, 0x04, 0x52, 0x0c, 0x72, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x43, 0x61, 0x6c, 0x6c, 0x73,
-	0x22, 0xd1, 0x02, 0x0a, 0x06, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x12, 0x18, 0x0a, 0x07, 0x61,
-	0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x61, 0x64,
-	0x64, 0x72, 0x65, 0x73, 0x73, 0x12, 0x3e, 0x0a, 0x0d, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74,
-	0x65, 0x64, 0x5f, 0x66, 0x6f, 0x72, 0x18, 0x02, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67,
-	0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44,
-	0x75, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x0c, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74,
-	0x65, 0x64, 0x46, 0x6f, 0x72, 0x12, 0x18, 0x0a, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d,
-	0x18, 0x03, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d, 0x12,
-	0x14, 0x0a, 0x05, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x05,
-	0x63, 0x61, 0x6c, 0x6c, 0x73, 0x12, 0x1c, 0x0a, 0x09, 0x70, 0x75, 0x62, 0x6c, 0x69, 0x73, 0x68,
-	0x65, 0x73, 0x18, 0x05, 0x20, 0x01, 0x28, 0x08, 0x52, 0x09, 0x70, 0x75, 0x62, 0x6c, 0x69, 0x73,
-	0x68, 0x65, 0x73, 0x12, 0x3b, 0x0a, 0x09, 0x63, 0x6f, 0x6e, 0x73, 0x75, 0x6d, 0x65, 0x72, 0x73,
-	0x18, 0x06, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x1d, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72,
-	0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f, 0x6e,
-	0x73, 0x75, 0x6d, 0x65, 0x72, 0x52, 0x09, 0x63, 0x6f, 0x6e, 0x73, 0x75, 0x6d, 0x65, 0x72, 0x73,
-	0x12, 0x44, 0x0a, 0x0c, 0x64, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x73,
-	0x18, 0x07, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x20, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72,
-	0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x44, 0x65, 0x73,
-	0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x52, 0x0c, 0x64, 0x65, 0x73, 0x74, 0x69, 0x6e,
-	0x61, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x12, 0x1c, 0x0a, 0x09, 0x65, 0x6e, 0x63, 0x72, 0x79, 0x70,
-	0x74, 0x65, 0x64, 0x18, 0x08, 0x20, 0x01, 0x28, 0x08, 0x52, 0x09, 0x65, 0x6e, 0x63, 0x72, 0x79,
-	0x70, 0x74, 0x65, 0x64, 0x22, 0xb5, 0x01, 0x0a, 0x11, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x44,
+	0x6f, 0x64, 0x65, 0x54, 0x6c, 0x73, 0x52, 0x03, 0x74, 0x6c, 0x73, 0x12, 0x33, 0x0a, 0x08, 0x6f,
+	0x70, 0x65, 0x6e, 0x6e, 0x65, 0x73, 0x73, 0x18, 0x14, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x17, 0x2e,
+	0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x4f, 0x70,
+	0x65, 0x6e, 0x6e, 0x65, 0x73, 0x73, 0x52, 0x08, 0x6f, 0x70, 0x65, 0x6e, 0x6e, 0x65, 0x73, 0x73,
+	0x22, 0x65, 0x0a, 0x08, 0x4f, 0x70, 0x65, 0x6e, 0x6e, 0x65, 0x73, 0x73, 0x12, 0x29, 0x0a, 0x10,
+	0x61, 0x6e, 0x6f, 0x6e, 0x79, 0x6d, 0x6f, 0x75, 0x73, 0x5f, 0x72, 0x69, 0x67, 0x68, 0x74, 0x73,
+	0x18, 0x01, 0x20, 0x03, 0x28, 0x09, 0x52, 0x0f, 0x61, 0x6e, 0x6f, 0x6e, 0x79, 0x6d, 0x6f, 0x75,
+	0x73, 0x52, 0x69, 0x67, 0x68, 0x74, 0x73, 0x12, 0x2e, 0x0a, 0x13, 0x72, 0x65, 0x61, 0x63, 0x68,
+	0x61, 0x62, 0x6c, 0x65, 0x5f, 0x62, 0x79, 0x5f, 0x6f, 0x74, 0x68, 0x65, 0x72, 0x73, 0x18, 0x02,
+	0x20, 0x01, 0x28, 0x08, 0x52, 0x11, 0x72, 0x65, 0x61, 0x63, 0x68, 0x61, 0x62, 0x6c, 0x65, 0x42,
+	0x79, 0x4f, 0x74, 0x68, 0x65, 0x72, 0x73, 0x22, 0xd6, 0x02, 0x0a, 0x07, 0x4e, 0x6f, 0x64, 0x65,
+	0x54, 0x6c, 0x73, 0x12, 0x30, 0x0a, 0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x18, 0x01, 0x20,
+	0x01, 0x28, 0x0e, 0x32, 0x18, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c,
+	0x2e, 0x76, 0x31, 0x2e, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52, 0x06, 0x70,
+	0x6f, 0x6c, 0x69, 0x63, 0x79, 0x12, 0x23, 0x0a, 0x0d, 0x62, 0x65, 0x74, 0x77, 0x65, 0x65, 0x6e,
+	0x5f, 0x6e, 0x6f, 0x64, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x08, 0x52, 0x0c, 0x62, 0x65,
+	0x74, 0x77, 0x65, 0x65, 0x6e, 0x4e, 0x6f, 0x64, 0x65, 0x73, 0x12, 0x43, 0x0a, 0x0c, 0x63, 0x65,
+	0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x73, 0x18, 0x03, 0x20, 0x03, 0x28, 0x0b,
+	0x32, 0x1f, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31,
+	0x2e, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x55, 0x73,
+	0x65, 0x52, 0x0c, 0x63, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x73, 0x12,
+	0x25, 0x0a, 0x0e, 0x72, 0x65, 0x6c, 0x6f, 0x61, 0x64, 0x5f, 0x66, 0x61, 0x69, 0x6c, 0x75, 0x72,
+	0x65, 0x18, 0x04, 0x20, 0x01, 0x28, 0x09, 0x52, 0x0d, 0x72, 0x65, 0x6c, 0x6f, 0x61, 0x64, 0x46,
+	0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x12, 0x39, 0x0a, 0x0b, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x5f,
+	0x70, 0x65, 0x65, 0x72, 0x73, 0x18, 0x05, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x18, 0x2e, 0x74, 0x69,
+	0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x50, 0x6c, 0x61, 0x69,
+	0x6e, 0x50, 0x65, 0x65, 0x72, 0x52, 0x0a, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x50, 0x65, 0x65, 0x72,
+	0x73, 0x12, 0x2c, 0x0a, 0x12, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x5f, 0x63, 0x6c, 0x69, 0x65, 0x6e,
+	0x74, 0x5f, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x18, 0x06, 0x20, 0x01, 0x28, 0x0d, 0x52, 0x10, 0x70,
+	0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f, 0x75, 0x6e, 0x74, 0x12,
+	0x1f, 0x0a, 0x0b, 0x74, 0x72, 0x75, 0x73, 0x74, 0x65, 0x64, 0x5f, 0x63, 0x61, 0x73, 0x18, 0x07,
+	0x20, 0x03, 0x28, 0x09, 0x52, 0x0a, 0x74, 0x72, 0x75, 0x73, 0x74, 0x65, 0x64, 0x43, 0x61, 0x73,
+	0x22, 0xaf, 0x02, 0x0a, 0x10, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65,
+	0x49, 0x6e, 0x55, 0x73, 0x65, 0x12, 0x38, 0x0a, 0x08, 0x75, 0x73, 0x65, 0x64, 0x5f, 0x66, 0x6f,
+	0x72, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0e, 0x32, 0x1d, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74,
+	0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63,
+	0x61, 0x74, 0x65, 0x55, 0x73, 0x65, 0x52, 0x07, 0x75, 0x73, 0x65, 0x64, 0x46, 0x6f, 0x72, 0x12,
+	0x18, 0x0a, 0x07, 0x73, 0x75, 0x62, 0x6a, 0x65, 0x63, 0x74, 0x18, 0x02, 0x20, 0x01, 0x28, 0x09,
+	0x52, 0x07, 0x73, 0x75, 0x62, 0x6a, 0x65, 0x63, 0x74, 0x12, 0x16, 0x0a, 0x06, 0x69, 0x73, 0x73,
+	0x75, 0x65, 0x72, 0x18, 0x03, 0x20, 0x01, 0x28, 0x09, 0x52, 0x06, 0x69, 0x73, 0x73, 0x75, 0x65,
+	0x72, 0x12, 0x14, 0x0a, 0x05, 0x6e, 0x61, 0x6d, 0x65, 0x73, 0x18, 0x04, 0x20, 0x03, 0x28, 0x09,
+	0x52, 0x05, 0x6e, 0x61, 0x6d, 0x65, 0x73, 0x12, 0x23, 0x0a, 0x0d, 0x73, 0x65, 0x72, 0x69, 0x61,
+	0x6c, 0x5f, 0x6e, 0x75, 0x6d, 0x62, 0x65, 0x72, 0x18, 0x05, 0x20, 0x01, 0x28, 0x09, 0x52, 0x0c,
+	0x73, 0x65, 0x72, 0x69, 0x61, 0x6c, 0x4e, 0x75, 0x6d, 0x62, 0x65, 0x72, 0x12, 0x39, 0x0a, 0x0a,
+	0x65, 0x78, 0x70, 0x69, 0x72, 0x65, 0x73, 0x5f, 0x61, 0x74, 0x18, 0x06, 0x20, 0x01, 0x28, 0x0b,
+	0x32, 0x1a, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62,
+	0x75, 0x66, 0x2e, 0x54, 0x69, 0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x09, 0x65, 0x78,
+	0x70, 0x69, 0x72, 0x65, 0x73, 0x41, 0x74, 0x12, 0x39, 0x0a, 0x0a, 0x76, 0x61, 0x6c, 0x69, 0x64,
+	0x5f, 0x66, 0x72, 0x6f, 0x6d, 0x18, 0x07, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x67, 0x6f,
+	0x6f, 0x67, 0x6c, 0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x54, 0x69,
+	0x6d, 0x65, 0x73, 0x74, 0x61, 0x6d, 0x70, 0x52, 0x09, 0x76, 0x61, 0x6c, 0x69, 0x64, 0x46, 0x72,
+	0x6f, 0x6d, 0x22, 0x36, 0x0a, 0x09, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x50, 0x65, 0x65, 0x72, 0x12,
+	0x17, 0x0a, 0x07, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28, 0x04,
+	0x52, 0x06, 0x6e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x12, 0x10, 0x0a, 0x03, 0x77, 0x68, 0x79, 0x18,
+	0x02, 0x20, 0x01, 0x28, 0x09, 0x52, 0x03, 0x77, 0x68, 0x79, 0x22, 0x47, 0x0a, 0x13, 0x53, 0x65,
+	0x74, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73,
+	0x74, 0x12, 0x30, 0x0a, 0x06, 0x70, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x18, 0x01, 0x20, 0x01, 0x28,
+	0x0e, 0x32, 0x18, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76,
+	0x31, 0x2e, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x79, 0x52, 0x06, 0x70, 0x6f, 0x6c,
+	0x69, 0x63, 0x79, 0x22, 0x34, 0x0a, 0x14, 0x53, 0x65, 0x74, 0x54, 0x6c, 0x73, 0x50, 0x6f, 0x6c,
+	0x69, 0x63, 0x79, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x1c, 0x0a, 0x09, 0x75,
+	0x6e, 0x63, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28, 0x08, 0x52, 0x09,
+	0x75, 0x6e, 0x63, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x64, 0x22, 0xbc, 0x01, 0x0a, 0x10, 0x50, 0x75,
+	0x62, 0x6c, 0x69, 0x73, 0x68, 0x65, 0x73, 0x52, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x12, 0x14,
+	0x0a, 0x05, 0x62, 0x6f, 0x75, 0x6e, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x05, 0x62,
+	0x6f, 0x75, 0x6e, 0x64, 0x12, 0x18, 0x0a, 0x07, 0x73, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x18,
+	0x02, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x73, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x12, 0x22,
+	0x0a, 0x0d, 0x73, 0x68, 0x6f, 0x72, 0x74, 0x5f, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18,
+	0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0b, 0x73, 0x68, 0x6f, 0x72, 0x74, 0x4e, 0x6f, 0x64, 0x65,
+	0x49, 0x64, 0x12, 0x3a, 0x0a, 0x0b, 0x72, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x5f, 0x66, 0x6f,
+	0x72, 0x18, 0x04, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65,
+	0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75, 0x72, 0x61, 0x74, 0x69,
+	0x6f, 0x6e, 0x52, 0x0a, 0x72, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x46, 0x6f, 0x72, 0x12, 0x18,
+	0x0a, 0x07, 0x6d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x18, 0x05, 0x20, 0x01, 0x28, 0x09, 0x52,
+	0x07, 0x6d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x22, 0xc4, 0x03, 0x0a, 0x07, 0x44, 0x69, 0x73,
+	0x6b, 0x55, 0x73, 0x65, 0x12, 0x1b, 0x0a, 0x09, 0x6c, 0x6f, 0x67, 0x5f, 0x62, 0x79, 0x74, 0x65,
+	0x73, 0x18, 0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x08, 0x6c, 0x6f, 0x67, 0x42, 0x79, 0x74, 0x65,
+	0x73, 0x12, 0x26, 0x0a, 0x0f, 0x6c, 0x69, 0x76, 0x65, 0x5f, 0x62, 0x6f, 0x64, 0x79, 0x5f, 0x62,
+	0x79, 0x74, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0d, 0x6c, 0x69, 0x76, 0x65,
+	0x42, 0x6f, 0x64, 0x79, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x26, 0x0a, 0x0f, 0x64, 0x65, 0x61,
+	0x64, 0x5f, 0x62, 0x6f, 0x64, 0x79, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x03, 0x20, 0x01,
+	0x28, 0x04, 0x52, 0x0d, 0x64, 0x65, 0x61, 0x64, 0x42, 0x6f, 0x64, 0x79, 0x42, 0x79, 0x74, 0x65,
+	0x73, 0x12, 0x24, 0x0a, 0x0e, 0x62, 0x6f, 0x64, 0x79, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f,
+	0x6d, 0x61, 0x78, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c, 0x62, 0x6f, 0x64, 0x79, 0x42,
+	0x79, 0x74, 0x65, 0x73, 0x4d, 0x61, 0x78, 0x12, 0x1f, 0x0a, 0x0b, 0x73, 0x70, 0x61, 0x72, 0x65,
+	0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x05, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0a, 0x73, 0x70,
+	0x61, 0x72, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x29, 0x0a, 0x10, 0x63, 0x68, 0x65, 0x63,
+	0x6b, 0x70, 0x6f, 0x69, 0x6e, 0x74, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x06, 0x20, 0x01,
+	0x28, 0x04, 0x52, 0x0f, 0x63, 0x68, 0x65, 0x63, 0x6b, 0x70, 0x6f, 0x69, 0x6e, 0x74, 0x42, 0x79,
+	0x74, 0x65, 0x73, 0x12, 0x25, 0x0a, 0x0e, 0x73, 0x6e, 0x61, 0x70, 0x73, 0x68, 0x6f, 0x74, 0x5f,
+	0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x07, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0d, 0x73, 0x6e, 0x61,
+	0x70, 0x73, 0x68, 0x6f, 0x74, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x25, 0x0a, 0x0e, 0x73, 0x6e,
+	0x61, 0x70, 0x73, 0x68, 0x6f, 0x74, 0x5f, 0x69, 0x6e, 0x64, 0x65, 0x78, 0x18, 0x08, 0x20, 0x01,
+	0x28, 0x04, 0x52, 0x0d, 0x73, 0x6e, 0x61, 0x70, 0x73, 0x68, 0x6f, 0x74, 0x49, 0x6e, 0x64, 0x65,
+	0x78, 0x12, 0x1d, 0x0a, 0x0a, 0x66, 0x72, 0x65, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18,
+	0x09, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x66, 0x72, 0x65, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73,
+	0x12, 0x1d, 0x0a, 0x0a, 0x73, 0x69, 0x7a, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x0a,
+	0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x73, 0x69, 0x7a, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12,
+	0x24, 0x0a, 0x0e, 0x66, 0x72, 0x65, 0x65, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x5f, 0x6d, 0x69,
+	0x6e, 0x18, 0x0b, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c, 0x66, 0x72, 0x65, 0x65, 0x42, 0x79, 0x74,
+	0x65, 0x73, 0x4d, 0x69, 0x6e, 0x12, 0x28, 0x0a, 0x10, 0x66, 0x72, 0x65, 0x65, 0x5f, 0x62, 0x79,
+	0x74, 0x65, 0x73, 0x5f, 0x61, 0x67, 0x61, 0x69, 0x6e, 0x18, 0x0c, 0x20, 0x01, 0x28, 0x04, 0x52,
+	0x0e, 0x66, 0x72, 0x65, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x41, 0x67, 0x61, 0x69, 0x6e, 0x22,
+	0x4c, 0x0a, 0x13, 0x57, 0x61, 0x74, 0x63, 0x68, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52,
+	0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x12, 0x35, 0x0a, 0x08, 0x69, 0x6e, 0x74, 0x65, 0x72, 0x76,
+	0x61, 0x6c, 0x18, 0x01, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c,
+	0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75, 0x72, 0x61, 0x74,
+	0x69, 0x6f, 0x6e, 0x52, 0x08, 0x69, 0x6e, 0x74, 0x65, 0x72, 0x76, 0x61, 0x6c, 0x22, 0x53, 0x0a,
+	0x14, 0x57, 0x61, 0x74, 0x63, 0x68, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x52, 0x65, 0x73,
+	0x70, 0x6f, 0x6e, 0x73, 0x65, 0x12, 0x3b, 0x0a, 0x07, 0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72,
+	0x18, 0x01, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x21, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72,
+	0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x47, 0x65, 0x74, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65,
+	0x72, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65, 0x52, 0x07, 0x63, 0x6c, 0x75, 0x73, 0x74,
+	0x65, 0x72, 0x22, 0x14, 0x0a, 0x12, 0x4c, 0x69, 0x73, 0x74, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74,
+	0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x22, 0xc3, 0x01, 0x0a, 0x13, 0x4c, 0x69, 0x73,
+	0x74, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73, 0x65,
+	0x12, 0x17, 0x0a, 0x07, 0x6e, 0x6f, 0x64, 0x65, 0x5f, 0x69, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28,
+	0x04, 0x52, 0x06, 0x6e, 0x6f, 0x64, 0x65, 0x49, 0x64, 0x12, 0x2f, 0x0a, 0x07, 0x63, 0x6c, 0x69,
+	0x65, 0x6e, 0x74, 0x73, 0x18, 0x02, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x15, 0x2e, 0x74, 0x69, 0x63,
+	0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x43, 0x6c, 0x69, 0x65, 0x6e,
+	0x74, 0x52, 0x07, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x12, 0x21, 0x0a, 0x0c, 0x63, 0x6c,
+	0x69, 0x65, 0x6e, 0x74, 0x5f, 0x63, 0x6f, 0x75, 0x6e, 0x74, 0x18, 0x03, 0x20, 0x01, 0x28, 0x0d,
+	0x52, 0x0b, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f, 0x75, 0x6e, 0x74, 0x12, 0x3f, 0x0a,
+	0x0d, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x5f, 0x63, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x18, 0x04,
+	0x20, 0x03, 0x28, 0x0b, 0x32, 0x1a, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69,
+	0x6c, 0x2e, 0x76, 0x31, 0x2e, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74,
+	0x52, 0x0c, 0x70, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x22, 0xeb,
+	0x01, 0x0a, 0x0b, 0x50, 0x6c, 0x61, 0x69, 0x6e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x12, 0x12,
+	0x0a, 0x04, 0x68, 0x6f, 0x73, 0x74, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x04, 0x68, 0x6f,
+	0x73, 0x74, 0x12, 0x18, 0x0a, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d, 0x18, 0x02, 0x20,
+	0x01, 0x28, 0x09, 0x52, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d, 0x12, 0x20, 0x0a, 0x0b,
+	0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x18, 0x03, 0x20, 0x01, 0x28,
+	0x0d, 0x52, 0x0b, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x12, 0x14,
+	0x0a, 0x05, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x05, 0x63,
+	0x61, 0x6c, 0x6c, 0x73, 0x12, 0x34, 0x0a, 0x08, 0x67, 0x6f, 0x6e, 0x65, 0x5f, 0x66, 0x6f, 0x72,
+	0x18, 0x05, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c, 0x65, 0x2e,
+	0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75, 0x72, 0x61, 0x74, 0x69, 0x6f,
+	0x6e, 0x52, 0x07, 0x67, 0x6f, 0x6e, 0x65, 0x46, 0x6f, 0x72, 0x12, 0x1b, 0x0a, 0x09, 0x6c, 0x61,
+	0x73, 0x74, 0x5f, 0x63, 0x61, 0x6c, 0x6c, 0x18, 0x06, 0x20, 0x01, 0x28, 0x09, 0x52, 0x08, 0x6c,
+	0x61, 0x73, 0x74, 0x43, 0x61, 0x6c, 0x6c, 0x12, 0x23, 0x0a, 0x0d, 0x72, 0x65, 0x66, 0x75, 0x73,
+	0x65, 0x64, 0x5f, 0x63, 0x61, 0x6c, 0x6c, 0x73, 0x18, 0x07, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c,
+	0x72, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64, 0x43, 0x61, 0x6c, 0x6c, 0x73, 0x22, 0xe5, 0x02, 0x0a,
+	0x06, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x12, 0x18, 0x0a, 0x07, 0x61, 0x64, 0x64, 0x72, 0x65,
+	0x73, 0x73, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x07, 0x61, 0x64, 0x64, 0x72, 0x65, 0x73,
+	0x73, 0x12, 0x3e, 0x0a, 0x0d, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x65, 0x64, 0x5f, 0x66,
+	0x6f, 0x72, 0x18, 0x02, 0x20, 0x01, 0x28, 0x0b, 0x32, 0x19, 0x2e, 0x67, 0x6f, 0x6f, 0x67, 0x6c,
+	0x65, 0x2e, 0x70, 0x72, 0x6f, 0x74, 0x6f, 0x62, 0x75, 0x66, 0x2e, 0x44, 0x75, 0x72, 0x61, 0x74,
+	0x69, 0x6f, 0x6e, 0x52, 0x0c, 0x63, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x65, 0x64, 0x46, 0x6f,
+	0x72, 0x12, 0x18, 0x0a, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d, 0x18, 0x03, 0x20, 0x01,
+	0x28, 0x09, 0x52, 0x07, 0x70, 0x72, 0x6f, 0x67, 0x72, 0x61, 0x6d, 0x12, 0x14, 0x0a, 0x05, 0x63,
+	0x61, 0x6c, 0x6c, 0x73, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x05, 0x63, 0x61, 0x6c, 0x6c,
+	0x73, 0x12, 0x1c, 0x0a, 0x09, 0x70, 0x75, 0x62, 0x6c, 0x69, 0x73, 0x68, 0x65, 0x73, 0x18, 0x05,
+	0x20, 0x01, 0x28, 0x08, 0x52, 0x09, 0x70, 0x75, 0x62, 0x6c, 0x69, 0x73, 0x68, 0x65, 0x73, 0x12,
+	0x3b, 0x0a, 0x09, 0x63, 0x6f, 0x6e, 0x73, 0x75, 0x6d, 0x65, 0x72, 0x73, 0x18, 0x06, 0x20, 0x03,
+	0x28, 0x0b, 0x32, 0x1d, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e,
+	0x76, 0x31, 0x2e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x43, 0x6f, 0x6e, 0x73, 0x75, 0x6d, 0x65,
+	0x72, 0x52, 0x09, 0x63, 0x6f, 0x6e, 0x73, 0x75, 0x6d, 0x65, 0x72, 0x73, 0x12, 0x44, 0x0a, 0x0c,
+	0x64, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x73, 0x18, 0x07, 0x20, 0x03,
+	0x28, 0x0b, 0x32, 0x20, 0x2e, 0x74, 0x69, 0x63, 0x6b, 0x65, 0x74, 0x72, 0x61, 0x69, 0x6c, 0x2e,
+	0x76, 0x31, 0x2e, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61,
+	0x74, 0x69, 0x6f, 0x6e, 0x52, 0x0c, 0x64, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f,
+	0x6e, 0x73, 0x12, 0x1c, 0x0a, 0x09, 0x65, 0x6e, 0x63, 0x72, 0x79, 0x70, 0x74, 0x65, 0x64, 0x18,
+	0x08, 0x20, 0x01, 0x28, 0x08, 0x52, 0x09, 0x65, 0x6e, 0x63, 0x72, 0x79, 0x70, 0x74, 0x65, 0x64,
+	0x12, 0x12, 0x0a, 0x04, 0x75, 0x73, 0x65, 0x72, 0x18, 0x09, 0x20, 0x01, 0x28, 0x09, 0x52, 0x04,
+	0x75, 0x73, 0x65, 0x72, 0x22, 0xb5, 0x01, 0x0a, 0x11, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x44,
 	0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x12, 0x1c, 0x0a, 0x09, 0x6e, 0x61,
 	0x6d, 0x65, 0x73, 0x70, 0x61, 0x63, 0x65, 0x18, 0x01, 0x20, 0x01, 0x28, 0x09, 0x52, 0x09, 0x6e,
 	0x61, 0x6d, 0x65, 0x73, 0x70, 0x61, 0x63, 0x65, 0x12, 0x1a, 0x0a, 0x08, 0x65, 0x78, 0x63, 0x68,
@@ -3446,109 +3533,111 @@ func file_ticketrail_v1_cluster_service_proto_rawDescGZIP() []byte {
 }
 
 var file_ticketrail_v1_cluster_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ticketrail_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_ticketrail_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_ticketrail_v1_cluster_service_proto_goTypes = []interface{}{
 	(TlsPolicy)(0),                     // 0: ticketrail.v1.TlsPolicy
 	(CertificateUse)(0),                // 1: ticketrail.v1.CertificateUse
 	(NodeRole)(0),                      // 2: ticketrail.v1.NodeRole
 	(*GetClusterRequest)(nil),          // 3: ticketrail.v1.GetClusterRequest
 	(*GetClusterResponse)(nil),         // 4: ticketrail.v1.GetClusterResponse
-	(*NodeTls)(nil),                    // 5: ticketrail.v1.NodeTls
-	(*CertificateInUse)(nil),           // 6: ticketrail.v1.CertificateInUse
-	(*PlainPeer)(nil),                  // 7: ticketrail.v1.PlainPeer
-	(*SetTlsPolicyRequest)(nil),        // 8: ticketrail.v1.SetTlsPolicyRequest
-	(*SetTlsPolicyResponse)(nil),       // 9: ticketrail.v1.SetTlsPolicyResponse
-	(*PublishesRefused)(nil),           // 10: ticketrail.v1.PublishesRefused
-	(*DiskUse)(nil),                    // 11: ticketrail.v1.DiskUse
-	(*WatchClusterRequest)(nil),        // 12: ticketrail.v1.WatchClusterRequest
-	(*WatchClusterResponse)(nil),       // 13: ticketrail.v1.WatchClusterResponse
-	(*ListClientsRequest)(nil),         // 14: ticketrail.v1.ListClientsRequest
-	(*ListClientsResponse)(nil),        // 15: ticketrail.v1.ListClientsResponse
-	(*PlainClient)(nil),                // 16: ticketrail.v1.PlainClient
-	(*Client)(nil),                     // 17: ticketrail.v1.Client
-	(*ClientDestination)(nil),          // 18: ticketrail.v1.ClientDestination
-	(*ClientConsumer)(nil),             // 19: ticketrail.v1.ClientConsumer
-	(*AddNodeRequest)(nil),             // 20: ticketrail.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),            // 21: ticketrail.v1.AddNodeResponse
-	(*PromoteNodeRequest)(nil),         // 22: ticketrail.v1.PromoteNodeRequest
-	(*PromoteNodeResponse)(nil),        // 23: ticketrail.v1.PromoteNodeResponse
-	(*DemoteNodeRequest)(nil),          // 24: ticketrail.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),         // 25: ticketrail.v1.DemoteNodeResponse
-	(*RemoveNodeRequest)(nil),          // 26: ticketrail.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),         // 27: ticketrail.v1.RemoveNodeResponse
-	(*TransferLeadershipRequest)(nil),  // 28: ticketrail.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 29: ticketrail.v1.TransferLeadershipResponse
-	(*BackupRequest)(nil),              // 30: ticketrail.v1.BackupRequest
-	(*BackupResponse)(nil),             // 31: ticketrail.v1.BackupResponse
-	(*BackupBegun)(nil),                // 32: ticketrail.v1.BackupBegun
-	(*BackupState)(nil),                // 33: ticketrail.v1.BackupState
-	(*BackupBodies)(nil),               // 34: ticketrail.v1.BackupBodies
-	(*BackupBody)(nil),                 // 35: ticketrail.v1.BackupBody
-	(*BackupEnded)(nil),                // 36: ticketrail.v1.BackupEnded
-	(*OutcomeDigest)(nil),              // 37: ticketrail.v1.OutcomeDigest
-	(*Node)(nil),                       // 38: ticketrail.v1.Node
-	(*SnapshotProgress)(nil),           // 39: ticketrail.v1.SnapshotProgress
-	(*timestamppb.Timestamp)(nil),      // 40: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 41: google.protobuf.Duration
+	(*Openness)(nil),                   // 5: ticketrail.v1.Openness
+	(*NodeTls)(nil),                    // 6: ticketrail.v1.NodeTls
+	(*CertificateInUse)(nil),           // 7: ticketrail.v1.CertificateInUse
+	(*PlainPeer)(nil),                  // 8: ticketrail.v1.PlainPeer
+	(*SetTlsPolicyRequest)(nil),        // 9: ticketrail.v1.SetTlsPolicyRequest
+	(*SetTlsPolicyResponse)(nil),       // 10: ticketrail.v1.SetTlsPolicyResponse
+	(*PublishesRefused)(nil),           // 11: ticketrail.v1.PublishesRefused
+	(*DiskUse)(nil),                    // 12: ticketrail.v1.DiskUse
+	(*WatchClusterRequest)(nil),        // 13: ticketrail.v1.WatchClusterRequest
+	(*WatchClusterResponse)(nil),       // 14: ticketrail.v1.WatchClusterResponse
+	(*ListClientsRequest)(nil),         // 15: ticketrail.v1.ListClientsRequest
+	(*ListClientsResponse)(nil),        // 16: ticketrail.v1.ListClientsResponse
+	(*PlainClient)(nil),                // 17: ticketrail.v1.PlainClient
+	(*Client)(nil),                     // 18: ticketrail.v1.Client
+	(*ClientDestination)(nil),          // 19: ticketrail.v1.ClientDestination
+	(*ClientConsumer)(nil),             // 20: ticketrail.v1.ClientConsumer
+	(*AddNodeRequest)(nil),             // 21: ticketrail.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),            // 22: ticketrail.v1.AddNodeResponse
+	(*PromoteNodeRequest)(nil),         // 23: ticketrail.v1.PromoteNodeRequest
+	(*PromoteNodeResponse)(nil),        // 24: ticketrail.v1.PromoteNodeResponse
+	(*DemoteNodeRequest)(nil),          // 25: ticketrail.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),         // 26: ticketrail.v1.DemoteNodeResponse
+	(*RemoveNodeRequest)(nil),          // 27: ticketrail.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),         // 28: ticketrail.v1.RemoveNodeResponse
+	(*TransferLeadershipRequest)(nil),  // 29: ticketrail.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 30: ticketrail.v1.TransferLeadershipResponse
+	(*BackupRequest)(nil),              // 31: ticketrail.v1.BackupRequest
+	(*BackupResponse)(nil),             // 32: ticketrail.v1.BackupResponse
+	(*BackupBegun)(nil),                // 33: ticketrail.v1.BackupBegun
+	(*BackupState)(nil),                // 34: ticketrail.v1.BackupState
+	(*BackupBodies)(nil),               // 35: ticketrail.v1.BackupBodies
+	(*BackupBody)(nil),                 // 36: ticketrail.v1.BackupBody
+	(*BackupEnded)(nil),                // 37: ticketrail.v1.BackupEnded
+	(*OutcomeDigest)(nil),              // 38: ticketrail.v1.OutcomeDigest
+	(*Node)(nil),                       // 39: ticketrail.v1.Node
+	(*SnapshotProgress)(nil),           // 40: ticketrail.v1.SnapshotProgress
+	(*timestamppb.Timestamp)(nil),      // 41: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 42: google.protobuf.Duration
 }
 var file_ticketrail_v1_cluster_service_proto_depIdxs = []int32{
-	37, // 0: ticketrail.v1.GetClusterResponse.digest:type_name -> ticketrail.v1.OutcomeDigest
-	40, // 1: ticketrail.v1.GetClusterResponse.wall_now:type_name -> google.protobuf.Timestamp
-	38, // 2: ticketrail.v1.GetClusterResponse.nodes:type_name -> ticketrail.v1.Node
-	11, // 3: ticketrail.v1.GetClusterResponse.disk:type_name -> ticketrail.v1.DiskUse
-	10, // 4: ticketrail.v1.GetClusterResponse.publishes_refused:type_name -> ticketrail.v1.PublishesRefused
-	40, // 5: ticketrail.v1.GetClusterResponse.time_now:type_name -> google.protobuf.Timestamp
-	5,  // 6: ticketrail.v1.GetClusterResponse.tls:type_name -> ticketrail.v1.NodeTls
-	0,  // 7: ticketrail.v1.NodeTls.policy:type_name -> ticketrail.v1.TlsPolicy
-	6,  // 8: ticketrail.v1.NodeTls.certificates:type_name -> ticketrail.v1.CertificateInUse
-	7,  // 9: ticketrail.v1.NodeTls.plain_peers:type_name -> ticketrail.v1.PlainPeer
-	1,  // 10: ticketrail.v1.CertificateInUse.used_for:type_name -> ticketrail.v1.CertificateUse
-	40, // 11: ticketrail.v1.CertificateInUse.expires_at:type_name -> google.protobuf.Timestamp
-	40, // 12: ticketrail.v1.CertificateInUse.valid_from:type_name -> google.protobuf.Timestamp
-	0,  // 13: ticketrail.v1.SetTlsPolicyRequest.policy:type_name -> ticketrail.v1.TlsPolicy
-	41, // 14: ticketrail.v1.PublishesRefused.refused_for:type_name -> google.protobuf.Duration
-	41, // 15: ticketrail.v1.WatchClusterRequest.interval:type_name -> google.protobuf.Duration
-	4,  // 16: ticketrail.v1.WatchClusterResponse.cluster:type_name -> ticketrail.v1.GetClusterResponse
-	17, // 17: ticketrail.v1.ListClientsResponse.clients:type_name -> ticketrail.v1.Client
-	16, // 18: ticketrail.v1.ListClientsResponse.plain_clients:type_name -> ticketrail.v1.PlainClient
-	41, // 19: ticketrail.v1.PlainClient.gone_for:type_name -> google.protobuf.Duration
-	41, // 20: ticketrail.v1.Client.connected_for:type_name -> google.protobuf.Duration
-	19, // 21: ticketrail.v1.Client.consumers:type_name -> ticketrail.v1.ClientConsumer
-	18, // 22: ticketrail.v1.Client.destinations:type_name -> ticketrail.v1.ClientDestination
-	41, // 23: ticketrail.v1.ClientDestination.idle_for:type_name -> google.protobuf.Duration
-	32, // 24: ticketrail.v1.BackupResponse.begun:type_name -> ticketrail.v1.BackupBegun
-	33, // 25: ticketrail.v1.BackupResponse.state:type_name -> ticketrail.v1.BackupState
-	34, // 26: ticketrail.v1.BackupResponse.bodies:type_name -> ticketrail.v1.BackupBodies
-	36, // 27: ticketrail.v1.BackupResponse.ended:type_name -> ticketrail.v1.BackupEnded
-	35, // 28: ticketrail.v1.BackupBodies.bodies:type_name -> ticketrail.v1.BackupBody
-	2,  // 29: ticketrail.v1.Node.role:type_name -> ticketrail.v1.NodeRole
-	41, // 30: ticketrail.v1.Node.last_contact:type_name -> google.protobuf.Duration
-	39, // 31: ticketrail.v1.Node.fetching:type_name -> ticketrail.v1.SnapshotProgress
-	3,  // 32: ticketrail.v1.ClusterService.GetCluster:input_type -> ticketrail.v1.GetClusterRequest
-	12, // 33: ticketrail.v1.ClusterService.WatchCluster:input_type -> ticketrail.v1.WatchClusterRequest
-	14, // 34: ticketrail.v1.ClusterService.ListClients:input_type -> ticketrail.v1.ListClientsRequest
-	20, // 35: ticketrail.v1.ClusterService.AddNode:input_type -> ticketrail.v1.AddNodeRequest
-	22, // 36: ticketrail.v1.ClusterService.PromoteNode:input_type -> ticketrail.v1.PromoteNodeRequest
-	24, // 37: ticketrail.v1.ClusterService.DemoteNode:input_type -> ticketrail.v1.DemoteNodeRequest
-	26, // 38: ticketrail.v1.ClusterService.RemoveNode:input_type -> ticketrail.v1.RemoveNodeRequest
-	28, // 39: ticketrail.v1.ClusterService.TransferLeadership:input_type -> ticketrail.v1.TransferLeadershipRequest
-	8,  // 40: ticketrail.v1.ClusterService.SetTlsPolicy:input_type -> ticketrail.v1.SetTlsPolicyRequest
-	30, // 41: ticketrail.v1.ClusterService.Backup:input_type -> ticketrail.v1.BackupRequest
-	4,  // 42: ticketrail.v1.ClusterService.GetCluster:output_type -> ticketrail.v1.GetClusterResponse
-	13, // 43: ticketrail.v1.ClusterService.WatchCluster:output_type -> ticketrail.v1.WatchClusterResponse
-	15, // 44: ticketrail.v1.ClusterService.ListClients:output_type -> ticketrail.v1.ListClientsResponse
-	21, // 45: ticketrail.v1.ClusterService.AddNode:output_type -> ticketrail.v1.AddNodeResponse
-	23, // 46: ticketrail.v1.ClusterService.PromoteNode:output_type -> ticketrail.v1.PromoteNodeResponse
-	25, // 47: ticketrail.v1.ClusterService.DemoteNode:output_type -> ticketrail.v1.DemoteNodeResponse
-	27, // 48: ticketrail.v1.ClusterService.RemoveNode:output_type -> ticketrail.v1.RemoveNodeResponse
-	29, // 49: ticketrail.v1.ClusterService.TransferLeadership:output_type -> ticketrail.v1.TransferLeadershipResponse
-	9,  // 50: ticketrail.v1.ClusterService.SetTlsPolicy:output_type -> ticketrail.v1.SetTlsPolicyResponse
-	31, // 51: ticketrail.v1.ClusterService.Backup:output_type -> ticketrail.v1.BackupResponse
-	42, // [42:52] is the sub-list for method output_type
-	32, // [32:42] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	38, // 0: ticketrail.v1.GetClusterResponse.digest:type_name -> ticketrail.v1.OutcomeDigest
+	41, // 1: ticketrail.v1.GetClusterResponse.wall_now:type_name -> google.protobuf.Timestamp
+	39, // 2: ticketrail.v1.GetClusterResponse.nodes:type_name -> ticketrail.v1.Node
+	12, // 3: ticketrail.v1.GetClusterResponse.disk:type_name -> ticketrail.v1.DiskUse
+	11, // 4: ticketrail.v1.GetClusterResponse.publishes_refused:type_name -> ticketrail.v1.PublishesRefused
+	41, // 5: ticketrail.v1.GetClusterResponse.time_now:type_name -> google.protobuf.Timestamp
+	6,  // 6: ticketrail.v1.GetClusterResponse.tls:type_name -> ticketrail.v1.NodeTls
+	5,  // 7: ticketrail.v1.GetClusterResponse.openness:type_name -> ticketrail.v1.Openness
+	0,  // 8: ticketrail.v1.NodeTls.policy:type_name -> ticketrail.v1.TlsPolicy
+	7,  // 9: ticketrail.v1.NodeTls.certificates:type_name -> ticketrail.v1.CertificateInUse
+	8,  // 10: ticketrail.v1.NodeTls.plain_peers:type_name -> ticketrail.v1.PlainPeer
+	1,  // 11: ticketrail.v1.CertificateInUse.used_for:type_name -> ticketrail.v1.CertificateUse
+	41, // 12: ticketrail.v1.CertificateInUse.expires_at:type_name -> google.protobuf.Timestamp
+	41, // 13: ticketrail.v1.CertificateInUse.valid_from:type_name -> google.protobuf.Timestamp
+	0,  // 14: ticketrail.v1.SetTlsPolicyRequest.policy:type_name -> ticketrail.v1.TlsPolicy
+	42, // 15: ticketrail.v1.PublishesRefused.refused_for:type_name -> google.protobuf.Duration
+	42, // 16: ticketrail.v1.WatchClusterRequest.interval:type_name -> google.protobuf.Duration
+	4,  // 17: ticketrail.v1.WatchClusterResponse.cluster:type_name -> ticketrail.v1.GetClusterResponse
+	18, // 18: ticketrail.v1.ListClientsResponse.clients:type_name -> ticketrail.v1.Client
+	17, // 19: ticketrail.v1.ListClientsResponse.plain_clients:type_name -> ticketrail.v1.PlainClient
+	42, // 20: ticketrail.v1.PlainClient.gone_for:type_name -> google.protobuf.Duration
+	42, // 21: ticketrail.v1.Client.connected_for:type_name -> google.protobuf.Duration
+	20, // 22: ticketrail.v1.Client.consumers:type_name -> ticketrail.v1.ClientConsumer
+	19, // 23: ticketrail.v1.Client.destinations:type_name -> ticketrail.v1.ClientDestination
+	42, // 24: ticketrail.v1.ClientDestination.idle_for:type_name -> google.protobuf.Duration
+	33, // 25: ticketrail.v1.BackupResponse.begun:type_name -> ticketrail.v1.BackupBegun
+	34, // 26: ticketrail.v1.BackupResponse.state:type_name -> ticketrail.v1.BackupState
+	35, // 27: ticketrail.v1.BackupResponse.bodies:type_name -> ticketrail.v1.BackupBodies
+	37, // 28: ticketrail.v1.BackupResponse.ended:type_name -> ticketrail.v1.BackupEnded
+	36, // 29: ticketrail.v1.BackupBodies.bodies:type_name -> ticketrail.v1.BackupBody
+	2,  // 30: ticketrail.v1.Node.role:type_name -> ticketrail.v1.NodeRole
+	42, // 31: ticketrail.v1.Node.last_contact:type_name -> google.protobuf.Duration
+	40, // 32: ticketrail.v1.Node.fetching:type_name -> ticketrail.v1.SnapshotProgress
+	3,  // 33: ticketrail.v1.ClusterService.GetCluster:input_type -> ticketrail.v1.GetClusterRequest
+	13, // 34: ticketrail.v1.ClusterService.WatchCluster:input_type -> ticketrail.v1.WatchClusterRequest
+	15, // 35: ticketrail.v1.ClusterService.ListClients:input_type -> ticketrail.v1.ListClientsRequest
+	21, // 36: ticketrail.v1.ClusterService.AddNode:input_type -> ticketrail.v1.AddNodeRequest
+	23, // 37: ticketrail.v1.ClusterService.PromoteNode:input_type -> ticketrail.v1.PromoteNodeRequest
+	25, // 38: ticketrail.v1.ClusterService.DemoteNode:input_type -> ticketrail.v1.DemoteNodeRequest
+	27, // 39: ticketrail.v1.ClusterService.RemoveNode:input_type -> ticketrail.v1.RemoveNodeRequest
+	29, // 40: ticketrail.v1.ClusterService.TransferLeadership:input_type -> ticketrail.v1.TransferLeadershipRequest
+	9,  // 41: ticketrail.v1.ClusterService.SetTlsPolicy:input_type -> ticketrail.v1.SetTlsPolicyRequest
+	31, // 42: ticketrail.v1.ClusterService.Backup:input_type -> ticketrail.v1.BackupRequest
+	4,  // 43: ticketrail.v1.ClusterService.GetCluster:output_type -> ticketrail.v1.GetClusterResponse
+	14, // 44: ticketrail.v1.ClusterService.WatchCluster:output_type -> ticketrail.v1.WatchClusterResponse
+	16, // 45: ticketrail.v1.ClusterService.ListClients:output_type -> ticketrail.v1.ListClientsResponse
+	22, // 46: ticketrail.v1.ClusterService.AddNode:output_type -> ticketrail.v1.AddNodeResponse
+	24, // 47: ticketrail.v1.ClusterService.PromoteNode:output_type -> ticketrail.v1.PromoteNodeResponse
+	26, // 48: ticketrail.v1.ClusterService.DemoteNode:output_type -> ticketrail.v1.DemoteNodeResponse
+	28, // 49: ticketrail.v1.ClusterService.RemoveNode:output_type -> ticketrail.v1.RemoveNodeResponse
+	30, // 50: ticketrail.v1.ClusterService.TransferLeadership:output_type -> ticketrail.v1.TransferLeadershipResponse
+	10, // 51: ticketrail.v1.ClusterService.SetTlsPolicy:output_type -> ticketrail.v1.SetTlsPolicyResponse
+	32, // 52: ticketrail.v1.ClusterService.Backup:output_type -> ticketrail.v1.BackupResponse
+	43, // [43:53] is the sub-list for method output_type
+	33, // [33:43] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_ticketrail_v1_cluster_service_proto_init() }
@@ -3582,7 +3671,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[2].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*NodeTls); i {
+			switch v := v.(*Openness); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3594,7 +3683,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[3].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*CertificateInUse); i {
+			switch v := v.(*NodeTls); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3606,7 +3695,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[4].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PlainPeer); i {
+			switch v := v.(*CertificateInUse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3618,7 +3707,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[5].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetTlsPolicyRequest); i {
+			switch v := v.(*PlainPeer); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3630,7 +3719,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[6].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*SetTlsPolicyResponse); i {
+			switch v := v.(*SetTlsPolicyRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3642,7 +3731,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[7].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PublishesRefused); i {
+			switch v := v.(*SetTlsPolicyResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3654,7 +3743,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[8].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DiskUse); i {
+			switch v := v.(*PublishesRefused); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3666,7 +3755,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[9].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WatchClusterRequest); i {
+			switch v := v.(*DiskUse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3678,7 +3767,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[10].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*WatchClusterResponse); i {
+			switch v := v.(*WatchClusterRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3690,7 +3779,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[11].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListClientsRequest); i {
+			switch v := v.(*WatchClusterResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3702,7 +3791,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[12].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ListClientsResponse); i {
+			switch v := v.(*ListClientsRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3714,7 +3803,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[13].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PlainClient); i {
+			switch v := v.(*ListClientsResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3726,7 +3815,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[14].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Client); i {
+			switch v := v.(*PlainClient); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3738,7 +3827,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[15].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ClientDestination); i {
+			switch v := v.(*Client); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3750,7 +3839,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[16].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*ClientConsumer); i {
+			switch v := v.(*ClientDestination); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3762,7 +3851,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[17].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AddNodeRequest); i {
+			switch v := v.(*ClientConsumer); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3774,7 +3863,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[18].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*AddNodeResponse); i {
+			switch v := v.(*AddNodeRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3786,7 +3875,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[19].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PromoteNodeRequest); i {
+			switch v := v.(*AddNodeResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3798,7 +3887,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[20].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*PromoteNodeResponse); i {
+			switch v := v.(*PromoteNodeRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3810,7 +3899,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[21].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DemoteNodeRequest); i {
+			switch v := v.(*PromoteNodeResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3822,7 +3911,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[22].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*DemoteNodeResponse); i {
+			switch v := v.(*DemoteNodeRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3834,7 +3923,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[23].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RemoveNodeRequest); i {
+			switch v := v.(*DemoteNodeResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3846,7 +3935,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[24].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*RemoveNodeResponse); i {
+			switch v := v.(*RemoveNodeRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3858,7 +3947,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[25].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TransferLeadershipRequest); i {
+			switch v := v.(*RemoveNodeResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3870,7 +3959,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[26].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*TransferLeadershipResponse); i {
+			switch v := v.(*TransferLeadershipRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3882,7 +3971,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[27].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupRequest); i {
+			switch v := v.(*TransferLeadershipResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3894,7 +3983,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[28].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupResponse); i {
+			switch v := v.(*BackupRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3906,7 +3995,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[29].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupBegun); i {
+			switch v := v.(*BackupResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3918,7 +4007,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[30].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupState); i {
+			switch v := v.(*BackupBegun); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3930,7 +4019,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[31].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupBodies); i {
+			switch v := v.(*BackupState); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3942,7 +4031,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[32].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupBody); i {
+			switch v := v.(*BackupBodies); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3954,7 +4043,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[33].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*BackupEnded); i {
+			switch v := v.(*BackupBody); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3966,7 +4055,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[34].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*OutcomeDigest); i {
+			switch v := v.(*BackupEnded); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3978,7 +4067,7 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[35].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*Node); i {
+			switch v := v.(*OutcomeDigest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -3990,6 +4079,18 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 		file_ticketrail_v1_cluster_service_proto_msgTypes[36].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*Node); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_ticketrail_v1_cluster_service_proto_msgTypes[37].Exporter = func(v interface{}, i int) interface{} {
 			switch v := v.(*SnapshotProgress); i {
 			case 0:
 				return &v.state
@@ -4002,21 +4103,21 @@ func file_ticketrail_v1_cluster_service_proto_init() {
 			}
 		}
 	}
-	file_ticketrail_v1_cluster_service_proto_msgTypes[16].OneofWrappers = []interface{}{}
-	file_ticketrail_v1_cluster_service_proto_msgTypes[28].OneofWrappers = []interface{}{
+	file_ticketrail_v1_cluster_service_proto_msgTypes[17].OneofWrappers = []interface{}{}
+	file_ticketrail_v1_cluster_service_proto_msgTypes[29].OneofWrappers = []interface{}{
 		(*BackupResponse_Begun)(nil),
 		(*BackupResponse_State)(nil),
 		(*BackupResponse_Bodies)(nil),
 		(*BackupResponse_Ended)(nil),
 	}
-	file_ticketrail_v1_cluster_service_proto_msgTypes[35].OneofWrappers = []interface{}{}
+	file_ticketrail_v1_cluster_service_proto_msgTypes[36].OneofWrappers = []interface{}{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: file_ticketrail_v1_cluster_service_proto_rawDesc,
 			NumEnums:      3,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -32,6 +32,12 @@ type TopologyServiceClient interface {
 	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(ctx context.Context, in *DeleteNamespaceRequest, opts ...grpc.CallOption) (*DeleteNamespaceResponse, error)
+	// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+	// Since release 0.3.0.
+	//
+	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
+	SetQuota(ctx context.Context, in *SetQuotaRequest, opts ...grpc.CallOption) (*SetQuotaResponse, error)
 	// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
 	// refused.
 	//
@@ -192,6 +198,15 @@ func (c *topologyServiceClient) ListNamespaces(ctx context.Context, in *ListName
 func (c *topologyServiceClient) DeleteNamespace(ctx context.Context, in *DeleteNamespaceRequest, opts ...grpc.CallOption) (*DeleteNamespaceResponse, error) {
 	out := new(DeleteNamespaceResponse)
 	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/DeleteNamespace", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *topologyServiceClient) SetQuota(ctx context.Context, in *SetQuotaRequest, opts ...grpc.CallOption) (*SetQuotaResponse, error) {
+	out := new(SetQuotaResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/SetQuota", in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -370,6 +385,12 @@ type TopologyServiceServer interface {
 	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(context.Context, *DeleteNamespaceRequest) (*DeleteNamespaceResponse, error)
+	// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+	// Since release 0.3.0.
+	//
+	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
+	SetQuota(context.Context, *SetQuotaRequest) (*SetQuotaResponse, error)
 	// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
 	// refused.
 	//
@@ -509,6 +530,9 @@ func (UnimplementedTopologyServiceServer) ListNamespaces(context.Context, *ListN
 func (UnimplementedTopologyServiceServer) DeleteNamespace(context.Context, *DeleteNamespaceRequest) (*DeleteNamespaceResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method DeleteNamespace not implemented")
 }
+func (UnimplementedTopologyServiceServer) SetQuota(context.Context, *SetQuotaRequest) (*SetQuotaResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method SetQuota not implemented")
+}
 func (UnimplementedTopologyServiceServer) CreateQueue(context.Context, *CreateQueueRequest) (*CreateQueueResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method CreateQueue not implemented")
 }
@@ -641,6 +665,24 @@ func _TopologyService_DeleteNamespace_Handler(srv interface{}, ctx context.Conte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TopologyServiceServer).DeleteNamespace(ctx, req.(*DeleteNamespaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TopologyService_SetQuota_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetQuotaRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TopologyServiceServer).SetQuota(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TopologyService/SetQuota",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TopologyServiceServer).SetQuota(ctx, req.(*SetQuotaRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -970,6 +1012,10 @@ var _TopologyService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteNamespace",
 			Handler:    _TopologyService_DeleteNamespace_Handler,
+		},
+		{
+			MethodName: "SetQuota",
+			Handler:    _TopologyService_SetQuota_Handler,
 		},
 		{
 			MethodName: "CreateQueue",

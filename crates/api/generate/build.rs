@@ -20,6 +20,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(".")
         // `src/message.rs` of the crate shows these without their payload.
         .skip_debug([".ticketrail.v1.Message", ".ticketrail.v1.BackupBody"])
+        // `src/user.rs` shows these without their secret.
+        .skip_debug([
+            ".ticketrail.v1.NewSecret",
+            ".ticketrail.v1.CreateUserResponse",
+            ".ticketrail.v1.AddSecretResponse",
+        ])
         .compile_fds(protox::compile(files, [ROOT])?)?;
     Ok(())
 }

@@ -11,8 +11,10 @@ mod exchange_type;
 mod message;
 mod reason;
 mod transaction;
+mod user;
 
 pub use reason::{DOMAIN, Reason};
+pub use user::ANONYMOUS;
 
 /// The public interface, package `ticketrail.v1`.
 pub mod v1 {

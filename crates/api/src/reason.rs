@@ -186,6 +186,24 @@ reasons! {
     TlsRequired = "TLS_REQUIRED" => FailedPrecondition,
     /// Requiring TLS now would lock out a member, or the caller.
     TlsNotReady = "TLS_NOT_READY" => FailedPrecondition,
+    /// The login is wrong, or there is none and `anonymous` lacks the right; metadata `login`.
+    NotLoggedIn = "NOT_LOGGED_IN" => Unauthenticated,
+    /// The user lacks a right; metadata `user`, `right`, `namespace`, `name` and `group`.
+    NotAllowed = "NOT_ALLOWED" => PermissionDenied,
+    /// No such user.
+    UserNotFound = "USER_NOT_FOUND" => NotFound,
+    /// There is a user of this name.
+    UserExists = "USER_EXISTS" => AlreadyExists,
+    /// The user has no such secret.
+    SecretNotFound = "SECRET_NOT_FOUND" => NotFound,
+    /// Afterwards nobody could log in as an administrator.
+    LastAdmin = "LAST_ADMIN" => FailedPrecondition,
+    /// `anonymous` would take `admin` from itself, before anybody has shown that an administrator's login works.
+    WouldLockOut = "WOULD_LOCK_OUT" => FailedPrecondition,
+    /// The cluster has as many users as it may.
+    TooManyUsers = "TOO_MANY_USERS" => ResourceExhausted,
+    /// A namespace or a user has as much as its quota allows; metadata `quota`.
+    QuotaExceeded = "QUOTA_EXCEEDED" => ResourceExhausted,
     /// A backup was read so slowly that what it refers to is not kept any more.
     BackupTooSlow = "BACKUP_TOO_SLOW" => Aborted,
     /// Stored or sent bytes do not decode.

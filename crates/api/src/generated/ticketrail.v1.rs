@@ -65,6 +65,19 @@ pub struct GetClusterResponse {
     /// The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none.
     #[prost(message, optional, tag = "19")]
     pub tls: ::core::option::Option<NodeTls>,
+    /// What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything.
+    #[prost(message, optional, tag = "20")]
+    pub openness: ::core::option::Option<Openness>,
+}
+/// What a client without a login may do.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Openness {
+    /// The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster.
+    #[prost(string, repeated, tag = "1")]
+    pub anonymous_rights: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The answering node listens for clients on another address than loopback.
+    #[prost(bool, tag = "2")]
+    pub reachable_by_others: bool,
 }
 /// The TLS of one node.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -290,6 +303,9 @@ pub struct Client {
     /// The connection uses TLS.
     #[prost(bool, tag = "8")]
     pub encrypted: bool,
+    /// The user of its last call. Since release 0.3.0.
+    #[prost(string, tag = "9")]
+    pub user: ::prost::alloc::string::String,
 }
 /// A queue or an exchange that a connection publishes to.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4612,6 +4628,64 @@ pub struct Namespace {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// How much it may hold. Absent without a quota. Only SetQuota sets it.
+    #[prost(message, optional, tag = "4")]
+    pub quota: ::core::option::Option<Quota>,
+    /// How much of its quota it uses. Absent without a quota.
+    #[prost(message, optional, tag = "5")]
+    pub quota_use: ::core::option::Option<QuotaUse>,
+}
+/// The limits of a namespace. 0 means no limit of its own.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Quota {
+    /// Its queues, streams and consumer groups.
+    #[prost(uint64, tag = "1")]
+    pub max_queues: u64,
+    /// The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy.
+    #[prost(uint64, tag = "2")]
+    pub max_bytes: u64,
+    /// Its exchanges and bindings.
+    #[prost(uint64, tag = "3")]
+    pub max_routes: u64,
+}
+/// What a namespace holds, counted as for its Quota.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuotaUse {
+    /// Its queues, streams and consumer groups.
+    #[prost(uint64, tag = "1")]
+    pub queues: u64,
+    /// The bytes of its messages.
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+    /// Its exchanges and bindings.
+    #[prost(uint64, tag = "3")]
+    pub routes: u64,
+}
+/// Asks to set a quota. A limit that is absent stays as it is, and 0 removes it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetQuotaRequest {
+    /// The namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// See Quota.
+    #[prost(uint64, optional, tag = "2")]
+    pub max_queues: ::core::option::Option<u64>,
+    /// See Quota.
+    #[prost(uint64, optional, tag = "3")]
+    pub max_bytes: ::core::option::Option<u64>,
+    /// See Quota.
+    #[prost(uint64, optional, tag = "4")]
+    pub max_routes: ::core::option::Option<u64>,
+}
+/// The quota is set.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetQuotaResponse {
+    /// The namespace, with its quota and use.
+    #[prost(message, optional, tag = "1")]
+    pub namespace: ::core::option::Option<Namespace>,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<CommitPosition>,
 }
 /// The settings of a queue. In responses, every field that has a default is filled in.
 ///
@@ -6164,6 +6238,35 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+        /// Since release 0.3.0.
+        ///
+        /// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+        /// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
+        pub async fn set_quota(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetQuotaResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TopologyService/SetQuota",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.TopologyService", "SetQuota"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
         /// refused.
         ///
@@ -6751,6 +6854,18 @@ pub mod topology_service_server {
             tonic::Response<super::DeleteNamespaceResponse>,
             tonic::Status,
         >;
+        /// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+        /// Since release 0.3.0.
+        ///
+        /// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+        /// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
+        async fn set_quota(
+            &self,
+            request: tonic::Request<super::SetQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetQuotaResponse>,
+            tonic::Status,
+        >;
         /// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
         /// refused.
         ///
@@ -7229,6 +7344,51 @@ pub mod topology_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteNamespaceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TopologyService/SetQuota" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetQuotaSvc<T: TopologyService>(pub Arc<T>);
+                    impl<
+                        T: TopologyService,
+                    > tonic::server::UnaryService<super::SetQuotaRequest>
+                    for SetQuotaSvc<T> {
+                        type Response = super::SetQuotaResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetQuotaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TopologyService>::set_quota(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetQuotaSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -13491,6 +13651,1679 @@ pub mod transaction_service_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "ticketrail.v1.TransactionService";
     impl<T> tonic::server::NamedService for TransactionServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+/// A right on some names. A pattern is a name, or the beginning of names followed by `*`. A `*` elsewhere is an ordinary character.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Permission {
+    /// The right.
+    #[prost(enumeration = "Right", tag = "1")]
+    pub right: i32,
+    /// A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN it means `*`, which is all that it may be.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN it is empty or `*`.
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+    /// A pattern of consumer groups, only for RIGHT_CONSUME and RIGHT_OPERATE. Empty means the queue itself and all its groups.
+    #[prost(string, tag = "4")]
+    pub group: ::prost::alloc::string::String,
+}
+/// One way for a user to log in. Its value cannot be read back.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Secret {
+    /// 16 hexadecimal digits. A token contains its id.
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    /// Its kind.
+    #[prost(enumeration = "SecretKind", tag = "2")]
+    pub kind: i32,
+    /// When it was added.
+    #[prost(message, optional, tag = "3")]
+    pub created_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// When it stops working. Absent if it has no end.
+    #[prost(message, optional, tag = "4")]
+    pub ends_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// For a certificate, the name that it must have.
+    #[prost(string, tag = "5")]
+    pub certificate_name: ::prost::alloc::string::String,
+}
+/// A secret to add.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct NewSecret {
+    /// How long it works. Absent means without end.
+    #[prost(message, optional, tag = "4")]
+    pub valid_for: ::core::option::Option<::prost_types::Duration>,
+    /// Its kind. Required.
+    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3")]
+    pub kind: ::core::option::Option<new_secret::Kind>,
+}
+/// Nested message and enum types in `NewSecret`.
+pub mod new_secret {
+    /// Its kind. Required.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[prost(skip_debug)]
+    pub enum Kind {
+        /// The cluster makes a token, and returns it once. Must be true.
+        #[prost(bool, tag = "1")]
+        Token(bool),
+        /// A password of 8 to 1,024 bytes.
+        #[prost(string, tag = "2")]
+        Password(::prost::alloc::string::String),
+        /// The name in a client certificate: its common name, or one of its DNS or URI names. 1..255 bytes, and no other user's.
+        #[prost(string, tag = "3")]
+        CertificateName(::prost::alloc::string::String),
+    }
+}
+/// A person or a program.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct User {
+    /// 1..128 bytes, without `:` and control characters.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Text for people, up to 1,024 bytes.
+    #[prost(string, tag = "2")]
+    pub description: ::prost::alloc::string::String,
+    /// A disabled user cannot log in, and keeps its rights and secrets.
+    #[prost(bool, tag = "3")]
+    pub disabled: bool,
+    /// Up to 100 permissions. The user may do what any of them allows.
+    #[prost(message, repeated, tag = "4")]
+    pub permissions: ::prost::alloc::vec::Vec<Permission>,
+    /// Up to 32 secrets, the oldest first. One that has ended is listed until the next change of the user.
+    #[prost(message, repeated, tag = "5")]
+    pub secrets: ::prost::alloc::vec::Vec<Secret>,
+    /// How many connections it may have on each node. 0 means no limit of its own.
+    #[prost(uint32, tag = "6")]
+    pub max_connections: u32,
+    /// When it was created. Absent for `anonymous`.
+    #[prost(message, optional, tag = "7")]
+    pub created_at: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Asks who the caller is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WhoAmIRequest {}
+/// The caller.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct WhoAmIResponse {
+    /// Its user.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+    /// The secret with which it logged in. Empty for `anonymous`, and on a node's admin socket.
+    #[prost(string, tag = "2")]
+    pub secret_id: ::prost::alloc::string::String,
+    /// `anonymous` has at least one right in this cluster.
+    #[prost(bool, tag = "3")]
+    pub open: bool,
+}
+/// Asks for a new user.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CreateUserRequest {
+    /// See User.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// See User.
+    #[prost(string, tag = "2")]
+    pub description: ::prost::alloc::string::String,
+    /// Its first permissions.
+    #[prost(message, repeated, tag = "3")]
+    pub permissions: ::prost::alloc::vec::Vec<Permission>,
+    /// Its first secret. Without one it cannot log in yet.
+    #[prost(message, optional, tag = "4")]
+    pub secret: ::core::option::Option<NewSecret>,
+    /// See User.
+    #[prost(uint32, tag = "5")]
+    pub max_connections: u32,
+}
+/// The new user.
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct CreateUserResponse {
+    /// The user.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+    /// The token, if one was asked for. No call returns it again.
+    #[prost(string, tag = "2")]
+    pub token: ::prost::alloc::string::String,
+    /// The commit position of the creation.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks for a user.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetUserRequest {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+/// A user.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetUserResponse {
+    /// The user.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+}
+/// Asks for a page of users.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListUsersRequest {
+    /// 1..1,000; default 100. A page may have fewer, to stay small.
+    #[prost(uint32, optional, tag = "1")]
+    pub page_size: ::core::option::Option<u32>,
+    /// `next_page_token` of the previous page. Empty for the first page.
+    #[prost(string, tag = "2")]
+    pub page_token: ::prost::alloc::string::String,
+}
+/// A page of users.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListUsersResponse {
+    /// The users, by name.
+    #[prost(message, repeated, tag = "1")]
+    pub users: ::prost::alloc::vec::Vec<User>,
+    /// Empty on the last page.
+    #[prost(string, tag = "2")]
+    pub next_page_token: ::prost::alloc::string::String,
+}
+/// Asks to change a user. What is absent stays as it is.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateUserRequest {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// See User.
+    #[prost(string, optional, tag = "2")]
+    pub description: ::core::option::Option<::prost::alloc::string::String>,
+    /// See User. `anonymous` cannot be disabled: take its rights instead.
+    #[prost(bool, optional, tag = "3")]
+    pub disabled: ::core::option::Option<bool>,
+    /// See User.
+    #[prost(uint32, optional, tag = "4")]
+    pub max_connections: ::core::option::Option<u32>,
+    /// Permissions to add. One that the user has already changes nothing.
+    #[prost(message, repeated, tag = "5")]
+    pub allow: ::prost::alloc::vec::Vec<Permission>,
+    /// Permissions to remove, before `allow` is added. Only an equal permission is removed: there are no rules that forbid.
+    #[prost(message, repeated, tag = "6")]
+    pub disallow: ::prost::alloc::vec::Vec<Permission>,
+    /// Remove all permissions before `allow` is added.
+    #[prost(bool, tag = "7")]
+    pub replace_permissions: bool,
+}
+/// The changed user.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateUserResponse {
+    /// The user, after the change.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+    /// False if the user was like that already.
+    #[prost(bool, tag = "2")]
+    pub changed: bool,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to delete a user.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteUserRequest {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The user is deleted.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteUserResponse {
+    /// The commit position of the deletion.
+    #[prost(message, optional, tag = "1")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks for another secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AddSecretRequest {
+    /// The user's name.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// The secret. Required.
+    #[prost(message, optional, tag = "2")]
+    pub secret: ::core::option::Option<NewSecret>,
+    /// End the user's other secrets of the same kind after this time, or at once if it is zero. An earlier end stays.
+    #[prost(message, optional, tag = "3")]
+    pub end_others_after: ::core::option::Option<::prost_types::Duration>,
+}
+/// The secret is added.
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct AddSecretResponse {
+    /// The user, after the change.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+    /// The id of the new secret.
+    #[prost(string, tag = "2")]
+    pub secret_id: ::prost::alloc::string::String,
+    /// The token, if one was asked for. No call returns it again.
+    #[prost(string, tag = "3")]
+    pub token: ::prost::alloc::string::String,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "4")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to end a secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndSecretRequest {
+    /// The user's name.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// The id of the secret.
+    #[prost(string, tag = "2")]
+    pub secret_id: ::prost::alloc::string::String,
+    /// End it after this time, in place of the end that it has. Absent means at once. A secret that has ended stays so.
+    #[prost(message, optional, tag = "3")]
+    pub after: ::core::option::Option<::prost_types::Duration>,
+}
+/// The secret has its end.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EndSecretResponse {
+    /// The user, after the change.
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<User>,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks whether a user may do something.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExplainAccessRequest {
+    /// The user's name.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// What it wants to do. The fields are names here, not patterns.
+    #[prost(message, optional, tag = "2")]
+    pub wanted: ::core::option::Option<Permission>,
+}
+/// Whether a user may do something.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExplainAccessResponse {
+    /// Whether a permission allows it, and the user is not disabled.
+    #[prost(bool, tag = "1")]
+    pub allowed: bool,
+    /// The permission that allows it. If none does, the most similar one; absent if the user has none.
+    #[prost(message, optional, tag = "2")]
+    pub permission: ::core::option::Option<Permission>,
+    /// The user is disabled.
+    #[prost(bool, tag = "3")]
+    pub disabled: bool,
+}
+/// Asks for a page of the audit log. Empty fields match every entry.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListAuditEntriesRequest {
+    /// Only what this user did.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// A pattern of namespaces.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// A pattern of the names that were acted on.
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+    /// Only this action, such as `PurgeQueue`.
+    #[prost(string, tag = "4")]
+    pub action: ::prost::alloc::string::String,
+    /// Only entries at or after this time.
+    #[prost(message, optional, tag = "5")]
+    pub since: ::core::option::Option<::prost_types::Timestamp>,
+    /// Only entries before this time.
+    #[prost(message, optional, tag = "6")]
+    pub until: ::core::option::Option<::prost_types::Timestamp>,
+    /// Only entries with a higher number, to follow the log.
+    #[prost(uint64, tag = "7")]
+    pub after_number: u64,
+    /// 1..1,000; default 100. A page may have fewer, even none, although more follow.
+    #[prost(uint32, optional, tag = "8")]
+    pub page_size: ::core::option::Option<u32>,
+    /// `next_page_token` of the previous page. Empty for the first page.
+    #[prost(string, tag = "9")]
+    pub page_token: ::prost::alloc::string::String,
+}
+/// A page of the audit log.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListAuditEntriesResponse {
+    /// The entries, the newest first.
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<AuditEntry>,
+    /// Empty on the last page.
+    #[prost(string, tag = "2")]
+    pub next_page_token: ::prost::alloc::string::String,
+    /// The time of the oldest entry that is kept, if older ones were dropped.
+    #[prost(message, optional, tag = "3")]
+    pub kept_since: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Something that a user changed.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AuditEntry {
+    /// Counts the entries of the cluster from 1.
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    /// When it took effect, by the cluster's clock.
+    #[prost(message, optional, tag = "2")]
+    pub time: ::core::option::Option<::prost_types::Timestamp>,
+    /// The user's name.
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    /// The client's address as the node saw it, `host:port`; or `admin socket`.
+    #[prost(string, tag = "4")]
+    pub address: ::prost::alloc::string::String,
+    /// The node that took the call.
+    #[prost(uint64, tag = "5")]
+    pub node_id: u64,
+    /// The name of the call, such as `PurgeQueue`.
+    #[prost(string, tag = "6")]
+    pub action: ::prost::alloc::string::String,
+    /// The namespace, if it was about one.
+    #[prost(string, tag = "7")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The queue, exchange, user or node that it was about.
+    #[prost(string, tag = "8")]
+    pub name: ::prost::alloc::string::String,
+    /// The consumer group, if it was about one.
+    #[prost(string, tag = "9")]
+    pub group: ::prost::alloc::string::String,
+    /// More about it, for people. Never a secret or a part of a message.
+    #[prost(string, tag = "10")]
+    pub detail: ::prost::alloc::string::String,
+}
+/// Asks what a node has seen.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetLoginActivityRequest {
+    /// Only what concerns this user. Empty means all users.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+}
+/// What a node has seen since its start. Each list has the newest first, and at most 1,000 items.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetLoginActivityResponse {
+    /// The node that answers.
+    #[prost(uint64, tag = "1")]
+    pub node_id: u64,
+    /// When it started.
+    #[prost(message, optional, tag = "2")]
+    pub since: ::core::option::Option<::prost_types::Timestamp>,
+    /// The last use of each secret.
+    #[prost(message, repeated, tag = "3")]
+    pub secret_uses: ::prost::alloc::vec::Vec<SecretUse>,
+    /// The rights that `anonymous` used, while the cluster had other users.
+    #[prost(message, repeated, tag = "4")]
+    pub anonymous_uses: ::prost::alloc::vec::Vec<AccessCount>,
+    /// The calls and logins that it refused.
+    #[prost(message, repeated, tag = "5")]
+    pub refusals: ::prost::alloc::vec::Vec<AccessCount>,
+}
+/// The last use of a secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SecretUse {
+    /// The user's name.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// The id of the secret.
+    #[prost(string, tag = "2")]
+    pub secret_id: ::prost::alloc::string::String,
+    /// When it was last used, to about ten seconds. An open connection that logged in with it counts as a use.
+    #[prost(message, optional, tag = "3")]
+    pub last_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// The client's host.
+    #[prost(string, tag = "4")]
+    pub host: ::prost::alloc::string::String,
+}
+/// How often one user wanted one thing from one host.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AccessCount {
+    /// The user's name. For a failed login it is empty, unless a user of that name exists.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// The client's host.
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    /// The client's user agent.
+    #[prost(string, tag = "3")]
+    pub program: ::prost::alloc::string::String,
+    /// The right, and the names that it was wanted on. Absent for a failed login.
+    #[prost(message, optional, tag = "4")]
+    pub wanted: ::core::option::Option<Permission>,
+    /// For a failed login, the cause, as text for people.
+    #[prost(string, tag = "5")]
+    pub login_failure: ::prost::alloc::string::String,
+    /// How often.
+    #[prost(uint64, tag = "6")]
+    pub count: u64,
+    /// The first time.
+    #[prost(message, optional, tag = "7")]
+    pub first_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// The last time.
+    #[prost(message, optional, tag = "8")]
+    pub last_at: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// A kind of access. Each right includes `watch` on the same names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Right {
+    /// Not a right.
+    Unspecified = 0,
+    /// See that a queue or exchange exists, its settings, counts and consumers. No message.
+    Watch = 1,
+    /// Publish messages.
+    Publish = 2,
+    /// Receive and settle messages. On an exchange: bind something to it.
+    Consume = 3,
+    /// Read messages and dead letters without taking them.
+    Peek = 4,
+    /// Create, change and delete queues, exchanges and bindings.
+    Configure = 5,
+    /// Purge, pause, end leases, redrive and delete messages, set labels; create, move and delete consumer groups.
+    Operate = 6,
+    /// Everything, in the whole cluster: also users, namespaces, nodes and backups.
+    Admin = 7,
+}
+impl Right {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "RIGHT_UNSPECIFIED",
+            Self::Watch => "RIGHT_WATCH",
+            Self::Publish => "RIGHT_PUBLISH",
+            Self::Consume => "RIGHT_CONSUME",
+            Self::Peek => "RIGHT_PEEK",
+            Self::Configure => "RIGHT_CONFIGURE",
+            Self::Operate => "RIGHT_OPERATE",
+            Self::Admin => "RIGHT_ADMIN",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "RIGHT_UNSPECIFIED" => Some(Self::Unspecified),
+            "RIGHT_WATCH" => Some(Self::Watch),
+            "RIGHT_PUBLISH" => Some(Self::Publish),
+            "RIGHT_CONSUME" => Some(Self::Consume),
+            "RIGHT_PEEK" => Some(Self::Peek),
+            "RIGHT_CONFIGURE" => Some(Self::Configure),
+            "RIGHT_OPERATE" => Some(Self::Operate),
+            "RIGHT_ADMIN" => Some(Self::Admin),
+            _ => None,
+        }
+    }
+}
+/// A kind of secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum SecretKind {
+    /// A kind that this version of the API does not know.
+    Unspecified = 0,
+    /// 256 random bits that the cluster chose: `trk1_ID_SECRET`.
+    Token = 1,
+    /// A password that somebody chose.
+    Password = 2,
+    /// A client certificate with a certain name.
+    Certificate = 3,
+}
+impl SecretKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SECRET_KIND_UNSPECIFIED",
+            Self::Token => "SECRET_KIND_TOKEN",
+            Self::Password => "SECRET_KIND_PASSWORD",
+            Self::Certificate => "SECRET_KIND_CERTIFICATE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SECRET_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "SECRET_KIND_TOKEN" => Some(Self::Token),
+            "SECRET_KIND_PASSWORD" => Some(Self::Password),
+            "SECRET_KIND_CERTIFICATE" => Some(Self::Certificate),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod user_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    ///
+    /// A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
+    /// metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
+    /// all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    ///
+    /// Each call of every service can give these errors:
+    ///
+    /// * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
+    ///  `missing`, `refused` or `unencrypted`.
+    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    ///
+    /// The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
+    /// if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
+    /// administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    #[derive(Debug, Clone)]
+    pub struct UserServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl UserServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> UserServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> UserServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            UserServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Says which user the caller is, and what that user may do. Needs no right.
+        pub async fn who_am_i(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WhoAmIRequest>,
+        ) -> std::result::Result<tonic::Response<super::WhoAmIResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/WhoAmI",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "WhoAmI"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates a user.
+        ///
+        /// Errors:
+        ///
+        /// * ALREADY_EXISTS USER_EXISTS: there is a user of this name.
+        /// * RESOURCE_EXHAUSTED TOO_MANY_USERS: the cluster has 10,000 users.
+        pub async fn create_user(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateUserResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/CreateUser",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "CreateUser"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns a user, without the values of its secrets.
+        pub async fn get_user(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetUserResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/GetUser",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "GetUser"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the users by name, `anonymous` among them.
+        pub async fn list_users(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListUsersRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListUsersResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/ListUsers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "ListUsers"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
+        /// Open streams that lose their right end with NOT_ALLOWED.
+        pub async fn update_user(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UpdateUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateUserResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/UpdateUser",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "UpdateUser"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes a user. `anonymous` stays, and loses all its rights.
+        pub async fn delete_user(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteUserResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/DeleteUser",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "DeleteUser"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+        ///
+        /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        pub async fn add_secret(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AddSecretRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AddSecretResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/AddSecret",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "AddSecret"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+        ///
+        /// A user needs no right to end, at once, the token with which it logged in.
+        ///
+        /// Errors:
+        ///
+        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+        pub async fn end_secret(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EndSecretRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndSecretResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/EndSecret",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "EndSecret"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Says whether a user has a right on a name, and by which permission.
+        pub async fn explain_access(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExplainAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ExplainAccessResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/ExplainAccess",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.UserService", "ExplainAccess"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        pub async fn list_audit_entries(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListAuditEntriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAuditEntriesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/ListAuditEntries",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.UserService", "ListAuditEntries"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        pub async fn get_login_activity(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetLoginActivityRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetLoginActivityResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.UserService/GetLoginActivity",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.UserService", "GetLoginActivity"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod user_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with UserServiceServer.
+    #[async_trait]
+    pub trait UserService: std::marker::Send + std::marker::Sync + 'static {
+        /// Says which user the caller is, and what that user may do. Needs no right.
+        async fn who_am_i(
+            &self,
+            request: tonic::Request<super::WhoAmIRequest>,
+        ) -> std::result::Result<tonic::Response<super::WhoAmIResponse>, tonic::Status>;
+        /// Creates a user.
+        ///
+        /// Errors:
+        ///
+        /// * ALREADY_EXISTS USER_EXISTS: there is a user of this name.
+        /// * RESOURCE_EXHAUSTED TOO_MANY_USERS: the cluster has 10,000 users.
+        async fn create_user(
+            &self,
+            request: tonic::Request<super::CreateUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateUserResponse>,
+            tonic::Status,
+        >;
+        /// Returns a user, without the values of its secrets.
+        async fn get_user(
+            &self,
+            request: tonic::Request<super::GetUserRequest>,
+        ) -> std::result::Result<tonic::Response<super::GetUserResponse>, tonic::Status>;
+        /// Lists the users by name, `anonymous` among them.
+        async fn list_users(
+            &self,
+            request: tonic::Request<super::ListUsersRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListUsersResponse>,
+            tonic::Status,
+        >;
+        /// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
+        /// Open streams that lose their right end with NOT_ALLOWED.
+        async fn update_user(
+            &self,
+            request: tonic::Request<super::UpdateUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateUserResponse>,
+            tonic::Status,
+        >;
+        /// Deletes a user. `anonymous` stays, and loses all its rights.
+        async fn delete_user(
+            &self,
+            request: tonic::Request<super::DeleteUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteUserResponse>,
+            tonic::Status,
+        >;
+        /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+        ///
+        /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        async fn add_secret(
+            &self,
+            request: tonic::Request<super::AddSecretRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AddSecretResponse>,
+            tonic::Status,
+        >;
+        /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+        ///
+        /// A user needs no right to end, at once, the token with which it logged in.
+        ///
+        /// Errors:
+        ///
+        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+        async fn end_secret(
+            &self,
+            request: tonic::Request<super::EndSecretRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndSecretResponse>,
+            tonic::Status,
+        >;
+        /// Says whether a user has a right on a name, and by which permission.
+        async fn explain_access(
+            &self,
+            request: tonic::Request<super::ExplainAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ExplainAccessResponse>,
+            tonic::Status,
+        >;
+        /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        async fn list_audit_entries(
+            &self,
+            request: tonic::Request<super::ListAuditEntriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAuditEntriesResponse>,
+            tonic::Status,
+        >;
+        /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        async fn get_login_activity(
+            &self,
+            request: tonic::Request<super::GetLoginActivityRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetLoginActivityResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    ///
+    /// A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
+    /// metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
+    /// all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    ///
+    /// Each call of every service can give these errors:
+    ///
+    /// * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
+    ///  `missing`, `refused` or `unencrypted`.
+    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    ///
+    /// The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
+    /// if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
+    /// administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    #[derive(Debug)]
+    pub struct UserServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> UserServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for UserServiceServer<T>
+    where
+        T: UserService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/ticketrail.v1.UserService/WhoAmI" => {
+                    #[allow(non_camel_case_types)]
+                    struct WhoAmISvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::WhoAmIRequest>
+                    for WhoAmISvc<T> {
+                        type Response = super::WhoAmIResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WhoAmIRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::who_am_i(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WhoAmISvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/CreateUser" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateUserSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::CreateUserRequest>
+                    for CreateUserSvc<T> {
+                        type Response = super::CreateUserResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateUserRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::create_user(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/GetUser" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetUserSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::GetUserRequest>
+                    for GetUserSvc<T> {
+                        type Response = super::GetUserResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetUserRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::get_user(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/ListUsers" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListUsersSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::ListUsersRequest>
+                    for ListUsersSvc<T> {
+                        type Response = super::ListUsersResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListUsersRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::list_users(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListUsersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/UpdateUser" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpdateUserSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::UpdateUserRequest>
+                    for UpdateUserSvc<T> {
+                        type Response = super::UpdateUserResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpdateUserRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::update_user(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpdateUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/DeleteUser" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteUserSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::DeleteUserRequest>
+                    for DeleteUserSvc<T> {
+                        type Response = super::DeleteUserResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteUserRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::delete_user(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/AddSecret" => {
+                    #[allow(non_camel_case_types)]
+                    struct AddSecretSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::AddSecretRequest>
+                    for AddSecretSvc<T> {
+                        type Response = super::AddSecretResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AddSecretRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::add_secret(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AddSecretSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/EndSecret" => {
+                    #[allow(non_camel_case_types)]
+                    struct EndSecretSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::EndSecretRequest>
+                    for EndSecretSvc<T> {
+                        type Response = super::EndSecretResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EndSecretRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::end_secret(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EndSecretSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/ExplainAccess" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExplainAccessSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::ExplainAccessRequest>
+                    for ExplainAccessSvc<T> {
+                        type Response = super::ExplainAccessResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExplainAccessRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::explain_access(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExplainAccessSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/ListAuditEntries" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListAuditEntriesSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::ListAuditEntriesRequest>
+                    for ListAuditEntriesSvc<T> {
+                        type Response = super::ListAuditEntriesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListAuditEntriesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::list_audit_entries(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListAuditEntriesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.UserService/GetLoginActivity" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetLoginActivitySvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::GetLoginActivityRequest>
+                    for GetLoginActivitySvc<T> {
+                        type Response = super::GetLoginActivityResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetLoginActivityRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::get_login_activity(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetLoginActivitySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for UserServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "ticketrail.v1.UserService";
+    impl<T> tonic::server::NamedService for UserServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

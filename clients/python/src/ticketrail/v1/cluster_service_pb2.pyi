@@ -153,6 +153,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     WHY_NOT_WELL_FIELD_NUMBER: builtins.int
     TIME_NOW_FIELD_NUMBER: builtins.int
     TLS_FIELD_NUMBER: builtins.int
+    OPENNESS_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -211,6 +212,10 @@ class GetClusterResponse(google.protobuf.message.Message):
     def tls(self) -> global___NodeTls:
         """The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none."""
 
+    @property
+    def openness(self) -> global___Openness:
+        """What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything."""
+
     def __init__(
         self,
         *,
@@ -233,11 +238,36 @@ class GetClusterResponse(google.protobuf.message.Message):
         why_not_well: builtins.str = ...,
         time_now: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         tls: global___NodeTls | None = ...,
+        openness: global___Openness | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "publishes_refused", b"publishes_refused", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "publishes_refused", b"publishes_refused", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "why_not_well", b"why_not_well"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class Openness(google.protobuf.message.Message):
+    """What a client without a login may do."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ANONYMOUS_RIGHTS_FIELD_NUMBER: builtins.int
+    REACHABLE_BY_OTHERS_FIELD_NUMBER: builtins.int
+    reachable_by_others: builtins.bool
+    """The answering node listens for clients on another address than loopback."""
+    @property
+    def anonymous_rights(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster."""
+
+    def __init__(
+        self,
+        *,
+        anonymous_rights: collections.abc.Iterable[builtins.str] | None = ...,
+        reachable_by_others: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["anonymous_rights", b"anonymous_rights", "reachable_by_others", b"reachable_by_others"]) -> None: ...
+
+global___Openness = Openness
 
 @typing.final
 class NodeTls(google.protobuf.message.Message):
@@ -649,6 +679,7 @@ class Client(google.protobuf.message.Message):
     CONSUMERS_FIELD_NUMBER: builtins.int
     DESTINATIONS_FIELD_NUMBER: builtins.int
     ENCRYPTED_FIELD_NUMBER: builtins.int
+    USER_FIELD_NUMBER: builtins.int
     address: builtins.str
     """The client's address as the node sees it, `host:port`."""
     program: builtins.str
@@ -659,6 +690,8 @@ class Client(google.protobuf.message.Message):
     """It has published, or tried to."""
     encrypted: builtins.bool
     """The connection uses TLS."""
+    user: builtins.str
+    """The user of its last call. Since release 0.3.0."""
     @property
     def connected_for(self) -> google.protobuf.duration_pb2.Duration:
         """The age of the connection."""
@@ -684,9 +717,10 @@ class Client(google.protobuf.message.Message):
         consumers: collections.abc.Iterable[global___ClientConsumer] | None = ...,
         destinations: collections.abc.Iterable[global___ClientDestination] | None = ...,
         encrypted: builtins.bool = ...,
+        user: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["connected_for", b"connected_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "encrypted", b"encrypted", "program", b"program", "publishes", b"publishes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "encrypted", b"encrypted", "program", b"program", "publishes", b"publishes", "user", b"user"]) -> None: ...
 
 global___Client = Client
 

@@ -279,6 +279,8 @@ class Namespace(google.protobuf.message.Message):
     NAME_FIELD_NUMBER: builtins.int
     CREATED_AT_FIELD_NUMBER: builtins.int
     LABELS_FIELD_NUMBER: builtins.int
+    QUOTA_FIELD_NUMBER: builtins.int
+    QUOTA_USE_FIELD_NUMBER: builtins.int
     name: builtins.str
     """1..255 bytes."""
     @property
@@ -289,17 +291,143 @@ class Namespace(google.protobuf.message.Message):
     def labels(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Its labels."""
 
+    @property
+    def quota(self) -> global___Quota:
+        """How much it may hold. Absent without a quota. Only SetQuota sets it."""
+
+    @property
+    def quota_use(self) -> global___QuotaUse:
+        """How much of its quota it uses. Absent without a quota."""
+
     def __init__(
         self,
         *,
         name: builtins.str = ...,
         created_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         labels: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
+        quota: global___Quota | None = ...,
+        quota_use: global___QuotaUse | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["created_at", b"created_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "labels", b"labels", "name", b"name"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["created_at", b"created_at", "quota", b"quota", "quota_use", b"quota_use"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "labels", b"labels", "name", b"name", "quota", b"quota", "quota_use", b"quota_use"]) -> None: ...
 
 global___Namespace = Namespace
+
+@typing.final
+class Quota(google.protobuf.message.Message):
+    """The limits of a namespace. 0 means no limit of its own."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    MAX_QUEUES_FIELD_NUMBER: builtins.int
+    MAX_BYTES_FIELD_NUMBER: builtins.int
+    MAX_ROUTES_FIELD_NUMBER: builtins.int
+    max_queues: builtins.int
+    """Its queues, streams and consumer groups."""
+    max_bytes: builtins.int
+    """The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy."""
+    max_routes: builtins.int
+    """Its exchanges and bindings."""
+    def __init__(
+        self,
+        *,
+        max_queues: builtins.int = ...,
+        max_bytes: builtins.int = ...,
+        max_routes: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> None: ...
+
+global___Quota = Quota
+
+@typing.final
+class QuotaUse(google.protobuf.message.Message):
+    """What a namespace holds, counted as for its Quota."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    QUEUES_FIELD_NUMBER: builtins.int
+    BYTES_FIELD_NUMBER: builtins.int
+    ROUTES_FIELD_NUMBER: builtins.int
+    queues: builtins.int
+    """Its queues, streams and consumer groups."""
+    bytes: builtins.int
+    """The bytes of its messages."""
+    routes: builtins.int
+    """Its exchanges and bindings."""
+    def __init__(
+        self,
+        *,
+        queues: builtins.int = ...,
+        bytes: builtins.int = ...,
+        routes: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["bytes", b"bytes", "queues", b"queues", "routes", b"routes"]) -> None: ...
+
+global___QuotaUse = QuotaUse
+
+@typing.final
+class SetQuotaRequest(google.protobuf.message.Message):
+    """Asks to set a quota. A limit that is absent stays as it is, and 0 removes it."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAMESPACE_FIELD_NUMBER: builtins.int
+    MAX_QUEUES_FIELD_NUMBER: builtins.int
+    MAX_BYTES_FIELD_NUMBER: builtins.int
+    MAX_ROUTES_FIELD_NUMBER: builtins.int
+    namespace: builtins.str
+    """The namespace."""
+    max_queues: builtins.int
+    """See Quota."""
+    max_bytes: builtins.int
+    """See Quota."""
+    max_routes: builtins.int
+    """See Quota."""
+    def __init__(
+        self,
+        *,
+        namespace: builtins.str = ...,
+        max_queues: builtins.int | None = ...,
+        max_bytes: builtins.int | None = ...,
+        max_routes: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes", "namespace", b"namespace"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_queues", b"_max_queues"]) -> typing.Literal["max_queues"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_routes", b"_max_routes"]) -> typing.Literal["max_routes"] | None: ...
+
+global___SetQuotaRequest = SetQuotaRequest
+
+@typing.final
+class SetQuotaResponse(google.protobuf.message.Message):
+    """The quota is set."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAMESPACE_FIELD_NUMBER: builtins.int
+    POSITION_FIELD_NUMBER: builtins.int
+    @property
+    def namespace(self) -> global___Namespace:
+        """The namespace, with its quota and use."""
+
+    @property
+    def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
+        """The commit position of the change."""
+
+    def __init__(
+        self,
+        *,
+        namespace: global___Namespace | None = ...,
+        position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["namespace", b"namespace", "position", b"position"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["namespace", b"namespace", "position", b"position"]) -> None: ...
+
+global___SetQuotaResponse = SetQuotaResponse
 
 @typing.final
 class QueueSettings(google.protobuf.message.Message):

@@ -45,6 +45,11 @@ class TopologyServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceResponse.FromString,
                 )
+        self.SetQuota = channel.unary_unary(
+                '/ticketrail.v1.TopologyService/SetQuota',
+                request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaResponse.FromString,
+                )
         self.CreateQueue = channel.unary_unary(
                 '/ticketrail.v1.TopologyService/CreateQueue',
                 request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.CreateQueueRequest.SerializeToString,
@@ -176,6 +181,17 @@ class TopologyServiceServicer(object):
 
         * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
         * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetQuota(self, request, context):
+        """Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+        Since release 0.3.0.
+
+        A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+        RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -409,6 +425,11 @@ def add_TopologyServiceServicer_to_server(servicer, server):
                     request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceResponse.SerializeToString,
             ),
+            'SetQuota': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetQuota,
+                    request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaResponse.SerializeToString,
+            ),
             'CreateQueue': grpc.unary_unary_rpc_method_handler(
                     servicer.CreateQueue,
                     request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.CreateQueueRequest.FromString,
@@ -580,6 +601,23 @@ class TopologyService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/DeleteNamespace',
             ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceRequest.SerializeToString,
             ticketrail_dot_v1_dot_topology__service__pb2.DeleteNamespaceResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SetQuota(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/SetQuota',
+            ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaRequest.SerializeToString,
+            ticketrail_dot_v1_dot_topology__service__pb2.SetQuotaResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -65,6 +65,17 @@ class TopologyServiceStub:
     * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
     """
 
+    SetQuota: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.topology_service_pb2.SetQuotaRequest,
+        ticketrail.v1.topology_service_pb2.SetQuotaResponse,
+    ]
+    """Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+    Since release 0.3.0.
+
+    A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+    RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
+    """
+
     CreateQueue: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.topology_service_pb2.CreateQueueRequest,
         ticketrail.v1.topology_service_pb2.CreateQueueResponse,
@@ -313,6 +324,17 @@ class TopologyServiceAsyncStub:
 
     * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
     * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
+    """
+
+    SetQuota: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.topology_service_pb2.SetQuotaRequest,
+        ticketrail.v1.topology_service_pb2.SetQuotaResponse,
+    ]
+    """Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+    Since release 0.3.0.
+
+    A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+    RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
     """
 
     CreateQueue: grpc.aio.UnaryUnaryMultiCallable[
@@ -571,6 +593,19 @@ class TopologyServiceServicer(metaclass=abc.ABCMeta):
 
         * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
         * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
+        """
+
+    @abc.abstractmethod
+    def SetQuota(
+        self,
+        request: ticketrail.v1.topology_service_pb2.SetQuotaRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.topology_service_pb2.SetQuotaResponse, collections.abc.Awaitable[ticketrail.v1.topology_service_pb2.SetQuotaResponse]]:
+        """Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
+        Since release 0.3.0.
+
+        A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
+        RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
         """
 
     @abc.abstractmethod

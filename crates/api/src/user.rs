@@ -1,0 +1,93 @@
+//! The names of the rights, for every crate that shows or reads one; and `Debug` for the messages that carry a secret.
+
+use std::fmt;
+
+use crate::v1::new_secret::Kind;
+use crate::v1::{AddSecretResponse, CreateUserResponse, NewSecret, Right};
+
+/// The name of the user who makes the calls that have no login.
+pub const ANONYMOUS: &str = "anonymous";
+
+impl Right {
+    /// All rights that the proto file has, except `Unspecified`.
+    pub fn all() -> impl Iterator<Item = Self> {
+        (1..=u8::MAX).filter_map(|number| Self::try_from(i32::from(number)).ok())
+    }
+
+    /// The name on the command line, in a file of users and in JSON: `publish`.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Unspecified => "unknown",
+            Self::Watch => "watch",
+            Self::Publish => "publish",
+            Self::Consume => "consume",
+            Self::Peek => "peek",
+            Self::Configure => "configure",
+            Self::Operate => "operate",
+            Self::Admin => "admin",
+        }
+    }
+
+    /// The right that has this [`word`](Self::word).
+    #[must_use]
+    pub fn from_word(word: &str) -> Option<Self> {
+        Self::all().find(|right| right.word() == word)
+    }
+}
+
+impl fmt::Debug for NewSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = self.kind.as_ref().map(|kind| match kind {
+            Kind::Token(_) => "token",
+            Kind::Password(_) => "password",
+            Kind::CertificateName(_) => "certificate",
+        });
+        f.debug_struct("NewSecret")
+            .field("kind", &kind)
+            .field("valid_for", &self.valid_for)
+            .finish()
+    }
+}
+
+impl fmt::Debug for CreateUserResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CreateUserResponse")
+            .field("user", &self.user)
+            .field("position", &self.position)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for AddSecretResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AddSecretResponse")
+            .field("user", &self.user)
+            .field("secret_id", &self.secret_id)
+            .field("position", &self.position)
+            .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_shows_no_secret() {
+        let secret = NewSecret {
+            kind: Some(Kind::Password("hunter22".to_owned())),
+            valid_for: None,
+        };
+        let created = CreateUserResponse {
+            token: "hunter22".to_owned(),
+            ..Default::default()
+        };
+        let added = AddSecretResponse {
+            token: "hunter22".to_owned(),
+            ..Default::default()
+        };
+        let shown = format!("{secret:?} {created:?} {added:?}");
+        assert!(!shown.contains("hunter22"), "{shown}");
+    }
+}
