@@ -22,6 +22,9 @@ use crate::tls::TlsFailures;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the answer may come after the deadline that the server was told.
 const ANSWER_GRACE: Duration = Duration::from_millis(250);
+/// After a refusal for lack of room, another attempt needs this much time, or a quarter of the call's. One that is cut off would turn a
+/// certain refusal into an unknown outcome.
+const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
 /// How long after an attempt with an unknown outcome a request id is still sent. The cluster forgets it after 5 minutes, and would then
 /// store the same again.
 const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
@@ -207,7 +210,11 @@ impl<'a> Attempts<'a> {
         } else {
             self.backoff.next(error.retry_after())
         };
-        let in_time = now + pause < self.deadline;
+        let needed = match error.code() {
+            Code::ResourceExhausted => LAST_ATTEMPT_TIME.min(self.client.timeout / 4),
+            _ => Duration::ZERO,
+        };
+        let in_time = now + pause + needed < self.deadline;
         let is_down =
             self.is_all_unreachable() && now - self.started >= self.client.unreachable_max;
         let is_hopeless = self.tls_failures.everywhere(shared.pool.len()).is_some();

@@ -109,7 +109,7 @@ fn limits_are_set_told_and_taken_away(dev: &Dev) {
     for number in ["1", "2"] {
         dev.ok(&["publish", "jobs", number]);
     }
-    let publish = ["publish", "jobs", "3", "--timeout", "1s"];
+    let publish = ["publish", "jobs", "3", "--timeout", "2s"];
     let (code, text) = dev.refused(&publish);
     assert!(code == 3 && text.contains("QUEUE_FULL"), "{text}");
     assert_eq!(dev.json(&["queue", "show", "jobs"])[0]["full"], true);

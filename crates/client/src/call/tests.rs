@@ -64,6 +64,21 @@ async fn a_full_queue_is_waited_for_unless_it_is_too_small() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_attempt_on_a_full_queue_begins_too_late_for_its_answer() {
+    for timeout_ms in (1_000..2_000).step_by(50) {
+        let client = client(Duration::from_millis(timeout_ms));
+        let call = client.call(Repeat::IfNothingDone, (), |_, _| async {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            let soon = Some(Duration::from_millis(10));
+            Err::<Response<()>, _>(refused(Code::ResourceExhausted, "QUEUE_FULL", soon))
+        });
+        let begun = Instant::now();
+        assert_eq!(call.await.unwrap_err().reason(), "QUEUE_FULL");
+        assert!(begun.elapsed() < Duration::from_millis(timeout_ms));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_time_that_a_node_asks_for_is_kept() {
     let told = Duration::from_millis(700);
     let begun = Instant::now();
