@@ -190,6 +190,7 @@ fn an_unknown_version_stops_the_node_with_nothing_applied() {
     let entry = Entry {
         stamps: Stamps::default(),
         commands: vec![Command::SetVersion(SetVersion { version })],
+        acts: Vec::new(),
     };
     let before = state.rows();
     assert!(state.apply(1, &entry, &()).is_err());

@@ -26,6 +26,7 @@ impl Model {
             let (what, limit) = ("bindings", limits::BINDINGS_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
         }
+        self.check_one_more_route(&c.namespace)?;
         let exchange = self.exchange_mut(&c.namespace, &binding.exchange);
         exchange.bindings.push(binding);
         Ok(Outcome::Declared { created: true })

@@ -11,6 +11,7 @@ mod life;
 mod producers;
 mod routes;
 mod streams;
+mod users;
 mod views;
 
 use std::collections::BTreeMap;

@@ -32,6 +32,11 @@ impl Model {
         if !(-highest..=highest).contains(&c.priority) {
             return Err(invalid("priority"));
         }
+        let known = self.sessions.get(&c.session);
+        if known.is_some_and(|session| session.user != c.user) {
+            self.reached("session of another user");
+            return Err(Rejection::SessionNotFound);
+        }
         let (prefetch_bytes, priority) = match self.has_priorities() {
             true => (c.prefetch_bytes, c.priority),
             false => (None, 0),
@@ -73,6 +78,7 @@ impl Model {
             renewed: before.and_then(|s| s.renewed),
             lapsed: before.and_then(|s| s.lapsed),
             client: c.client.filter(|_| self.is_careful()),
+            user: c.user,
         };
         self.sessions.insert(c.session, session);
         self.line_up(Some(c.session));

@@ -23,6 +23,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", &PLACES),
     ("place", STREAM_PLACES),
     ("place", KEY_PLACES),
+    ("place", USER_PLACES),
     (
         "check",
         &[
@@ -59,7 +60,8 @@ names! {
     ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
-    RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy
+    RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
+    DeleteUser, SetQuota, Note
 }
 
 names! {
@@ -75,7 +77,8 @@ names! {
 names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
-    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused, TlsPolicySet
+    Producer, Published, Received, Attached, Settled, Removed, Sought, Transacted, TransactionRefused, TlsPolicySet,
+    UserChanged
 }
 
 names! {
@@ -86,7 +89,8 @@ names! {
     BindingNotFound, RoutingCycle, TooManyCopies, Unroutable, ProducerFenced, UnknownProducer, ProducerExists,
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
     SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
-    TooManyKeys, TooManyDeduplicationIds
+    TooManyKeys, TooManyDeduplicationIds, UserNotFound, UserExists, SecretNotFound, LastAdmin, ProducerOfOtherUser,
+    QuotaExceeded, QuotaFull
 }
 
 names! {
@@ -245,6 +249,17 @@ const KEY_PLACES: &[&str] = &[
     "transaction with wrong items in both lists",
     "waits for its key",
     "window over",
+];
+
+/// The same for users and the audit log.
+const USER_PLACES: &[&str] = &[
+    "act in the audit log",
+    "act that did nothing",
+    "creation of a user that came again",
+    "ended secret dropped",
+    "producer taken over by another user",
+    "secret that came again",
+    "session of another user",
 ];
 
 /// Counts of what a run reached.

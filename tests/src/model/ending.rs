@@ -18,6 +18,7 @@ impl Model {
             let differs = vec!["exclusive"];
             return Err(Rejection::QueueExists { differs });
         }
+        self.check_one_more_queue(&c.namespace)?;
         let id = self.add_queue(&c.namespace, &c.queue, QueueSettings::default());
         self.queue_mut(id).exclusive = Some(c.session);
         self.reached("queue made for one consumer");

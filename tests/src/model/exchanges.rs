@@ -39,6 +39,7 @@ impl Model {
             let (what, limit) = ("exchanges", limits::EXCHANGES_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
         }
+        self.check_one_more_route(&c.namespace)?;
         self.last_exchange += 1;
         self.exchanges.push(Exchange {
             id: ExchangeId(self.last_exchange),

@@ -16,12 +16,14 @@ mod queues;
 mod streams;
 mod tls;
 mod transactions;
+mod users;
 pub mod wild;
 mod wild_keys;
 mod wild_labels;
 mod wild_letters;
 mod wild_routing;
 mod wild_streams;
+mod wild_users;
 
 use ticketrail_core::command::{
     Bootstrap, Command, CreateNamespace, DeleteNamespace, DeleteQueue, Entry, PurgeQueue,
@@ -51,6 +53,9 @@ const STREAMS_EVERY: u64 = 3;
 
 /// Of five episodes, so many have keys, deduplication ids and transactions.
 const KEYS_OF_FIVE: u64 = 2;
+
+/// One in so many episodes has users, an audit log and quotas. None of them is heavy.
+const USERS_EVERY: u64 = 8;
 
 /// What an episode is like.
 #[derive(Clone, Debug)]
@@ -126,6 +131,8 @@ pub struct Generator {
     message_dice: Dice,
     /// So has the TLS policy.
     tls_dice: Dice,
+    /// So have users, in the episodes that have any.
+    user_dice: Option<Dice>,
 }
 
 impl Generator {
@@ -185,6 +192,7 @@ impl Generator {
             label_dice: Dice::new(!seed),
             message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
             tls_dice: Dice::new(seed.rotate_left(16) ^ 1 << 62),
+            user_dice: (seed % USERS_EVERY == 1).then(|| Dice::new(seed.rotate_left(8) ^ 1 << 61)),
         }
     }
 
@@ -228,7 +236,11 @@ impl Generator {
         let mut commands = Vec::new();
         if self.asleep > 0 {
             self.asleep -= 1;
-            return Entry { stamps, commands };
+            return Entry {
+                stamps,
+                commands,
+                acts: Vec::new(),
+            };
         }
         if self.dice.one_in(400) {
             self.asleep = *self.dice.pick(&[10, 60, 320]);
@@ -252,7 +264,15 @@ impl Generator {
             commands.extend(operator.map(|command| self.with_keys(model, command)));
         }
         commands.extend(self.tls_policy(model));
-        Entry { stamps, commands }
+        let acts = Vec::new();
+        self.with_users(
+            model,
+            Entry {
+                stamps,
+                commands,
+                acts,
+            },
+        )
     }
 
     /// Remembers what was leased, to be confused about it later.

@@ -33,6 +33,7 @@ impl Model {
         }
         let position = self.stream(stream).offset(c.start)?;
         let kept = self.stream(stream).kept.clone();
+        self.check_one_more_queue(&c.namespace)?;
         let id = self.add_queue(&c.namespace, &name, c.settings.clone());
         let queue = self.queue_mut(id);
         queue.next_offset = position.0;

@@ -228,7 +228,11 @@ mod tests {
         let (mut state, mut order, mut last) = (State::new(), KeyOrder::default(), 0);
         for (index, (real, told)) in (1..).zip([(begin.clone(), begin), (real, keyed)]) {
             let stamps = Stamps::default();
-            let [real, told] = [real, told].map(|commands| Entry { stamps, commands });
+            let [real, told] = [real, told].map(|commands| Entry {
+                stamps,
+                commands,
+                acts: Vec::new(),
+            });
             let applied = state.apply(index, &real, &()).unwrap();
             last = order.after(&state, &told, &applied.outcomes, &applied.events)?;
         }

@@ -8,7 +8,16 @@ use super::state::{Message, Model, Queue, Session, Standing};
 pub type Lie = fn(&mut Model) -> bool;
 
 /// Lies about work queues and all else, by name.
-pub const LIES: [(&str, Lie); 34] = [
+pub const LIES: [(&str, Lie); 37] = [
+    ("a user has lost a permission", |m| {
+        let mut users = m.users.values_mut();
+        users.any(|user| user.permissions.pop().is_some())
+    }),
+    ("the first act was somebody else's", |m| {
+        let row = m.audit.first_mut();
+        row.map(|row| row.act.user.push('x')).is_some()
+    }),
+    ("a quota is gone", |m| m.quotas.pop_first().is_some()),
     ("an ack is counted twice", |m| {
         let queue = m.queues.values_mut().next();
         queue.map(|q| q.tally.acknowledged += 1).is_some()

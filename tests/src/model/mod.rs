@@ -9,7 +9,7 @@
 //! a run has seen enough to count.
 //!
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
-//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids and transactions. The core's own tests have lower ones, and do.
+//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows. The core's own tests have lower ones, and do.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -23,6 +23,7 @@ pub mod lies;
 pub mod normal;
 pub mod scenes;
 
+mod audit;
 mod bindings;
 mod capacity;
 mod consumers;
@@ -44,6 +45,7 @@ mod parked;
 mod producers;
 mod publish;
 mod queues;
+mod quotas;
 mod rate;
 mod removals;
 mod renewals;
@@ -61,6 +63,7 @@ mod tls;
 mod trace;
 mod transactions;
 mod turns;
+mod users;
 
 use std::collections::BTreeMap;
 
@@ -109,6 +112,7 @@ impl Model {
             self.forget_labels();
             self.deal_everywhere();
         }
+        self.note_acts(entry, &outcomes);
         self.fire_timers();
         self.forget_attempts();
         self.forget_labels();
@@ -176,6 +180,13 @@ impl Model {
             Command::AdmitNode(c) => self.admit_node(c),
             Command::RetireNode(c) => self.retire_node(c),
             Command::SetTlsPolicy(c) => Ok(self.set_tls_policy(c)),
+            Command::CreateUser(c) => self.create_user(c),
+            Command::UpdateUser(c) => self.update_user(c),
+            Command::AddSecret(c) => self.add_secret(c),
+            Command::EndSecret(c) => self.end_secret(c),
+            Command::DeleteUser(c) => self.delete_user(c),
+            Command::SetQuota(c) => self.set_quota(c),
+            Command::Note => Ok(Outcome::Done),
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::command::{DeleteProducer, OpenProducer, ProducerPast, ProducerSequence};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{MessageId, ProducerId, limits};
+use ticketrail_core::{MessageId, ProducerId, UserId, limits};
 
 use super::state::{Model, Producer};
 use super::{Answer, normal::invalid, queues::check_name};
@@ -25,14 +25,17 @@ impl Model {
         self.need_namespace(&c.namespace)?;
         let named = c.name.as_ref();
         let named = named.and_then(|name| self.producer_named(&c.namespace, name));
+        self.check_owner(c, named)?;
         self.check_past(c, named)?;
         let same = self.producers.get(&c.fresh_id);
-        if same.is_some_and(|p| p.namespace != c.namespace || p.name != c.name) {
+        let is_of_another = |p: &Producer| p.name.is_none() && p.user != c.user;
+        if same.is_some_and(|p| p.namespace != c.namespace || p.name != c.name || is_of_another(p))
+        {
             return Err(invalid("fresh_id"));
         }
         let id = same.map(|_| c.fresh_id).or(named);
         if let Some(id) = id {
-            return Ok(self.open_again(id, c.fresh_id));
+            return Ok(self.open_again(id, c.fresh_id, c.user));
         }
         self.check_caps(c.name.is_some())?;
         let producer = Producer {
@@ -45,6 +48,7 @@ impl Model {
             landmarks: BTreeMap::new(),
             used_at: self.wall_now,
             rests: false,
+            user: c.user,
         };
         self.producers.insert(c.fresh_id, producer);
         Ok(Outcome::Producer {
@@ -58,6 +62,17 @@ impl Model {
         let mut all = self.producers.iter();
         let found = all.find(|(_, p)| p.namespace == namespace && p.name.as_deref() == Some(name));
         found.map(|(id, _)| *id)
+    }
+
+    fn check_owner(&self, c: &OpenProducer, id: Option<ProducerId>) -> Result<(), Rejection> {
+        let owner = id.map(|id| self.producers[&id].user);
+        let is_taken = owner.is_some_and(|owner| owner != c.user && self.is_named_user(owner));
+        match c.name.clone() {
+            Some(name) if is_taken && !c.may_take_over => {
+                Err(Rejection::ProducerOfOtherUser { name })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether messages were stored under a name as its user expects. Whoever asks again was told so.
@@ -110,7 +125,7 @@ impl Model {
         Ok(Outcome::Done)
     }
 
-    fn open_again(&mut self, id: ProducerId, fresh_id: ProducerId) -> Outcome {
+    fn open_again(&mut self, id: ProducerId, fresh_id: ProducerId, user: UserId) -> Outcome {
         let mut producer = self.producers[&id].clone();
         let last_sequence = producer.last_sequence;
         if let Some(epoch) = producer.epoch_of(fresh_id, Some(id)) {
@@ -122,6 +137,9 @@ impl Model {
             };
         }
         producer.epoch = producer.epoch.saturating_add(1);
+        if std::mem::replace(&mut producer.user, user) != user {
+            self.reached("producer taken over by another user");
+        }
         self.use_producer(&mut producer);
         let epoch = producer.epoch;
         producer.openers.push((fresh_id, epoch));
@@ -238,6 +256,9 @@ pub(super) fn check_claim(
     if claim.epoch < producer.epoch {
         let current_epoch = producer.epoch;
         return Err(Rejection::ProducerFenced { current_epoch });
+    }
+    if claim.user != producer.user {
+        return Err(Rejection::UnknownProducer);
     }
     if claim.epoch > producer.epoch {
         return Err(invalid("producer.epoch"));

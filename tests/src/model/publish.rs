@@ -12,6 +12,7 @@ use ticketrail_core::{
 use super::capacity::Load;
 use super::copies::Copies;
 use super::producers::{Claim, check_claim, check_digests};
+use super::quotas::Room;
 use super::requests::check_request;
 use super::state::{Message, Model, Producer, Standing};
 use super::{Answer, normal::invalid};
@@ -42,6 +43,7 @@ struct Trial {
     left_out: Vec<(usize, QueueId)>,
     /// The message that an operator replaces, and its queue.
     replaced: Option<(QueueId, Message)>,
+    room: Option<Room>,
 }
 
 /// A message as its publish has it.
@@ -95,8 +97,9 @@ impl Model {
         let replaces = matches!(takes, Some(Taken::Message(_)));
         // Judged as if it was gone.
         let takes = takes.map(Taken::at);
+        let room = self.room(&c.namespace, takes.map(|at| (at.queue, at.offset)));
         let taken = takes.map(|at| (at.queue, self.queue_mut(at.queue).lift(at.offset)));
-        let judged = self.judge_all(position, c, taken.clone().filter(|_| replaces));
+        let judged = self.judge_all(position, c, taken.clone().filter(|_| replaces), room);
         if c.atomic && !judged.refused().is_empty() {
             self.reached("atomic publish refused whole");
             if let Some((id, message)) = taken {
@@ -173,6 +176,7 @@ impl Model {
         position: Position,
         c: &Publish,
         replaced: Option<(QueueId, Message)>,
+        room: Option<Room>,
     ) -> Judged {
         let mut trial = Trial {
             producer: self.claimed_producer(c),
@@ -183,6 +187,7 @@ impl Model {
             ids: BTreeMap::new(),
             left_out: Vec::new(),
             replaced,
+            room,
         };
         let stored = self.stored(c);
         let mut verdicts = Vec::new();
@@ -344,7 +349,7 @@ impl Model {
         Ok((queues, known))
     }
 
-    /// Refuses a message where one of its queues has no capacity left behind what is accepted already.
+    /// Refuses a message where one of its queues, or its namespace, has no capacity left behind what is accepted already.
     fn check_capacity(
         &self,
         queues: &[QueueId],
@@ -369,6 +374,10 @@ impl Model {
             };
             let least = is_known.then_some(least);
             self.queues[id].refuse_full(others, message, least)?;
+        }
+        if let Some(room) = &mut trial.room {
+            let bytes = u128::from(stored.bytes) * queues.len() as u128;
+            room.take(bytes, (atomic, is_known))?;
         }
         for id in queues {
             let others = coming.entry(*id).or_default();

@@ -138,6 +138,7 @@ impl Model {
         self.jobs.retain(|_, job| job.namespace != c.namespace);
         self.namespaces.retain(|n| *n != c.namespace);
         self.namespaces_made.remove(&c.namespace);
+        self.quotas.remove(&c.namespace);
         Ok(Outcome::Done)
     }
 
@@ -155,6 +156,7 @@ impl Model {
         if let Some(queue) = self.queue(&c.namespace, &c.queue) {
             return self.declare_again(queue.id, &settings);
         }
+        self.check_one_more_queue(&c.namespace)?;
         let id = self.add_queue(&c.namespace, &c.queue, settings);
         Ok(queue_answer(&self.queues[&id], true))
     }

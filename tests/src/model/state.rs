@@ -9,9 +9,10 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::AcceptedRange;
 use ticketrail_core::row::Counters;
 use ticketrail_core::{
-    Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, ExchangeId, ExchangeSettings,
-    Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime, MessageId, NodeId, Offset,
-    Owner, ProducerId, QueueId, QueueSettings, SessionId, Traced, WallTime,
+    AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, ExchangeId,
+    ExchangeSettings, Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime,
+    MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings, Quota, SessionId, Traced,
+    UserId, WallTime,
 };
 
 use super::deduplication::Remembered;
@@ -19,6 +20,7 @@ use super::groups::Group;
 use super::keys::Place;
 use super::streams::Stream;
 use super::transactions::Transaction;
+use super::users::{self, Users};
 
 /// The whole broker.
 #[derive(Clone, Debug, Default)]
@@ -57,6 +59,12 @@ pub struct Model {
     pub jobs: BTreeMap<JobId, JobRow>,
     /// The commands that changed the TLS policy, oldest first.
     pub(super) tls_changes: Vec<SetTlsPolicy>,
+    pub(super) users: Users,
+    /// The audit log, oldest first.
+    pub(super) audit: Vec<AuditRow>,
+    /// Of the namespaces that have a limit.
+    pub(super) quotas: BTreeMap<String, Quota>,
+    pub(super) last_user: u64,
     pub(super) last_job: u64,
     pub(super) last_queue: u64,
     pub(super) last_exchange: u64,
@@ -281,6 +289,8 @@ pub struct Session {
     pub lapsed: Option<(Fence, Fence)>,
     /// Where it comes from.
     pub client: Option<SocketAddr>,
+    /// To whom it belongs.
+    pub user: UserId,
 }
 
 /// An idempotent producer.
@@ -304,6 +314,8 @@ pub struct Producer {
     pub used_at: WallTime,
     /// That is so long ago that only its landmarks are left.
     pub rests: bool,
+    /// Who opened the newest epoch.
+    pub user: UserId,
 }
 
 /// A publish that is known again by the id of its request.
@@ -438,6 +450,7 @@ impl Model {
     pub fn new() -> Self {
         Self {
             version: 1,
+            users: users::at_first(),
             ..Self::default()
         }
     }

@@ -35,7 +35,11 @@ impl Model {
             return Err(invalid("settle.ranges"));
         }
         let (mut copy, settlements) = self.try_settlements(position.place, &c.settle);
-        let judged = copy.judge_all(position, &c.publish, None);
+        let is_right = |index: u32| settlements.iter().all(|wrong| wrong.range != index);
+        let ranges = (0..).zip(&c.settle.ranges);
+        let acks = ranges.filter(|(index, r)| r.kind == SettleKind::Ack && is_right(*index));
+        let room = self.room(&c.namespace, acks.map(|(_, r)| (r.queue, r.first_offset)));
+        let judged = copy.judge_all(position, &c.publish, None, room);
         let items = judged.refused();
         if !settlements.is_empty() || !items.is_empty() {
             if !settlements.is_empty() && !items.is_empty() {
@@ -44,7 +48,8 @@ impl Model {
             return Ok(Outcome::TransactionRefused { settlements, items });
         }
         if !c.settle.ranges.is_empty() {
-            let before = self.judge_all(position, &c.publish, None);
+            let room = self.room(&c.namespace, None);
+            let before = self.judge_all(position, &c.publish, None, room);
             if !before.refused().is_empty() {
                 self.reached("transaction uses the capacity that it frees");
             }

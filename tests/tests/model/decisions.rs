@@ -10,7 +10,7 @@ use std::process::Command as Process;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ticketrail_core::{Command, Entry, State, digest};
 use ticketrail_proto::stored::{
-    decode_entry, encode_command, encode_entry, encode_row, encode_row_key,
+    decode_entry, encode_command_with_act, encode_entry, encode_row, encode_row_key,
 };
 use ticketrail_tests::model::compare::{Life, Script};
 use ticketrail_tests::model::coverage::Coverage;
@@ -29,10 +29,14 @@ fn messages(command: &Command) -> usize {
     runs.map(|run| run.count as usize).sum()
 }
 
-/// The command as the log holds it, with empty bodies; none where it claims more messages than a log would hold.
-pub(crate) fn encoded(command: &Command) -> Option<Bytes> {
-    let messages = messages(command);
-    (messages < 5_000).then(|| encode_command(command, None, &vec![Bytes::new(); messages]))
+/// Each command as the log holds it, with its first act and empty bodies; none where it claims more messages than a log would hold.
+pub(crate) fn encoded(entry: &Entry) -> impl Iterator<Item = Option<Bytes>> {
+    (0..).zip(&entry.commands).map(|(place, command)| {
+        let act = entry.acts.iter().find(|(of, _)| *of == place);
+        let (messages, act) = (messages(command), act.map(|(_, act)| act));
+        let bodies = || vec![Bytes::new(); messages];
+        (messages < 5_000).then(|| encode_command_with_act(command, None, &bodies(), act))
+    })
 }
 
 /// Scenes and random episodes that together reach each command, rejection and rare place.
@@ -68,7 +72,7 @@ fn record(release: Release) {
                     set.version = set.version.min(release.state_version);
                 }
             }
-            let stored: Vec<Bytes> = entry.commands.iter().filter_map(encoded).collect();
+            let stored: Vec<Bytes> = encoded(&entry).flatten().collect();
             let mut payload = BytesMut::new();
             encode_entry(entry.stamps, &stored, &mut payload);
             let entry = decode_entry(payload.clone().freeze()).unwrap().entry;

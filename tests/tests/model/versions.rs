@@ -31,6 +31,9 @@ const OVERLOOKED: &[&str] = &[
     // Before version 3 only the trace has these.
     "Settle.reasons",
     "SettleRange.reason",
+    // Before version 3 there is no audit log, and no producer has an owner.
+    "Command.act",
+    "OpenProducer.may_take_over",
     // The defaults of version 1 are written beside these.
     "QueueChanges.max_deliveries_open",
     "QueueSettings.max_deliveries_open",
@@ -136,13 +139,13 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
     let drawn = (1..=10).flat_map(|seed| crate::episode(seed, Life::Steady).1);
     let entries = wild.chain(drawn.map(|(_, entry)| entry));
     let (mut seen, mut wrong) = (BTreeSet::new(), BTreeSet::new());
-    for command in entries.flat_map(|entry| entry.commands) {
+    let commands = entries.flat_map(|entry| {
+        let encoded: Vec<_> = crate::decisions::encoded(&entry).collect();
+        entry.commands.into_iter().zip(encoded)
+    });
+    for (command, bytes) in commands {
         let mut used = BTreeSet::new();
-        today.used(
-            "Command",
-            &crate::decisions::encoded(&command).unwrap_or_default(),
-            &mut used,
-        );
+        today.used("Command", &bytes.unwrap_or_default(), &mut used);
         seen.extend(used.iter().copied());
         used.retain(|part| !OVERLOOKED.contains(part));
         for (release, known) in Release::ALL.iter().zip(&known) {

@@ -6,6 +6,7 @@ mod programs;
 pub(crate) mod routing;
 mod streams;
 mod transactions;
+mod users;
 
 use ticketrail_core::command::*;
 use ticketrail_core::limits;
@@ -46,6 +47,8 @@ pub(crate) struct Generator {
     wild: bool,
     /// Also streams and their groups.
     has_streams: bool,
+    /// Also users, acts and quotas, once the state has their version.
+    has_users: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -58,6 +61,7 @@ impl Generator {
             random: Random::new(seed),
             wild,
             has_streams: false,
+            has_users: seed % 10 == 4,
             grants: Vec::new(),
             fresh: 100,
         }
@@ -86,10 +90,15 @@ impl Generator {
     pub(crate) fn entry(&mut self, state: &State) -> Entry {
         let commands = (0..self.random.below(4)).map(|_| self.command(state));
         let commands = commands.collect();
-        Entry {
+        let mut entry = Entry {
             stamps: self.stamps(state),
             commands,
+            acts: Vec::new(),
+        };
+        if self.has_users && state.version() >= version::USERS {
+            self.add_users(&mut entry);
         }
+        entry
     }
 
     fn stamps(&mut self, state: &State) -> Stamps {
@@ -390,6 +399,7 @@ impl Generator {
             first_sequence,
             digests,
             former_digests,
+            user: UserId::ANONYMOUS,
         }
     }
 
@@ -426,6 +436,7 @@ impl Generator {
             priority: self.random.pick(&priorities),
             client: self.client(),
             exclusive,
+            user: UserId::ANONYMOUS,
             consumer_name: String::new(),
             key_prefetch: self.key_prefetch(),
         })

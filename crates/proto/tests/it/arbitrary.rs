@@ -7,6 +7,7 @@ mod rows;
 mod settings;
 mod streams;
 mod tls;
+mod users;
 
 use std::net::{SocketAddr, SocketAddrV6};
 use std::num::{NonZeroU64, NonZeroU128};
@@ -99,13 +100,14 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
         },
     );
     let digests = || vec(any::<u64>(), 0..5);
-    let producer = (any::<(u128, u32, u64)>(), digests(), digests()).prop_map(
-        |((id, epoch, first_sequence), digests, former_digests)| ProducerSequence {
+    let producer = (any::<(u128, u32, u64, u64)>(), digests(), digests()).prop_map(
+        |((id, epoch, first_sequence, user), digests, former_digests)| ProducerSequence {
             id: ProducerId(id),
             epoch,
             first_sequence,
             digests,
             former_digests,
+            user: UserId(user),
         },
     );
     let runs = vec(run, 0..4);
@@ -172,6 +174,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         streams::command().boxed(),
         consuming().boxed(),
         cluster().boxed(),
+        users::command().boxed(),
     ]
     .boxed()
 }
@@ -287,14 +290,19 @@ fn topology() -> impl Strategy<Value = Command> {
                 })
             }
         ),
-        (name(), of(name()), any::<u128>(), past()).prop_map(|(namespace, name, id, expected)| {
-            Command::OpenProducer(OpenProducer {
-                namespace,
-                name,
-                fresh_id: ProducerId(id),
-                expected,
-            })
-        }),
+        (name(), of(name()), any::<(u128, u64, bool)>(), past()).prop_map(
+            |(namespace, name, by, expected)| {
+                let (id, user, may_take_over) = by;
+                Command::OpenProducer(OpenProducer {
+                    namespace,
+                    name,
+                    fresh_id: ProducerId(id),
+                    expected,
+                    user: UserId(user),
+                    may_take_over,
+                })
+            }
+        ),
         names().prop_map(|(namespace, name)| {
             Command::DeleteProducer(DeleteProducer { namespace, name })
         }),
@@ -317,7 +325,7 @@ fn consuming() -> impl Strategy<Value = Command> {
         name(),
         session(),
         owner(),
-        any::<(u32, Option<u64>, Option<u64>, i32, bool)>(),
+        any::<(u32, Option<u64>, Option<u64>, i32, bool, u64)>(),
         client(),
         name(),
         key_prefetch(),
@@ -346,7 +354,7 @@ fn consuming() -> impl Strategy<Value = Command> {
         ),
         attach.prop_map(
             |(namespace, queue, session, owner, numbers, client, consumer_name, key_prefetch)| {
-                let (prefetch, prefetch_bytes, lease_ms, priority, exclusive) = numbers;
+                let (prefetch, prefetch_bytes, lease_ms, priority, exclusive, user) = numbers;
                 Command::AttachConsumer(AttachConsumer {
                     namespace,
                     queue,
@@ -358,6 +366,7 @@ fn consuming() -> impl Strategy<Value = Command> {
                     priority,
                     client,
                     exclusive,
+                    user: UserId(user),
                     consumer_name,
                     key_prefetch,
                 })

@@ -17,6 +17,7 @@ impl Pair {
                     name: producer.name.as_deref()?,
                     id: *id,
                     epoch: producer.epoch,
+                    user: producer.user,
                     last_sequence: producer.last_sequence,
                     used_at: WallTime(used_at - used_at % limits::PRODUCER_USE_STEP_MS),
                 })

@@ -33,6 +33,7 @@ impl Pair {
             self.compare_queue(queue)?;
         }
         self.compare_jobs()?;
+        self.compare_users()?;
         self.compare_sessions()
     }
 
@@ -98,9 +99,7 @@ impl Pair {
         let consumers = consumers.filter(|s| s.queue == queue.id).count() as u64;
         equal_in(|| of("consumers"), &consumers, &view.consumers)?;
         equal_in(|| of("next offset"), &queue.end(), &view.next_offset)?;
-        let own = queue.messages.iter().filter(|_| queue.group.is_none());
-        let bytes: u128 = own.chain(queue.kept()).map(|m| u128::from(m.bytes)).sum();
-        let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+        let bytes = u64::try_from(queue.bytes()).unwrap_or(u64::MAX);
         equal_in(|| of("bytes"), &bytes, &view.bytes)?;
         let oldest = queue.messages.iter().find(|m| m.is_ready());
         let oldest = oldest.map(|m| m.published_at);
@@ -135,6 +134,7 @@ impl Pair {
             prefetch: session.prefetch,
             held: self.model.queues[&session.queue].held_by(*id).len() as u64,
             client: session.client,
+            user: session.user,
         });
         let model: Vec<SessionView> = model.collect();
         let core: Vec<SessionView> = self.core.sessions().collect();
@@ -148,6 +148,8 @@ impl Pair {
         self.compare_exchanges()?;
         self.compare_routes()?;
         self.compare_labels()?;
+        self.compare_rights()?;
+        self.compare_audit()?;
         self.compare_deduplication_ids()?;
         for queue in self.model.queues.values() {
             let all: Vec<Peeked> = {

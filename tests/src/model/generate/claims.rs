@@ -3,7 +3,7 @@
 use ticketrail_core::command::{
     Command, ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
 };
-use ticketrail_core::{ProducerId, WallTime, limits};
+use ticketrail_core::{ProducerId, UserId, WallTime, limits};
 
 use super::super::state::{Model, Producer};
 use super::Generator;
@@ -221,6 +221,7 @@ impl Generator {
             first_sequence,
             digests,
             former_digests,
+            user: UserId::ANONYMOUS,
         }
     }
 }

@@ -6,7 +6,9 @@ use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Command, DetachConsumer, NodeBooted, Receive, RetireNode,
     SessionsLost, SetPrefetch, Settle, SettleKind, SettleRange,
 };
-use ticketrail_core::{BootId, DiskId, Fence, NodeId, Offset, Owner, QueueId, SessionId, limits};
+use ticketrail_core::{
+    BootId, DiskId, Fence, NodeId, Offset, Owner, QueueId, SessionId, UserId, limits,
+};
 
 use super::super::state::{Model, Queue};
 use super::Generator;
@@ -138,6 +140,7 @@ impl Generator {
             exclusive,
             consumer_name: String::new(),
             key_prefetch: 1,
+            user: UserId::ANONYMOUS,
         })
     }
 

@@ -1,7 +1,7 @@
 //! Producers: opened, with an expectation or without, and forgotten.
 
-use ticketrail_core::ProducerId;
 use ticketrail_core::command::{Command, DeleteProducer, OpenProducer, ProducerPast};
+use ticketrail_core::{ProducerId, UserId};
 
 use super::Generator;
 
@@ -25,6 +25,8 @@ impl Generator {
             name,
             fresh_id,
             expected: expected.filter(|_| may_expect),
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     }
 

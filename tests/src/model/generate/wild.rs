@@ -9,12 +9,12 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
-    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, WallTime,
+    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, UserId, WallTime,
     join_group, limits,
 };
 
 use super::super::dice::Dice;
-use super::{tls, wild_keys, wild_labels, wild_letters, wild_routing, wild_streams};
+use super::{tls, wild_keys, wild_labels, wild_letters, wild_routing, wild_streams, wild_users};
 
 /// An entry in which every field is drawn for itself.
 pub fn entry(dice: &mut Dice, version: u32) -> Entry {
@@ -29,7 +29,16 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
         commands = labelled.collect();
     }
-    Entry { stamps, commands }
+    let acts = Vec::new();
+    let mut entry = Entry {
+        stamps,
+        commands,
+        acts,
+    };
+    if version >= ticketrail_core::version::USERS {
+        wild_users::add_to(dice, &mut entry);
+    }
+    entry
 }
 
 /// Mostly tiny, so that things meet; otherwise on an edge, or anything.
@@ -187,6 +196,7 @@ pub(super) fn publish(dice: &mut Dice) -> Publish {
                 true => digests.map(|_| dice.below(2)).collect(),
                 false => Vec::new(),
             },
+            user: UserId::ANONYMOUS,
         }),
         atomic: coin(dice),
         runs,
@@ -282,6 +292,8 @@ fn command(dice: &mut Dice) -> Command {
             expected: dice.maybe(4, |dice| {
                 *dice.pick(&[ProducerPast::New, ProducerPast::Known])
             }),
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         }),
         10 | 11 => Command::Publish(publish(dice)),
         12 => Command::Receive(Receive {
@@ -307,6 +319,7 @@ fn command(dice: &mut Dice) -> Command {
             exclusive: dice.one_in(3),
             consumer_name: name(dice),
             key_prefetch: wild_keys::key_prefetch(dice),
+            user: UserId::ANONYMOUS,
         }),
         14 => Command::SetPrefetch(SetPrefetch {
             session: SessionId(u128::from(number(dice))),

@@ -10,7 +10,7 @@ use ticketrail_core::limits::{
 };
 use ticketrail_core::{
     Binding, BindingRule, Command, Destination, ExchangeType, Outcome, ProducerId, QueueSettings,
-    SessionId,
+    SessionId, UserId,
 };
 
 use super::super::compare::Difference;
@@ -119,6 +119,8 @@ pub(super) fn many_producers() -> Played {
             name: None,
             fresh_id: ProducerId(n as u128 + 1),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     };
     stage.play((0..=DELETED_PER_COMMAND_MAX).map(open).collect())?;

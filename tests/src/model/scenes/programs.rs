@@ -5,7 +5,7 @@ use ticketrail_core::command::{
     PublishRequest,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{ProducerId, QueueId, QueueSettings, SessionId, limits};
+use ticketrail_core::{ProducerId, QueueId, QueueSettings, SessionId, UserId, limits};
 
 use super::Played;
 use super::stage::{Stage, attach, owner, publish};
@@ -20,6 +20,8 @@ pub(super) fn long_producer() -> Played {
             name: Some("importer".to_owned()),
             fresh_id: ProducerId(fresh_id),
             expected: Some(expected),
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     };
     stage.one(open(5, ProducerPast::New))?;
@@ -29,6 +31,7 @@ pub(super) fn long_producer() -> Played {
         first_sequence,
         digests: (0..count).map(|k| first_sequence + k + salt).collect(),
         former_digests: Vec::new(),
+        user: UserId::ANONYMOUS,
     };
     for first in (1..=3_001).step_by(1_000) {
         stage.one(publish("orders", 1_000, Some(claim(1, first, 1_000, 0))))?;

@@ -7,7 +7,7 @@ use ticketrail_core::command::{
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{
     DeadLetter, JobId, JobTask, LeaseTime, Offset, Owner, QueueId, QueueSettings, STATE_VERSION,
-    SessionId, WallTime, limits,
+    SessionId, UserId, WallTime, limits,
 };
 
 use super::super::compare::{Difference, Life, Pair, Script};
@@ -52,7 +52,11 @@ impl Stage {
             lease_now: LeaseTime(self.now),
             wall_now: WallTime(self.now + self.holidays + 1_000_000),
         };
-        let entry = Entry { stamps, commands };
+        let entry = Entry {
+            stamps,
+            commands,
+            acts: Vec::new(),
+        };
         let (outcomes, _) = self.pair.apply(index, &entry)?;
         self.script.push((index, entry));
         Ok(outcomes)
@@ -213,6 +217,7 @@ pub(super) fn attach(queue: &str, session: u128, connection: u64, prefetch: u32)
         exclusive: false,
         consumer_name: String::new(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     }
 }
 

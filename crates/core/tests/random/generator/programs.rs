@@ -29,6 +29,8 @@ impl Generator {
                 .random
                 .one_in(if known < 2 { 4 } else { 2 })
                 .then(|| self.random.pick(&pasts)),
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     }
 

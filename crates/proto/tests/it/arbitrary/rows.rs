@@ -8,6 +8,7 @@ use ticketrail_core::*;
 
 use super::{
     client, exchange_type, labels, letters, name, owner, repeats, rule, settings, streams, tls,
+    users,
 };
 
 /// Any key of a row.
@@ -19,6 +20,8 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
     prop_oneof![
         Just(RowKey::Meta),
         Just(RowKey::TlsRule),
+        number().prop_map(|id| RowKey::User(UserId(id))),
+        number().prop_map(RowKey::Audit),
         name().prop_map(RowKey::Namespace),
         id().prop_map(|id| RowKey::Producer(ProducerId(id))),
         (id(), number()).prop_map(|(id, chunk)| RowKey::ProducerChunk(ProducerId(id), chunk)),
@@ -88,6 +91,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         labels::labels().prop_map(Row::Labels).boxed(),
         name().prop_map(Row::Reason).boxed(),
         tls::row().boxed(),
+        users::row().boxed(),
     ]
     .boxed()
 }
@@ -152,6 +156,7 @@ fn cluster_row() -> impl Strategy<Value = Row> {
                     next_job: JobId(queue.max(1)),
                     next_message_id: MessageId(id),
                     unroutable: lost,
+                    last_user: UserId(lost / 5),
                     reprieve: (lost % 2 == 1).then_some(ticketrail_core::row::Reprieve {
                         stored_from: WallTime(lost / 3),
                         until: WallTime(lost),
@@ -159,16 +164,19 @@ fn cluster_row() -> impl Strategy<Value = Row> {
                 })
             }
         ),
-        any::<Option<u64>>().prop_map(|at| Row::Namespace(NamespaceRow {
-            created_at: at.map(WallTime),
-        })),
+        (any::<Option<u64>>(), users::quota().boxed()).prop_map(|(at, quota)| Row::Namespace(
+            NamespaceRow {
+                quota,
+                created_at: at.map(WallTime),
+            }
+        )),
         any::<(u128, bool)>().prop_map(|(disk, retired)| {
             let disk = DiskId(disk);
             Row::Node(NodeRow { disk, retired })
         }),
-        (names, openers, landmarks, any::<(u32, [u64; 3], bool)>()).prop_map(
+        (names, openers, landmarks, any::<(u32, [u64; 4], bool)>()).prop_map(
             |((namespace, name), openers, landmarks, (epoch, numbers, rests))| {
-                let [last_sequence, first_remembered, used_at] = numbers;
+                let [last_sequence, first_remembered, used_at, user] = numbers;
                 Row::Producer(ProducerRow {
                     namespace,
                     name,
@@ -179,6 +187,7 @@ fn cluster_row() -> impl Strategy<Value = Row> {
                     used_at: WallTime(used_at),
                     landmarks,
                     rests,
+                    user: UserId(user),
                 })
             }
         ),
@@ -247,6 +256,7 @@ fn queue_row() -> impl Strategy<Value = Row> {
                     client,
                     left_in_order,
                     key_prefetch: prefetch % 3,
+                    user: UserId(queue / 3),
                 })
             }
         ),

@@ -1,0 +1,122 @@
+//! Quotas of namespaces. What one uses is counted anew at each question.
+
+use ticketrail_core::command::SetQuota;
+use ticketrail_core::outcome::{Outcome, Rejection};
+use ticketrail_core::{Offset, QueueId, Quota, QuotaUse};
+
+use super::Answer;
+use super::state::{Model, Queue};
+
+/// The bytes that one command may add to a namespace.
+#[derive(Clone, Debug)]
+pub(super) struct Room {
+    namespace: String,
+    limit: u64,
+    bytes: u128,
+    taken: u128,
+}
+
+impl Room {
+    /// Takes the bytes of all copies of a message, or refuses it.
+    pub(super) fn take(
+        &mut self,
+        bytes: u128,
+        (atomic, is_known): (bool, bool),
+    ) -> Result<(), Rejection> {
+        if self.taken + bytes <= self.bytes {
+            self.taken += bytes;
+            return Ok(());
+        }
+        let at_once = if atomic { self.taken + bytes } else { bytes };
+        Err(Rejection::QuotaFull {
+            namespace: self.namespace.clone(),
+            limit: self.limit,
+            never_fits: is_known && at_once > u128::from(self.limit),
+        })
+    }
+}
+
+impl Queue {
+    /// Of its messages. Those of a group are its stream's.
+    pub(super) fn bytes(&self) -> u128 {
+        let own = self.messages.iter().filter(|_| self.group.is_none());
+        own.chain(self.kept()).map(|m| u128::from(m.bytes)).sum()
+    }
+}
+
+impl Model {
+    pub(super) fn set_quota(&mut self, c: &SetQuota) -> Answer {
+        self.need_namespace(&c.namespace)?;
+        let before = self.quotas.remove(&c.namespace).unwrap_or_default();
+        let quota = Quota {
+            max_queues: c.max_queues.unwrap_or(before.max_queues),
+            max_bytes: c.max_bytes.unwrap_or(before.max_bytes),
+            max_routes: c.max_routes.unwrap_or(before.max_routes),
+        };
+        if quota != Quota::default() {
+            self.quotas.insert(c.namespace.clone(), quota);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// None for a namespace without a limit.
+    pub(super) fn quota(&self, namespace: &str) -> Option<(Quota, QuotaUse)> {
+        let quota = *self.quotas.get(namespace)?;
+        let queues = || self.queues.values().filter(|q| q.namespace == namespace);
+        let exchanges = self.exchanges.iter().filter(|e| e.namespace == namespace);
+        let bytes: u128 = queues().map(Queue::bytes).sum();
+        let used = QuotaUse {
+            queues: queues().count() as u64,
+            bytes: u64::try_from(bytes).unwrap_or(u64::MAX),
+            routes: exchanges.map(|e| 1 + e.bindings.len() as u64).sum(),
+        };
+        Some((quota, used))
+    }
+
+    pub(super) fn check_one_more_queue(&self, namespace: &str) -> Result<(), Rejection> {
+        let (quota, used) = self.quota(namespace).unwrap_or_default();
+        check_count(namespace, "max_queues", quota.max_queues, used.queues)
+    }
+
+    pub(super) fn check_one_more_route(&self, namespace: &str) -> Result<(), Rejection> {
+        let (quota, used) = self.quota(namespace).unwrap_or_default();
+        check_count(namespace, "max_routes", quota.max_routes, used.routes)
+    }
+
+    /// The room of a command that begins now, and removes these messages. None where bytes have no limit.
+    pub(super) fn room(
+        &self,
+        namespace: &str,
+        removes: impl IntoIterator<Item = (QueueId, Offset)>,
+    ) -> Option<Room> {
+        let (quota, used) = self.quota(namespace)?;
+        let freed = removes.into_iter().filter_map(|(id, offset)| {
+            let queue = self.queues.get(&id)?;
+            let is_work_queue = queue.stream.is_none() && queue.group.is_none();
+            let message = queue.message(offset).filter(|_| is_work_queue)?;
+            Some(u128::from(message.bytes))
+        });
+        (quota.max_bytes > 0).then(|| Room {
+            namespace: namespace.to_owned(),
+            limit: quota.max_bytes,
+            bytes: u128::from(quota.max_bytes.saturating_sub(used.bytes)) + freed.sum::<u128>(),
+            taken: 0,
+        })
+    }
+}
+
+fn check_count(
+    namespace: &str,
+    quota: &'static str,
+    limit: u64,
+    used: u64,
+) -> Result<(), Rejection> {
+    if limit == 0 || used < limit {
+        return Ok(());
+    }
+    Err(Rejection::QuotaExceeded {
+        namespace: namespace.to_owned(),
+        quota,
+        limit,
+    })
+}
