@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
@@ -14,13 +15,20 @@ use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
+use ticketrail_proto::v1::user_service_client::UserServiceClient;
 use ticketrail_tls::Connector;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, IntoRequest, Request, Status};
 use tonic_types::StatusExt as _;
 
+use super::Authorization;
+
 /// Larger than all that servers send or take, so that limits are the server's.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
+
+/// A connection, and the login that each call on it has.
+pub type Line = InterceptedService<Channel, Authorization>;
 
 /// All services at one address, over one connection that is made when needed and again when broken.
 #[derive(Clone, Debug)]
@@ -30,23 +38,25 @@ pub struct Clients {
     /// The connection.
     pub channel: Channel,
     /// Publishing.
-    pub publisher: PublisherServiceClient<Channel>,
+    pub publisher: PublisherServiceClient<Line>,
     /// Consuming.
-    pub consumer: ConsumerServiceClient<Channel>,
+    pub consumer: ConsumerServiceClient<Line>,
     /// Namespaces and queues.
-    pub topology: TopologyServiceClient<Channel>,
+    pub topology: TopologyServiceClient<Line>,
     /// What operators do to queues.
-    pub admin: QueueAdminServiceClient<Channel>,
+    pub admin: QueueAdminServiceClient<Line>,
     /// What they do with dead letters.
-    pub dead_letters: DeadLetterServiceClient<Channel>,
+    pub dead_letters: DeadLetterServiceClient<Line>,
     /// What they do with single messages.
-    pub messages: MessageServiceClient<Channel>,
+    pub messages: MessageServiceClient<Line>,
     /// Groups of streams, and looks at streams.
-    pub streams: StreamServiceClient<Channel>,
+    pub streams: StreamServiceClient<Line>,
     /// Transactions.
-    pub transactions: TransactionServiceClient<Channel>,
+    pub transactions: TransactionServiceClient<Line>,
     /// The cluster.
-    pub cluster: ClusterServiceClient<Channel>,
+    pub cluster: ClusterServiceClient<Line>,
+    /// Users and the audit log.
+    pub users: UserServiceClient<Line>,
 }
 
 impl Clients {
@@ -60,7 +70,17 @@ impl Clients {
             .connect_timeout(Duration::from_secs(2))
             .tcp_nodelay(true)
             .connect_lazy();
-        Self::on(address, channel)
+        Self::on(address, channel, &Authorization::default())
+    }
+
+    /// The same from another address of this machine, which a node takes for another machine.
+    ///
+    /// # Panics
+    /// When it is no address.
+    #[must_use]
+    pub fn from_host(address: &str, host: IpAddr) -> Self {
+        let channel = endpoint(address).local_address(Some(host)).connect_lazy();
+        Self::on(address, channel, &Authorization::default())
     }
 
     /// The same with TLS.
@@ -77,13 +97,20 @@ impl Clients {
         Self::on(
             address,
             endpoint(address).connect_with_connector_lazy(connect),
+            &Authorization::default(),
         )
     }
 
-    fn on(address: &str, channel: Channel) -> Self {
+    /// Clients on the same connection, whose calls have this login.
+    #[must_use]
+    pub fn logged_in(&self, login: &Authorization) -> Self {
+        Self::on(&self.address, self.channel.clone(), login)
+    }
+
+    fn on(address: &str, channel: Channel, login: &Authorization) -> Self {
         macro_rules! client {
             ($client:ident) => {
-                $client::new(channel.clone())
+                $client::new(Line::new(channel.clone(), login.clone()))
                     .max_decoding_message_size(MESSAGE_BYTES_MAX)
                     .max_encoding_message_size(MESSAGE_BYTES_MAX)
             };
@@ -99,6 +126,7 @@ impl Clients {
             streams: client!(StreamServiceClient),
             transactions: client!(TransactionServiceClient),
             cluster: client!(ClusterServiceClient),
+            users: client!(UserServiceClient),
             channel,
         }
     }

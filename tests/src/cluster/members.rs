@@ -101,11 +101,11 @@ impl Cluster {
     }
 
     /// Makes the cluster, none of whose nodes runs, another one out of a backup: node 1 is restored and
-    /// started, the others come in with empty disks.
+    /// started, the others come in with empty disks. Returns what `restore` said.
     ///
     /// # Panics
     /// When a node runs, or it fails.
-    pub async fn restore(&mut self, backup: &Path) {
+    pub async fn restore(&mut self, backup: &Path) -> String {
         assert!(self.running().is_empty(), "nodes that run");
         for id in self.ids() {
             self.wipe(id);
@@ -137,6 +137,7 @@ impl Cluster {
         for id in self.ids() {
             self.serves(id).await;
         }
+        format!("{said}{error}")
     }
 
     /// The nodes that run, as `--endpoints` takes them.
@@ -155,6 +156,9 @@ impl Cluster {
         let mut all = vec!["--endpoints".to_owned(), self.endpoints()];
         if let Some(trusted) = self.trusted() {
             all.extend(["--ca".to_owned(), trusted.file.display().to_string()]);
+        }
+        if let Some(file) = self.token_file() {
+            all.extend(["--token-file".to_owned(), file.display().to_string()]);
         }
         all.extend(arguments.iter().map(|text| (*text).to_owned()));
         run(all).await

@@ -12,6 +12,7 @@
 mod clients;
 mod exchanges;
 mod jobs;
+mod login;
 mod mesh;
 mod process;
 mod proxy;
@@ -40,9 +41,10 @@ use std::process::{Command, ExitStatus};
 use std::sync::Mutex;
 use std::time::Duration;
 
-pub use clients::{Clients, Refused, invites_retry, within};
+pub use clients::{Clients, Line, Refused, invites_retry, within};
 pub use committed::CommittedLog;
 pub use consumer::Consumer;
+pub use login::Authorization;
 pub use producer::Producer;
 pub use program::Program;
 pub use proxy::{Behaviour, Link};
@@ -77,6 +79,7 @@ pub struct Cluster {
     mesh: Option<Mesh>,
     client_links: BTreeMap<NodeId, Link>,
     trusted: Mutex<Option<tls::Trusted>>,
+    token_file: Mutex<Option<PathBuf>>,
     _turn: Option<start::Turn>,
 }
 
@@ -145,13 +148,14 @@ impl Cluster {
         self.folder.as_ref().expect("a cluster that lives").path()
     }
 
-    /// New clients of a node, on a connection of their own; with TLS after [`Cluster::trust`].
+    /// New clients of a node, on a connection of their own; with TLS after [`Cluster::trust`], and a login after [`Cluster::log_in`].
     #[must_use]
     pub fn on(&self, id: NodeId) -> Clients {
-        match self.connector() {
+        let clients = match self.connector() {
             Some(connector) => Clients::over_tls(self.address(id), connector),
             None => Clients::of(self.address(id)),
-        }
+        };
+        clients.logged_in(&self.authorization())
     }
 
     /// Describes a queue to create.

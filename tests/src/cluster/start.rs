@@ -176,6 +176,7 @@ impl Builder {
             mesh,
             client_links,
             trusted: Mutex::default(),
+            token_file: Mutex::default(),
             _turn: Some(turn),
         };
         for ((id, name), value) in self.environment {

@@ -73,7 +73,7 @@ async fn a_secure_cluster_keeps_others_out_and_renews_its_certificates_under_loa
 }
 
 /// All that a program printed, whether it succeeded or failed.
-fn said(output: Output) -> Result<String, String> {
+pub(crate) fn said(output: Output) -> Result<String, String> {
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     match output.status.success() {
         true => Ok(text),
@@ -84,7 +84,7 @@ fn said(output: Output) -> Result<String, String> {
 /// # Panics
 /// When some of the words are not in the text.
 #[track_caller]
-fn assert_says(text: &str, all: &[&str]) {
+pub(crate) fn assert_says(text: &str, all: &[&str]) {
     for words in all {
         assert!(text.contains(words), "`{words}` is missing in: {text}");
     }

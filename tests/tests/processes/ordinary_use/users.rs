@@ -12,7 +12,7 @@ use ticketrail_proto::v1::SettleKind;
 use ticketrail_proto::v1::consume_response::Frame;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_tests::cluster::consumer::{body, open, range};
-use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Program, secs, until};
+use ticketrail_tests::cluster::{Authorization, Clients, Cluster, Consumer, Program, secs, until};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -48,7 +48,8 @@ pub(super) async fn publish<B: Into<Bytes>>(
 /// Clients of an address as they are generated: with gRPC's own limit of 4 MiB for an answer.
 pub(super) fn plain(address: &str) -> Clients {
     let clients = Clients::of(address);
-    let consumer = ConsumerServiceClient::new(clients.channel.clone());
+    let consumer =
+        ConsumerServiceClient::with_interceptor(clients.channel.clone(), Authorization::default());
     Clients {
         consumer,
         ..clients

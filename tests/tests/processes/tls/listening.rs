@@ -1,5 +1,7 @@
 //! What the network sees of a new cluster, and what a client without its CA gets.
 
+use std::fs;
+
 use ticketrail_client::ClientOptions;
 use ticketrail_proto::v1::CreateQueueRequest;
 use ticketrail_tests::cluster::{Clients, READY_WITHIN, Refused, secs, until, within};
@@ -7,7 +9,7 @@ use ticketrail_tls::begins_with_tls;
 use tonic::Code;
 
 use super::assert_says;
-use super::site::{CA_FILE, Site};
+use super::site::{CA_FILE, Site, TOKEN_FILE};
 
 /// The messages that go through `orders` here.
 pub(super) const MESSAGES: u64 = 3;
@@ -17,7 +19,10 @@ pub(super) async fn the_network_sees_no_name_and_no_body(site: &Site) {
     site.ok("ticketrail queue create orders").await;
     // Through each node, so that some are forwarded to the leader. A repetition stores nothing.
     for (id, tap) in &site.client_taps {
-        let node = format!("ticketrail --endpoints {} --ca {CA_FILE}", tap.address());
+        let node = format!(
+            "ticketrail --endpoints {} --ca {CA_FILE} --token-file {TOKEN_FILE}",
+            tap.address()
+        );
         site.ok(&format!(
             "{node} publish orders '{BODY}' --idempotent till-{id}"
         ))
@@ -27,10 +32,12 @@ pub(super) async fn the_network_sees_no_name_and_no_body(site: &Site) {
             &[BODY],
         );
     }
+    let token = fs::read_to_string(site.file(TOKEN_FILE)).unwrap();
     let mut between_nodes = 0;
     for tap in site.taps() {
         let (address, heard) = (tap.address(), tap.take());
         assert!(!heard.has("orders") && !heard.has(BODY), "at {address}");
+        assert!(!heard.has(token.trim()), "at {address}");
         let first = &heard.first_bytes;
         assert!(
             first.iter().all(|byte| begins_with_tls(*byte)),
@@ -85,6 +92,11 @@ pub(super) async fn a_client_that_is_set_up_wrongly_is_told_what_to_do(site: &Si
         );
         site.refused(&line, because).await;
     }
+    // The CA is no secret, and opens no door.
+    let without_a_login = format!(
+        "TICKETRAIL_CONTEXTS_FILE=/dev/null ticketrail --endpoints {bare} --ca {CA_FILE} queue create unwanted"
+    );
+    site.refused(&without_a_login, &["log in"]).await;
     assert!(!site.ok("ticketrail queue list").await.contains("unwanted"));
 
     // A program does not wait for its deadline.

@@ -7,7 +7,7 @@ use ticketrail_proto::v1::CertificateUse;
 use ticketrail_tests::cluster::tls::in_use;
 use ticketrail_tests::cluster::{Cluster, NodeId, READY_WITHIN, Tap, until};
 
-use super::site::{CA_FILE, FILES, Site};
+use super::site::{CA_FILE, FILES, Site, TOKEN_FILE};
 use crate::rolling::load::Load;
 
 const IN_USE: &str = "new certificates are in use";
@@ -113,13 +113,15 @@ pub(super) async fn the_ca_is_replaced_in_steps(site: &Site, load: &Load) {
     let (cluster, endpoints) = (&site.cluster, site.endpoints().join(","));
     let old = site.ca().certificate().subject.clone();
     fs::copy(site.file(CA_FILE), site.file("old-ca.pem")).unwrap();
-    let with_the_old = format!("ticketrail --endpoints {endpoints} --ca old-ca.pem queue list");
+    let with_the_old = format!(
+        "ticketrail --endpoints {endpoints} --ca old-ca.pem --token-file {TOKEN_FILE} queue list"
+    );
 
     change(site, "replace-ca trust").await;
     site.ok(&with_the_old).await;
     // Clients get the bundle. The programs of the load have it in the file that they were started with.
     site.ok(&format!(
-        "ticketrail context add both --endpoints {endpoints} --ca {CA_FILE} --use"
+        "ticketrail context add both --endpoints {endpoints} --ca {CA_FILE} --token-file {TOKEN_FILE} --use"
     ))
     .await;
     cluster.trust(Some(&site.file(CA_FILE)));

@@ -85,7 +85,8 @@ pub(super) async fn an_expired_certificate_is_good_between_nodes_for_30_days(
     // Only who checks it as a node does can ask it.
     let ca = fs::read_to_string(site.file(CA_FILE)).unwrap();
     let as_a_node = certificates(&expired, &ca, NODE_NAME).connector();
-    let mut node = Clients::over_tls(cluster.address(ID), as_a_node);
+    let mut node =
+        Clients::over_tls(cluster.address(ID), as_a_node).logged_in(&cluster.authorization());
     let client = site.options().connect_lazy(site.endpoints()).unwrap();
     // To lead, it must have been sent all entries, and the others must accept its calls.
     until("the node to lead", secs(60), async || {

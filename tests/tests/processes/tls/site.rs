@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::{env, fs};
 
-use ticketrail_client::ClientOptions;
+use ticketrail_client::{ClientOptions, Login};
 use ticketrail_tests::cluster::tls::{TestCa, put};
 use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, Tap, ports, secs, until};
 use ticketrail_tls::{Ca, KeyPair, Pem};
@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use super::{assert_says, said};
 
 pub(super) const CA_FILE: &str = "ticketrail-ca.pem";
+pub(super) const TOKEN_FILE: &str = "admin.token";
 /// The settings of the first three nodes.
 pub(super) const FILES: &str = "ticketrail-1.toml ticketrail-2.toml ticketrail-3.toml";
 
@@ -59,6 +60,7 @@ impl Site {
         let line = format!("ticketrail {init} --nodes {nodes} --data-dir \"$PWD/data\"");
         let said = self.ok(&line).await;
         self.cluster.trust(Some(&self.file(CA_FILE)));
+        self.cluster.log_in(Some(&self.file(TOKEN_FILE)));
 
         let printed = said.lines().filter_map(|line| line.strip_prefix("  "));
         let (starts, others): (Vec<&str>, Vec<&str>) =
@@ -109,9 +111,12 @@ impl Site {
             .collect()
     }
 
-    /// The options of a program that was given the file of the CA.
+    /// The options of a program that was given the files of the CA and of a token.
     pub(super) fn options(&self) -> ClientOptions {
-        ClientOptions::new().ca_file(self.file(CA_FILE))
+        let login = Login::TokenFile(self.file(TOKEN_FILE));
+        ClientOptions::new()
+            .ca_file(self.file(CA_FILE))
+            .login(login)
     }
 
     pub(super) fn taps(&self) -> impl Iterator<Item = &Tap> {

@@ -33,6 +33,7 @@ pub(super) fn certificates(issued: &Issued, cas: &str, node_name: &str) -> Certi
         for_clients: issued.pair(),
         for_nodes: None,
         ca: Some(Pem::text("the CAs", cas)),
+        client_ca: None,
         node_name: Some(node_name.to_owned()),
     };
     Certificates::new(settings).unwrap()
