@@ -61,6 +61,14 @@ impl Dev {
         format!("http://127.0.0.1:{first},{second},{third}")
     }
 
+    /// The variables that its banner tells the reader to export.
+    pub(crate) fn exports(&self) -> impl Iterator<Item = (&str, String)> {
+        self.banner.iter().filter_map(|line| {
+            let (name, value) = line.trim().strip_prefix("export ")?.split_once('=')?;
+            Some((name, value.trim_matches('\'').to_owned()))
+        })
+    }
+
     /// Where its pages are.
     pub(crate) fn console(&self) -> String {
         format!("http://{}", local(self.base_port + CONSOLE))

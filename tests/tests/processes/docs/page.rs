@@ -13,6 +13,7 @@
 //! | `banner` | what `ticketrail dev` said when it started |
 //! | `said` | what the block of Python or Go before it printed |
 //! | `settings` | a part of a node's configuration file |
+//! | `secure` | the whole page runs on `ticketrail dev --secure`, with the variables of its banner: logged in as `admin` |
 
 /// A block of code of a page.
 #[derive(Debug, Default)]
@@ -35,6 +36,8 @@ pub(super) struct Notes {
     pub(super) banner: bool,
     pub(super) said: bool,
     pub(super) settings: bool,
+    /// The page said so, here or further up.
+    pub(super) secure: bool,
 }
 
 /// What is done before a block runs.
@@ -55,6 +58,7 @@ pub(super) struct Prompt {
 pub(super) fn blocks(text: &str) -> Result<Vec<Block>, String> {
     let mut blocks = Vec::new();
     let mut notes = None;
+    let mut secure = false;
     let mut lines = (1..).zip(text.lines());
     while let Some((line, content)) = lines.next() {
         let trimmed = content.trim();
@@ -66,7 +70,14 @@ pub(super) fn blocks(text: &str) -> Result<Vec<Block>, String> {
                 comment.push_str(more);
             }
             let read = Notes::read(comment.split("-->").next().unwrap_or_default());
-            notes = Some(read.map_err(|why| format!("line {line}: {why}"))?);
+            let read = read.map_err(|why| format!("line {line}: {why}"))?;
+            secure |= read.secure;
+            // Alone it is about the page, and may stand anywhere.
+            let of_the_page = Notes {
+                secure: true,
+                ..Notes::default()
+            };
+            notes = (read != of_the_page).then_some(read).or(notes);
         } else if let Some(language) = trimmed.strip_prefix("```") {
             let mut block = Block {
                 line: line + 1,
@@ -74,6 +85,7 @@ pub(super) fn blocks(text: &str) -> Result<Vec<Block>, String> {
                 notes: notes.take().unwrap_or_default(),
                 ..Block::default()
             };
+            block.notes.secure = secure;
             loop {
                 let (_, content) = lines.next().ok_or("a block without an end")?;
                 if content.trim() == "```" {
@@ -113,6 +125,7 @@ impl Notes {
                 ("banner", "") => notes.banner = true,
                 ("said", "") => notes.said = true,
                 ("settings", "") => notes.settings = true,
+                ("secure", "") => notes.secure = true,
                 _ => return Err(format!("`{line}` says nothing to the test")),
             }
         }
@@ -166,6 +179,19 @@ fn a_page_is_read() {
         Before::Command("d e".to_owned()),
     ];
     assert_eq!(notes.before, before);
+}
+
+#[test]
+fn a_page_asks_for_a_secure_cluster_anywhere() {
+    let block = "```console\n$ a\n```\n";
+    for (before, secure) in [
+        ("", false),
+        ("<!-- test: secure -->\n# Users\n", true),
+        ("<!-- test\nsecure\nvaries numbers\n-->\n", true),
+    ] {
+        let blocks = blocks(&format!("{before}{block}{block}")).unwrap();
+        assert!(blocks.iter().all(|one| one.notes.secure == secure));
+    }
 }
 
 #[test]

@@ -44,6 +44,7 @@ impl Session {
     pub(super) async fn start(mut blocks: impl Iterator<Item = &Block> + Clone) -> Self {
         let needs_go = blocks.clone().any(|block| block.language == "go");
         let has_go = needs_go && prepared("the blocks of go", built_in_go).await.is_some();
+        let is_secure = blocks.clone().any(|block| block.notes.secure);
         let turn = turn(false).await;
         let folder = TempDir::new().unwrap();
         for copied in COPIED {
@@ -57,20 +58,26 @@ impl Session {
         let programs = folder.path().join("programs");
         fs::create_dir(&programs).unwrap();
         std::os::unix::fs::symlink(Program::Product.path(), programs.join("ticketrail")).unwrap();
-        let dev = Dev::start(folder.path(), &[]).await;
+        let flags: &[&str] = if is_secure { &["--secure"] } else { &[] };
+        let dev = Dev::start(folder.path(), flags).await;
         let mut path = std::env::var("PATH").unwrap_or_default();
         if let Some(python) = &python {
             path = format!("{}:{path}", python.parent().unwrap().display());
         }
         let contexts = folder.path().join("contexts.toml");
-        let environment = [
+        let mut environment = vec![
             ("PATH", format!("{}:{path}", programs.display())),
             ("TICKETRAIL_ENDPOINTS", dev.endpoints()),
             ("TICKETRAIL_CONTEXTS_FILE", contexts.display().to_string()),
         ];
+        if is_secure {
+            // Of two values for one variable the later one counts.
+            environment.extend(dev.exports());
+        }
+        let shell = Shell::start(folder.path(), &environment);
         let network: [u8; 2] = [rand::random_range(1..255), rand::random()];
         Self {
-            shell: Shell::start(folder.path(), &environment),
+            shell,
             dev,
             folder,
             network: format!("127.{}.{}.", network[0], network[1]),

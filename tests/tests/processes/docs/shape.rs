@@ -1,7 +1,7 @@
 //! Whether an output looks as a page says: what differs from run to run is made alike on both sides, so that the
 //! pages can show what was really seen.
 //!
-//! Alike are, always: times and rates with their unit, dates, times of day, receipts, identities of clusters, ports that a client got
+//! Alike are, always: times and rates with their unit, dates, times of day, receipts, tokens, identities of clusters and secrets, ports that a client got
 //! from its system, and how many blanks stand between two words. Where the page's comment says so, all numbers and sizes, or who leads. A line `...` of a page
 //! stands for any lines.
 
@@ -71,6 +71,7 @@ fn word_shape(word: &str, varies: Varies) -> String {
         _ if is_identity(word) => "IDENTITY",
         _ if is_time(word) => "TIME",
         _ if word.strip_suffix("/s").is_some_and(is_number) => "RATE",
+        _ if word.starts_with("trk1_") => "TOKEN",
         _ if is_receipt(word) => "RECEIPT",
         _ if is_moment(word) || is_day_or_minute(word) => "MOMENT",
         _ if is_client(word) => "CLIENT",
@@ -114,10 +115,10 @@ fn is_receipt(word: &str) -> bool {
     word.len() >= RECEIPT_CHARACTERS_MIN && word.chars().all(of_alphabet)
 }
 
-/// Of a cluster, or its first digits.
+/// Of a cluster, or its first digits; or of a secret.
 fn is_identity(word: &str) -> bool {
     let digits = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
-    [8, 32].contains(&word.len()) && word.chars().all(digits)
+    [8, 16, 32].contains(&word.len()) && word.chars().all(digits)
 }
 
 /// Such as `2026-01-31T18:30:00Z`.
@@ -162,6 +163,11 @@ fn what_varies_is_alike_and_what_does_not_is_not() {
         strict
     ));
     assert!(same("2028-12-25 19:50 UTC", "2029-01-02 08:05 UTC", strict));
+    assert!(same(
+        "trk1_0123456789abcdef_a... has the id 0123456789abcdef",
+        "trk1_fedcba9876543210_b... has the id 1234567890123456",
+        strict
+    ));
     assert!(!same("127.0.0.1:7400", "127.0.0.1:7401", strict));
     assert!(!same("message 7 stored", "message 8 stored", strict));
     assert!(!same("one", "one\ntwo", strict));
