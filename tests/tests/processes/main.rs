@@ -77,6 +77,7 @@ mod systemd;
 mod tls;
 mod top;
 mod transactions;
+mod users;
 mod well;
 
 /// The files with a test that runs `alone`. Such a test waits for the one beside it to end, and meanwhile nothing else begins. Tests

@@ -1,0 +1,245 @@
+//! What a user can still do after a right, or the user itself, is gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use ticketrail_client::{Client, Message};
+use ticketrail_proto::v1::{
+    DeleteUserRequest, GetQueueStatsRequest, ListQueuesRequest, PeekRequest, PurgeQueueRequest,
+    QueueStats, ReceiveRequest, Right, UpdateUserRequest, WhoAmIRequest,
+};
+use ticketrail_tests::cluster::consumer::{open, receive};
+use ticketrail_tests::cluster::producer::{batch, item, publish};
+use ticketrail_tests::cluster::{
+    Authorization, Behaviour, Clients, Cluster, Consumer, NodeId, READY_WITHIN, Refused, secs,
+    until, within,
+};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+use super::closed::{Closed, permission};
+use crate::tls::assert_says;
+
+const ORDERS: &str = "orders";
+/// The queue whose messages are held when the right goes.
+const HELD: &str = "invoices";
+const PROMISED: Duration = secs(1);
+/// A busy machine may keep a node waiting once. It does not do so each time.
+const ROUNDS_MAX: usize = 5;
+/// Each program has so many messages confirmed before the right goes.
+const CONFIRMED_BEFORE: usize = 10;
+
+pub(super) async fn a_right_ends_within_a_second_on_each_node(closed: &Closed) {
+    let cluster = &closed.cluster;
+    for queue in [ORDERS, HELD] {
+        cluster.queue(queue).create().await;
+    }
+    let invoices = cluster.ids().into_iter().map(|_| item(HELD, "an invoice"));
+    publish(&[cluster.on(1)], &batch(invoices.collect())).await;
+    let token = closed.user("billing", &[], ORDERS).await;
+
+    let mut confirmed = BTreeSet::new();
+    let mut too_slow: BTreeMap<NodeId, Vec<Duration>> =
+        cluster.ids().into_iter().map(|id| (id, vec![])).collect();
+    for round in 0..ROUNDS_MAX {
+        for (id, took, bodies) in give_and_take_away(closed, &token, round).await {
+            println!("node {id} refused {took:?} after the answer");
+            confirmed.extend(bodies);
+            if took <= PROMISED {
+                too_slow.remove(&id);
+            } else if let Some(times) = too_slow.get_mut(&id) {
+                times.push(took);
+            }
+        }
+        if too_slow.is_empty() {
+            break;
+        }
+    }
+    assert!(too_slow.is_empty(), "{too_slow:?}");
+
+    let stored = cluster.peek_all(ORDERS).await.into_iter();
+    let stored: BTreeSet<Bytes> = stored.map(|one| one.message.unwrap().body).collect();
+    assert!(stored.is_superset(&confirmed), "{:?}", &confirmed - &stored);
+    let held = receive(&cluster.on(1), HELD, 10).await.unwrap();
+    let counts: Vec<u32> = held.iter().map(|one| one.delivery_count).collect();
+    assert_eq!(counts, [1, 1, 1], "what was held came back uncounted");
+}
+
+/// For each node: how long after the answer to the change it had refused both a producer and a consumer, and what it had confirmed.
+async fn give_and_take_away(
+    closed: &Closed,
+    token: &str,
+    round: usize,
+) -> Vec<(NodeId, Duration, Vec<Bytes>)> {
+    let cluster = &closed.cluster;
+    let rights = vec![
+        permission(Right::Publish, "orders*"),
+        permission(Right::Consume, HELD),
+    ];
+    let mut admin = cluster.on(cluster.leader().await).users;
+    let update = |allow, disallow| UpdateUserRequest {
+        name: "billing".to_owned(),
+        allow,
+        disallow,
+        ..UpdateUserRequest::default()
+    };
+    // It works on each node at once: nothing below is tried twice.
+    let give = update(rights.clone(), vec![]);
+    admin.update_user(give).await.unwrap();
+
+    let (under_way, mut how_many) = watch::channel(0);
+    let through = async |id: NodeId| {
+        let billing = cluster.on(id).logged_in(&Authorization::token(token));
+        let mut one = open(HELD);
+        one.prefetch = Some(1);
+        let mut consumer = Consumer::open(&billing, one).await.unwrap();
+        consumer.deliveries(1).await.unwrap();
+        let program = closed.program(id, token).await;
+        let name = format!("round {round}, node {id}");
+        let publishing = publish_until_refused(program, &name, &under_way);
+        let (bodies, ()) = tokio::join!(publishing, is_ended(consumer));
+        (id, Instant::now(), bodies)
+    };
+    let take_away = async {
+        let all = cluster.ids().len();
+        how_many.wait_for(|count| *count == all).await.unwrap();
+        admin.update_user(update(vec![], rights)).await.unwrap();
+        Instant::now()
+    };
+    let programs = join_all(cluster.ids().into_iter().map(|id| through(id)));
+    let both = timeout(secs(60), async { tokio::join!(programs, take_away) });
+    let (refused, answered) = both.await.expect("each node refuses");
+
+    let is_back = |stats: &QueueStats| stats.ready == 3;
+    cluster.stats_when(HELD, "all to be back", is_back).await;
+    let since = |(id, at, bodies): (_, Instant, _)| (id, at.duration_since(answered), bodies);
+    refused.into_iter().map(since).collect()
+}
+
+/// Returns what was confirmed.
+async fn publish_until_refused(
+    program: Client,
+    name: &str,
+    under_way: &watch::Sender<usize>,
+) -> Vec<Bytes> {
+    let producer = program.producer().start().await.unwrap();
+    let mut confirmed = Vec::new();
+    loop {
+        let body = Bytes::from(format!("{name}, order {}", confirmed.len()));
+        let sent = producer.publish(ORDERS, Message::new(body.clone())).await;
+        if let Err(error) = async { sent?.await }.await {
+            assert_eq!(error.reason(), "NOT_ALLOWED", "{name}: {error}");
+            assert!(confirmed.len() >= CONFIRMED_BEFORE, "{name}: {error}");
+            assert_says(error.message(), &["user allow billing publish"]);
+            return confirmed;
+        }
+        confirmed.push(body);
+        if confirmed.len() == CONFIRMED_BEFORE {
+            under_way.send_modify(|count| *count += 1);
+        }
+    }
+}
+
+async fn is_ended(mut consumer: Consumer) {
+    let status = loop {
+        match consumer.frame().await {
+            Ok(frame) => assert!(frame.is_some(), "the stream ended without a reason"),
+            Err(status) => break status,
+        }
+    };
+    let refused = Refused::from(&status);
+    assert!(
+        refused.is(Code::PermissionDenied, "NOT_ALLOWED"),
+        "{refused}"
+    );
+}
+
+pub(super) async fn a_node_that_is_cut_off_serves_no_deleted_user(closed: &Closed) {
+    const QUEUE: &str = "wages";
+    let cluster = &closed.cluster;
+    cluster.queue(QUEUE).create().await;
+    let rights = [Right::Publish, Right::Consume, Right::Peek, Right::Operate];
+    let token = closed.user("leaver", &rights, QUEUE).await;
+    let (leader, cut_off) = (cluster.leader().await, cluster.follower().await);
+    // One connection for all of it, so the node remembers its login.
+    let leaver = cluster.on(cut_off).logged_in(&Authorization::token(&token));
+    for (call, answer) in everything(&leaver, QUEUE).await {
+        answer.expect(call);
+    }
+    publish(&[cluster.on(leader)], &batch(vec![item(QUEUE, "a wage")])).await;
+    let before = cluster.stats(QUEUE).await;
+
+    let said = cluster.log_text(cut_off).len();
+    cluster.links_of(cut_off, Behaviour::CUT);
+    let delete = DeleteUserRequest {
+        name: "leaver".to_owned(),
+    };
+    cluster.on(leader).users.delete_user(delete).await.unwrap();
+    // Until then it keeps a publish for a leader that may come back.
+    has_noticed(cluster, cut_off, said).await;
+    for (call, answer) in everything(&leaver, QUEUE).await {
+        answer.expect_err(call);
+    }
+
+    cluster.links_of(cut_off, Behaviour::FINE);
+    cluster.serves(cut_off).await;
+    until("the node to know", READY_WITHIN, async || {
+        let answer = leaver
+            .clone()
+            .users
+            .who_am_i(within(secs(5), WhoAmIRequest {}))
+            .await;
+        answer.err().ok_or("it knows the user")
+    })
+    .await;
+    for (call, answer) in everything(&leaver, QUEUE).await {
+        assert_eq!(answer.expect_err(call).reason, "NOT_LOGGED_IN", "{call}");
+    }
+    let after = cluster.stats(QUEUE).await;
+    assert_eq!(
+        (after.published, after.purged),
+        (before.published, before.purged)
+    );
+}
+
+async fn has_noticed(cluster: &Cluster, id: NodeId, log_from: usize) {
+    until("the node to be alone", READY_WITHIN, async || {
+        let log = cluster.log_text(id).split_off(log_from);
+        log.find("no majority of the nodes is there").ok_or(log)
+    })
+    .await;
+}
+
+/// A call for each right on a queue.
+async fn everything(user: &Clients, queue: &str) -> [(&'static str, Result<(), Refused>); 6] {
+    fn told<T>(answer: Result<T, Status>) -> Result<(), Refused> {
+        answer.map(drop).map_err(|status| Refused::from(&status))
+    }
+    macro_rules! about_the_queue {
+        ($kind:ident) => {{
+            let request = $kind {
+                queue: queue.to_owned(),
+                ..$kind::default()
+            };
+            within(secs(10), request)
+        }};
+    }
+    let mut user = user.clone();
+    let one = within(secs(10), batch(vec![item(queue, "from the user")]));
+    let list = within(secs(10), ListQueuesRequest::default());
+    let stats = about_the_queue!(GetQueueStatsRequest);
+    let peek = about_the_queue!(PeekRequest);
+    let receive = about_the_queue!(ReceiveRequest);
+    let purge = about_the_queue!(PurgeQueueRequest);
+    [
+        ("publish", told(user.publisher.publish(one).await)),
+        ("list", told(user.topology.list_queues(list).await)),
+        ("counts", told(user.admin.get_queue_stats(stats).await)),
+        ("peek", told(user.consumer.peek(peek).await)),
+        ("receive", told(user.consumer.receive(receive).await)),
+        ("purge", told(user.admin.purge_queue(purge).await)),
+    ]
+}
