@@ -1,6 +1,7 @@
 //! A cluster of a release is upgraded node by node while it works; nobody who uses it notices. On the way it gets TLS, and loses it
-//! again: see `tls/rollout.rs`.
+//! again: see `tls/rollout.rs`. In the end it is closed: see [`closing`].
 
+mod closing;
 pub(crate) mod features;
 mod letters;
 pub(crate) mod old_program;
@@ -212,6 +213,7 @@ async fn upgrade_from(release: Release) {
         outcomes.iter().all(|outcome| *outcome == SettleOutcome::Ok),
         "{outcomes:?}"
     );
+    closing::step_by_step(&cluster, &mut load, &old).await;
     println!("{}", load.finish(&cluster).await);
     for queue in [QUEUE, QUIET_QUEUE, SLOW_QUEUE] {
         all_acknowledged(&cluster, queue).await;

@@ -33,6 +33,8 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.keys().await;
     asking.transactions().await;
     asking.tls_policy().await;
+    asking.users().await;
+    asking.quotas().await;
 }
 
 struct Asking {
@@ -50,6 +52,7 @@ macro_rules! with {
 // After the macro, which they use.
 mod keys;
 mod streams;
+mod users;
 
 impl Asking {
     /// Holds the answer to something that came with version `since`, and is called `field`.

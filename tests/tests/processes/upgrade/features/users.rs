@@ -1,0 +1,77 @@
+//! Users, the audit log and quotas.
+
+use ticketrail_proto::v1::*;
+
+use super::Asking;
+
+impl Asking {
+    /// Changes are refused by name, so that no older node lets in what a newer one refuses. Reads know of `anonymous` alone.
+    pub(super) async fn users(&mut self) {
+        let mut users = self.clients.users.clone();
+        let token = with!(NewSecret {
+            kind: new_secret::Kind::Token(true)
+        });
+        let publish = with!(Permission {
+            right: Right::Publish,
+            name: "orders"
+        });
+
+        let create = with!(CreateUserRequest {
+            name: &self.name,
+            secret: token.clone()
+        });
+        self.expect(3, "a user", users.create_user(create).await);
+        let update = with!(UpdateUserRequest {
+            name: &self.name,
+            allow: [publish.clone()]
+        });
+        self.expect(3, "a user", users.update_user(update).await);
+        let add = with!(AddSecretRequest {
+            user: &self.name,
+            secret: token
+        });
+        let added = users.add_secret(add).await;
+        let secret_id = added
+            .as_ref()
+            .map_or("0123456789abcdef", |added| &added.get_ref().secret_id);
+        let end = with!(EndSecretRequest {
+            user: &self.name,
+            secret_id: secret_id
+        });
+        self.expect(3, "a user", added);
+        self.expect(3, "a user", users.end_secret(end).await);
+        let delete = with!(DeleteUserRequest { name: &self.name });
+        self.expect(3, "a user", users.delete_user(delete).await);
+
+        let me = users.who_am_i(WhoAmIRequest {}).await.unwrap().into_inner();
+        assert!(me.open, "{me:?}");
+        assert_eq!(me.user.unwrap().name, "anonymous");
+        let get = with!(GetUserRequest { name: "anonymous" });
+        self.expect(1, "a user", users.get_user(get).await);
+        let list = ListUsersRequest::default();
+        self.expect(1, "the users", users.list_users(list).await);
+        let explain = with!(ExplainAccessRequest {
+            user: "anonymous",
+            wanted: publish
+        });
+        let explained = users.explain_access(explain).await.unwrap();
+        assert!(explained.get_ref().allowed, "{explained:?}");
+        let activity = GetLoginActivityRequest::default();
+        self.expect(1, "logins", users.get_login_activity(activity).await);
+        let audit = ListAuditEntriesRequest::default();
+        let audit = users.list_audit_entries(audit).await.unwrap().into_inner();
+        assert_eq!(audit.entries.is_empty(), self.version < 3, "{audit:?}");
+    }
+
+    pub(super) async fn quotas(&mut self) {
+        let mut topology = self.clients.topology.clone();
+        let namespace = format!("{} with a quota", self.name);
+        let create = with!(CreateNamespaceRequest { name: &namespace });
+        topology.create_namespace(create).await.unwrap();
+        let set = with!(SetQuotaRequest {
+            namespace: namespace,
+            max_queues: 5
+        });
+        self.expect(3, "a quota", topology.set_quota(set).await);
+    }
+}
