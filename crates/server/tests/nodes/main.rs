@@ -19,6 +19,8 @@ mod leave;
 mod limits;
 mod messages;
 mod programs;
+mod rights_table;
+mod rights_messages;
 mod routing;
 mod routing_input;
 mod search;

@@ -1,0 +1,365 @@
+//! A closed node with something for each call to work on, and its users.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
+use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
+use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
+use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
+use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
+use ticketrail_proto::v1::user_service_client::UserServiceClient;
+use ticketrail_proto::v1::*;
+use tonic::metadata::AsciiMetadataValue;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::Channel;
+use tonic::{Request, Status};
+
+use crate::support::{Cluster, PATIENCE, item};
+
+/// A request with these fields, and the others left out.
+macro_rules! with {
+    ($kind:ident { $($field:ident: $value:expr),* }) => {{
+        #[allow(clippy::needless_update, clippy::useless_conversion)]
+        let request = $kind { $($field: $value.into(),)* ..$kind::default() };
+        request
+    }};
+}
+pub(super) use with;
+
+/// A caller. All that the calls name is in the namespace `default`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Who {
+    /// Has these rights on all names there.
+    With(Vec<Right>),
+    /// Has all but `admin` there, on names that no call uses.
+    OnOtherNames,
+    /// Has all but `admin` on all names of another namespace.
+    InAnotherNamespace,
+    /// Has no login, and no right.
+    Anonymous,
+}
+
+pub(super) fn all_but_admin() -> Vec<Right> {
+    Right::all().filter(|one| *one != Right::Admin).collect()
+}
+
+/// The metadata `authorization` of each call, if it has any.
+#[derive(Clone, Debug)]
+pub(super) struct Token(Option<AsciiMetadataValue>);
+
+impl Interceptor for Token {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if let Some(value) = self.0.clone() {
+            request.metadata_mut().insert("authorization", value);
+        }
+        Ok(request)
+    }
+}
+
+pub(super) type Connection = InterceptedService<Channel, Token>;
+
+/// A caller's connection, and the ids that requests need.
+#[derive(Clone)]
+pub(super) struct Scene {
+    pub(super) connection: Connection,
+    /// A ready message of `orders`.
+    pub(super) message: MessageReference,
+    /// The id of a dead letter in `dead`.
+    pub(super) letter_id: u64,
+    /// A redrive of `archive`.
+    pub(super) job_id: u64,
+    /// Of the user `spare`.
+    pub(super) secret_id: String,
+    /// Of a delivery of `orders` to this caller, where the line asks for one.
+    pub(super) receipt: Bytes,
+}
+
+pub(super) struct Shop {
+    cluster: Cluster,
+    /// The builder's. It is none of the callers, so what it makes is nobody's own.
+    scene: Scene,
+    users: BTreeMap<Who, Connection>,
+}
+
+impl Shop {
+    pub(super) async fn open() -> Self {
+        let cluster = Cluster::start(1).await;
+        let anonymous = Connection::new(cluster.channel(0), Token(None));
+        let admin = vec![with!(Permission {
+            right: Right::Admin
+        })];
+        let builder = create_user(&cluster, &anonymous, "builder", admin).await;
+        let mut users = UserServiceClient::new(builder.clone());
+        let close = with!(DeleteUserRequest { name: "anonymous" });
+        users.delete_user(close).await.unwrap();
+        let mut shop = Self {
+            cluster,
+            scene: Scene {
+                connection: builder,
+                message: MessageReference::default(),
+                letter_id: 0,
+                job_id: 0,
+                secret_id: String::new(),
+                receipt: Bytes::new(),
+            },
+            users: BTreeMap::from([(Who::Anonymous, anonymous)]),
+        };
+        shop.build_anew().await;
+        shop
+    }
+
+    pub(super) async fn scene(&mut self, who: &Who, with_receipt: bool) -> Scene {
+        if !self.users.contains_key(who) {
+            let name = format!("caller {}", self.users.len());
+            let builder = &self.scene.connection;
+            let user = create_user(&self.cluster, builder, &name, permissions(who)).await;
+            self.users.insert(who.clone(), user);
+        }
+        let mut scene = self.scene.clone();
+        scene.connection = self.users[who].clone();
+        if with_receipt {
+            scene.receipt = self.lend_a_delivery(&scene.connection).await;
+        }
+        scene
+    }
+
+    /// Lets a user consume for as long as it takes to get one delivery. Nobody can use another's receipt, whatever his rights.
+    async fn lend_a_delivery(&self, user: &Connection) -> Bytes {
+        let me = async || {
+            let mut users = UserServiceClient::new(user.clone());
+            let answer = users.who_am_i(WhoAmIRequest {}).await.unwrap();
+            answer.into_inner().user.unwrap()
+        };
+        let before = me().await;
+        let mut builder = UserServiceClient::new(self.scene.connection.clone());
+        let consume = [with!(Permission {
+            right: Right::Consume,
+            name: "orders"
+        })];
+        let give = with!(UpdateUserRequest {
+            name: &before.name,
+            allow: consume.clone()
+        });
+        builder.update_user(give).await.unwrap();
+        let knows = async |count: usize| {
+            let waiting = async { while me().await.permissions.len() != count {} };
+            tokio::time::timeout(PATIENCE, waiting).await.unwrap();
+        };
+        knows(before.permissions.len() + 1).await;
+        let receipt = receive_one(user).await.receipt;
+        let take = with!(UpdateUserRequest {
+            name: &before.name,
+            disallow: consume
+        });
+        builder.update_user(take).await.unwrap();
+        knows(before.permissions.len()).await;
+        receipt
+    }
+
+    /// Removes what a call may have made or changed, and makes what the calls work on. What they make is called `new`.
+    pub(super) async fn build_anew(&mut self) {
+        self.clear().await;
+        self.declare().await;
+        let builder = &self.scene.connection;
+        let mut publisher = PublisherServiceClient::new(builder.clone());
+        let open = with!(OpenProducerRequest { name: "till" });
+        publisher.open_producer(open).await.unwrap();
+        let items = ["orders", "orders", "orders", "events"].map(|queue| item(queue, "a coffee"));
+        let publish = with!(PublishRequest { items: items });
+        let stored = publisher.publish(publish).await.unwrap().into_inner();
+        let reject = with!(SettleItem {
+            receipt: receive_one(builder).await.receipt,
+            kind: SettleKind::Reject
+        });
+        let settle = with!(SettleRequest {
+            queue: "orders",
+            items: [reject]
+        });
+        let mut consumer = ConsumerServiceClient::new(builder.clone());
+        consumer.settle(settle).await.unwrap();
+        let redrive = with!(RedriveDeadLettersRequest { queue: "archive" });
+        let mut letters = DeadLetterServiceClient::new(builder.clone());
+        let job = letters.redrive_dead_letters(redrive).await.unwrap();
+        let spare = with!(CreateUserRequest {
+            name: "spare",
+            secret: token()
+        });
+        let mut users = UserServiceClient::new(builder.clone());
+        let spare = users.create_user(spare).await.unwrap().into_inner();
+
+        self.scene.letter_id = stored.results[0].message_id;
+        self.scene.message = MessageReference {
+            offset: 2,
+            message_id: stored.results[2].message_id,
+        };
+        self.scene.job_id = job.into_inner().job.unwrap().id;
+        self.scene.secret_id = spare.user.unwrap().secrets.remove(0).id;
+    }
+
+    async fn clear(&self) {
+        let builder = &self.scene.connection;
+        let mut topology = TopologyServiceClient::new(builder.clone());
+        let mut users = UserServiceClient::new(builder.clone());
+        for name in ["orders", "dead", "archive", "events", "new"] {
+            let delete = with!(DeleteQueueRequest { name: name });
+            is_gone(topology.delete_queue(delete).await);
+        }
+        for name in ["shop", "new"] {
+            let delete = with!(DeleteExchangeRequest {
+                name: name,
+                with_bindings: true
+            });
+            is_gone(topology.delete_exchange(delete).await);
+        }
+        is_gone(
+            topology
+                .delete_namespace(with!(DeleteNamespaceRequest { name: "new" }))
+                .await,
+        );
+        for name in ["spare", "new"] {
+            is_gone(
+                users
+                    .delete_user(with!(DeleteUserRequest { name: name }))
+                    .await,
+            );
+        }
+        let mut publisher = PublisherServiceClient::new(builder.clone());
+        is_gone(
+            publisher
+                .delete_producer(with!(DeleteProducerRequest { name: "new" }))
+                .await,
+        );
+    }
+
+    async fn declare(&self) {
+        let builder = &self.scene.connection;
+        let mut topology = TopologyServiceClient::new(builder.clone());
+        let spare = with!(CreateNamespaceRequest { name: "spare" });
+        topology.create_namespace(spare).await.unwrap();
+        let stream = with!(QueueSettings {
+            kind: QueueKind::Stream,
+            keep_forever: true
+        });
+        let queues = [
+            with!(DeclaredQueue { name: "archive" }),
+            with!(DeclaredQueue { name: "dead" }),
+            with!(DeclaredQueue {
+                name: "orders",
+                settings: dead_letters_to("dead")
+            }),
+            with!(DeclaredQueue {
+                name: "events",
+                settings: stream
+            }),
+        ];
+        let all = with!(Topology {
+            queues: queues,
+            exchanges: [with!(DeclaredExchange {
+                name: "shop",
+                settings: fanout()
+            })],
+            bindings: [binding_to("orders")]
+        });
+        let apply = with!(ApplyTopologyRequest { topology: all });
+        topology.apply_topology(apply).await.unwrap();
+        let group = with!(CreateGroupRequest {
+            stream: "events",
+            name: "billing",
+            start: earliest()
+        });
+        let mut streams = StreamServiceClient::new(builder.clone());
+        streams.create_group(group).await.unwrap();
+    }
+}
+
+pub(super) fn token() -> NewSecret {
+    with!(NewSecret {
+        kind: new_secret::Kind::Token(true)
+    })
+}
+
+pub(super) fn fanout() -> ExchangeSettings {
+    with!(ExchangeSettings {
+        r#type: ExchangeType::Fanout
+    })
+}
+
+pub(super) fn binding_to(queue: &str) -> Binding {
+    with!(Binding {
+        exchange: "shop",
+        destination: binding::Destination::Queue(queue.to_owned())
+    })
+}
+
+pub(super) fn target(queue: &str) -> DeadLetterTarget {
+    with!(DeadLetterTarget {
+        routing_key: queue.to_owned()
+    })
+}
+
+pub(super) fn dead_letters_to(queue: &str) -> QueueSettings {
+    with!(QueueSettings {
+        dead_letter: target(queue)
+    })
+}
+
+pub(super) fn earliest() -> StreamPosition {
+    with!(StreamPosition {
+        kind: stream_position::Kind::Earliest(true)
+    })
+}
+
+fn permissions(who: &Who) -> Vec<Permission> {
+    let (rights, namespace, name) = match who {
+        Who::With(rights) => (rights.clone(), "default", "*"),
+        Who::OnOtherNames => (all_but_admin(), "default", "other*"),
+        Who::InAnotherNamespace => (all_but_admin(), "other", "*"),
+        Who::Anonymous => (Vec::new(), "", ""),
+    };
+    let one = |right: Right| match right {
+        Right::Admin => with!(Permission { right: right }),
+        _ => with!(Permission {
+            right: right,
+            namespace: namespace,
+            name: name
+        }),
+    };
+    rights.into_iter().map(one).collect()
+}
+
+/// Makes a user, and a connection that logs in as that user.
+async fn create_user(
+    cluster: &Cluster,
+    by: &Connection,
+    name: &str,
+    permissions: Vec<Permission>,
+) -> Connection {
+    let create = with!(CreateUserRequest {
+        name: name,
+        permissions: permissions,
+        secret: token()
+    });
+    let mut users = UserServiceClient::new(by.clone());
+    let token = users.create_user(create).await.unwrap().into_inner().token;
+    let value = format!("Bearer {token}").parse().unwrap();
+    Connection::new(cluster.channel(0), Token(Some(value)))
+}
+
+async fn receive_one(user: &Connection) -> Delivery {
+    let receive = with!(ReceiveRequest {
+        queue: "orders",
+        max_messages: 1_u32
+    });
+    let mut consumer = ConsumerServiceClient::new(user.clone());
+    let answer = consumer.receive(receive).await.unwrap();
+    answer.into_inner().deliveries.remove(0)
+}
+
+#[track_caller]
+fn is_gone<T>(deleted: Result<T, Status>) {
+    if let Err(status) = deleted {
+        assert_eq!(status.code(), tonic::Code::NotFound, "{status}");
+    }
+}
