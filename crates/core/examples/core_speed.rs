@@ -37,7 +37,11 @@ impl Bench {
             lease_now: LeaseTime(self.index),
             wall_now: WallTime(self.index),
         };
-        let entry = Entry { stamps, commands };
+        let entry = Entry {
+            stamps,
+            commands,
+            acts: Vec::new(),
+        };
         self.state
             .apply(self.index, &entry, &())
             .expect("the benchmark breaks no invariant")
@@ -57,6 +61,7 @@ impl Bench {
             exclusive: false,
             consumer_name: String::new(),
             key_prefetch: 1,
+            user: UserId::ANONYMOUS,
         })])
     }
 }
@@ -70,6 +75,7 @@ fn publish(count: u32, sequence: Option<u64>) -> Command {
             first_sequence,
             digests: (0..u64::from(count)).map(|k| first_sequence + k).collect(),
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS,
         }),
         atomic: false,
         runs: vec![PublishRun {
@@ -117,6 +123,8 @@ fn run(name: &str, batch: u32, consumers: u128, producer: bool, backlog: u32) {
             name: None,
             fresh_id: ProducerId(1),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })]);
     }
     for _ in 0..backlog {

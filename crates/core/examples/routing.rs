@@ -123,6 +123,7 @@ fn bound(kind: ExchangeType, bindings: usize) -> State {
         let entry = Entry {
             stamps: Stamps::default(),
             commands: commands.to_vec(),
+            acts: Vec::new(),
         };
         state.apply(index, &entry, &()).expect("the state goes on");
     }

@@ -52,6 +52,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
         let entry = Entry {
             stamps: Stamps::default(),
             commands: vec![command],
+            acts: Vec::new(),
         };
         state.apply(index, &entry, &()).expect("the state goes on");
     };

@@ -21,7 +21,7 @@
 //! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
 //! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
 //! | `exchanges` | bindings, and the route of a message |
-//! | `state` | [`State`]: all queues, namespaces, producers and labels |
+//! | `state` | [`State`]: all queues, namespaces, producers, labels, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
 //! | `delivery` | handing out after each command, retries, the end of a session |
 //! | `deletion` | removing a queue, a binding or a producer |
@@ -61,6 +61,7 @@ pub use apply::entry::{EntryEffects, Halt};
 pub use checkpoint::overdue::Overdue;
 pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps, StreamPosition};
+pub use data::audit::{Act, AuditRow};
 pub use data::event::{Event, GivenUp};
 pub use data::exchange::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,
@@ -73,6 +74,8 @@ pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
+pub use data::permission::{Permission, Right, pattern_matches};
+pub use data::quota::{Quota, QuotaUse};
 pub use data::row::{Counters, Row, RowKey};
 pub use data::settings::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
@@ -80,6 +83,7 @@ pub use data::settings::{
 };
 pub use data::tls::{TlsPolicy, TlsRule};
 pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
+pub use data::user::{ANONYMOUS, NewSecret, Secret, SecretKind, UserRow};
 pub use data::version::STATE_VERSION;
 pub use data::view::{
     FailingView, GroupView, KeyView, LiveBodies, MessageState, Peeked, QueueView, SessionView,

@@ -105,7 +105,11 @@ impl Bench {
             lease_now: LeaseTime(self.index / 10),
             wall_now: WallTime(1_700_000_000_000 + self.index),
         };
-        let entry = Entry { stamps, commands };
+        let entry = Entry {
+            stamps,
+            commands,
+            acts: Vec::new(),
+        };
         let began = Instant::now();
         let applied = self.state.apply(self.index, &entry, &());
         self.took = began.elapsed();

@@ -58,6 +58,8 @@ impl Node {
                 name: None,
                 fresh_id: ProducerId(1),
                 expected: None,
+                user: UserId::ANONYMOUS, // newer
+                may_take_over: false,    // newer
             }),
         ]);
         node
@@ -70,7 +72,11 @@ impl Node {
             lease_now: LeaseTime(self.index),
             wall_now: WallTime(self.index),
         };
-        let effects = self.counted(&Entry { stamps, commands });
+        let effects = self.counted(&Entry {
+            stamps,
+            commands,
+            acts: Vec::new(), // newer
+        });
         let mut grants = Vec::new();
         for outcome in effects.outcomes {
             match outcome {
@@ -107,6 +113,7 @@ fn publish(shape: Shape, published: u64) -> Command {
             first_sequence: numbers.start,
             digests: numbers.collect(),
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS, // newer
         }),
         atomic: false,
         runs: vec![PublishRun {
@@ -139,6 +146,7 @@ fn attach(session: u128) -> Command {
         exclusive: false,
         consumer_name: String::new(), // newer
         key_prefetch: 1,              // newer
+        user: UserId::ANONYMOUS,      // newer
     })
 }
 

@@ -37,6 +37,9 @@ impl State {
             "be -1,000 to 1,000",
         )?;
         let there = self.context.sessions.get(&command.session);
+        if there.is_some_and(|session| session.row.user != command.user) {
+            return Err(Rejection::SessionNotFound);
+        }
         if command.exclusive && there.is_none() && self.has(ENDING_QUEUES) {
             return self.attach_with_queue(command);
         }
@@ -70,7 +73,7 @@ impl State {
             Err(Rejection::QueueNotFound { .. }) => {}
             Err(rejection) => return Err(rejection),
         }
-        self.check_queue_count()?;
+        self.check_queue_count(&command.namespace)?;
         self.check_session_count()?;
         let settings = QueueSettings::default();
         let owner = Some(command.session);
@@ -108,6 +111,7 @@ impl State {
             alone: Alone::No,
             client: command.client,
             left_in_order: false,
+            user: command.user,
         });
         if let Some((queue, context)) = self.change(queue) {
             context.sessions.insert(command.session, session);
@@ -216,6 +220,7 @@ mod tests {
             client: None,
             exclusive: false,
             consumer_name: "".into(),
+            user: UserId::ANONYMOUS,
         })
     }
 

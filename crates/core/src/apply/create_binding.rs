@@ -31,11 +31,12 @@ impl State {
                 limit: limits::BINDINGS_MAX as u64,
             });
         }
+        self.check_route_quota(&command.namespace)?;
         let to = binding.to;
         if let Some(exchange) = self.exchanges.get_mut(&id) {
             let number = exchange.add(binding);
             self.edges.add(id, number, to);
-            self.binding_count = self.binding_count.saturating_add(1);
+            self.count_bindings(id, 1);
         }
         Ok(Outcome::Declared { created: true })
     }

@@ -30,6 +30,7 @@ impl State {
                 limit: limits::EXCHANGES_MAX as u64,
             });
         }
+        self.check_route_quota(namespace)?;
         let id = self.next_exchange;
         self.next_exchange = ExchangeId(id.0.saturating_add(1));
         let row = ExchangeRow {

@@ -23,7 +23,7 @@ impl State {
             return self.same_queue(id, &command.settings);
         }
         let position = self.offset_of(source, command.start)?;
-        self.check_queue_count()?;
+        self.check_queue_count(&command.namespace)?;
         let cursor = CursorRow {
             stream,
             position,

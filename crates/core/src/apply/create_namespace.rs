@@ -23,6 +23,7 @@ impl State {
         let made = Namespace {
             row: NamespaceRow {
                 created_at: self.creation_time(),
+                ..NamespaceRow::default()
             },
             ..Namespace::default()
         };

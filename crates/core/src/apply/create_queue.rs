@@ -26,7 +26,7 @@ impl State {
             Err(Rejection::QueueNotFound { .. }) => {}
             Err(rejection) => return Err(rejection),
         }
-        self.check_queue_count()?;
+        self.check_queue_count(&command.namespace)?;
         let id = self.add_queue(&command.namespace, &command.queue, settings, None);
         Ok(Outcome::Queue {
             id,
@@ -59,10 +59,10 @@ impl State {
         })
     }
 
-    /// Whether there may be one queue more.
-    pub(super) fn check_queue_count(&self) -> Result<(), Rejection> {
+    /// Whether there may be one queue more, in the cluster and in this namespace.
+    pub(super) fn check_queue_count(&self, namespace: &str) -> Result<(), Rejection> {
         if self.queues.len() < limits::QUEUES_MAX {
-            return Ok(());
+            return self.check_queue_quota(namespace);
         }
         Err(Rejection::TooMany {
             what: "queues",
@@ -86,6 +86,7 @@ impl State {
         let mut queue = Box::new(Queue::open(id, row, &mut self.context.messages));
         queue.note_use(&mut self.context);
         self.insert_queue(queue);
+        self.meter_queue(id);
         self.context.touch(id);
         if let Some(namespace) = self.namespaces.get_unmarked(namespace) {
             namespace.queues.insert(name.into(), id);

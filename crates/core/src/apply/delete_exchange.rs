@@ -38,14 +38,14 @@ impl State {
             self.labels.remove(&LabelsOf::Binding(id, *number));
         }
         self.labels.remove(&LabelsOf::Exchange(id));
-        self.binding_count = self
-            .binding_count
-            .saturating_sub(exchange.bindings.len() as u64);
+        let bindings = exchange.bindings.len() as u64;
+        self.binding_count = self.binding_count.saturating_sub(bindings);
         let stored = exchange.bindings.stored_keys().into_iter();
         let gone = stored.map(|number| RowKey::Binding(id, number));
         self.context.gone.extend(gone);
         if let Some(namespace) = self.namespaces.get_unmarked(&exchange.row.namespace) {
             namespace.exchanges.remove(&exchange.row.name);
+            namespace.bindings = namespace.bindings.saturating_sub(bindings);
         }
     }
 }

@@ -31,7 +31,9 @@ impl State {
         if let Some(part) = self.delete_part_of_namespace(name) {
             return Ok(part);
         }
-        for producer in self.namespaces.remove(name).unwrap_or_default().producers {
+        let removed = self.namespaces.remove(name).unwrap_or_default();
+        self.context.messages.meters.close(removed.meter);
+        for producer in removed.producers {
             self.forget_producer(producer);
         }
         self.labels.remove(&LabelsOf::Namespace(name.clone()));
@@ -67,6 +69,8 @@ mod tests {
             name: Some("p".into()),
             fresh_id: ProducerId(1),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         };
         (Command::CreateQueue(queue), Command::OpenProducer(producer))
     }

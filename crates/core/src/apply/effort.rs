@@ -19,6 +19,8 @@ const COUNTED_MAX: usize = ENTRY_EFFORT_MAX as usize;
 const SEARCH: u64 = 5;
 /// All labels of a thing are packed anew when one of them changes.
 const LABELS: u64 = 100;
+/// A user is copied with all its permissions and secrets when anything of it changes.
+const USER: u64 = 100;
 
 impl State {
     /// About how many messages, bindings or leases a command touches one by one, if it is applied at `now`. Each takes some microseconds.
@@ -76,6 +78,9 @@ impl State {
                 LABELS + self.effort(&c.creation.clone().into(), headers, now)
             }
             Command::UpdateLabels(_) => LABELS,
+            Command::CreateUser(c) => USER + c.permissions.len() as u64,
+            Command::UpdateUser(c) => USER + (c.allow.len() + c.disallow.len()) as u64,
+            Command::AddSecret(_) | Command::EndSecret(_) | Command::DeleteUser(_) => USER,
             Command::ForwardDeadLetters(c) => effort_to_move(c.letters.len()),
             Command::AdvanceJob(c) => effort_to_move(c.letters.len()),
             Command::RemoveMessages(c) => effort_to_move(c.messages.len()),
@@ -85,6 +90,8 @@ impl State {
             Command::Bootstrap(_)
             | Command::SetVersion(_)
             | Command::SetTlsPolicy(_)
+            | Command::SetQuota(_)
+            | Command::Note
             | Command::CreateNamespace(_)
             | Command::CreateQueue(_)
             | Command::CreateGroup(_)

@@ -76,6 +76,7 @@ impl State {
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
             self.hand_out();
         }
+        self.record_acts(entry, &outcomes);
         self.fire_due();
         self.forget_due();
         self.free_cut();

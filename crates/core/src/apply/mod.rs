@@ -2,6 +2,7 @@
 //!
 //! Each effect begins only when every check has passed, so that a [`Rejection`] leaves no trace.
 
+mod acts;
 mod admit_node;
 mod advance_job;
 mod attach_consumer;
@@ -31,9 +32,11 @@ mod purge_queue;
 mod receive;
 mod remove_messages;
 mod retire_node;
+mod secrets;
 mod seek_group;
 mod sessions_lost;
 mod set_prefetch;
+mod set_quota;
 mod set_tls_policy;
 mod set_version;
 mod settings;
@@ -43,6 +46,7 @@ mod transact;
 mod update_exchange;
 mod update_labels;
 mod update_queue;
+mod users;
 
 use crate::command::Command;
 use crate::data::exchange::MessageHeaders;
@@ -106,6 +110,13 @@ impl State {
             Command::AdmitNode(command) => self.admit_node(command),
             Command::RetireNode(command) => self.retire_node(command),
             Command::SetTlsPolicy(command) => Ok(self.set_tls_policy(command)),
+            Command::CreateUser(command) => self.create_user(command),
+            Command::UpdateUser(command) => self.update_user(command),
+            Command::AddSecret(command) => self.add_secret(command),
+            Command::EndSecret(command) => self.end_secret(command),
+            Command::DeleteUser(command) => self.delete_user(command),
+            Command::SetQuota(command) => self.set_quota(command),
+            Command::Note => Ok(Outcome::Done),
         }
     }
 }

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::{Answer, check, check_name};
 use crate::command::{OpenProducer, ProducerPast};
-use crate::data::id::ProducerId;
+use crate::data::id::{ProducerId, UserId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ProducerRow;
@@ -25,12 +25,15 @@ impl State {
         let name = command.name.as_ref();
         let named = name.and_then(|name| namespace.producer_names.get(name));
         let named = named.copied();
+        self.check_owner(command, named)?;
         self.check_past(command, named)?;
         if let Some(id) = named {
-            return self.reopen_producer(id, command.fresh_id);
+            return self.reopen_producer(id, command.fresh_id, command.user);
         }
         if let Some(there) = self.producers.get(&command.fresh_id) {
-            let same = there.row.namespace == command.namespace && there.row.name == command.name;
+            let same = there.row.namespace == command.namespace
+                && there.row.name == command.name
+                && there.row.user == command.user;
             check(same, "fresh_id", "not be another producer's id")?;
             return Ok(opened(command.fresh_id, 1, there.row.last_sequence));
         }
@@ -48,6 +51,22 @@ impl State {
         }
         self.add_producer(command);
         Ok(opened(command.fresh_id, 1, 0))
+    }
+
+    /// Whether the caller may have the name. Programs keep their names when they begin to log in, so those of `anonymous` are free.
+    fn check_owner(
+        &self,
+        command: &OpenProducer,
+        named: Option<ProducerId>,
+    ) -> Result<(), Rejection> {
+        let producer = named.and_then(|id| self.producers.get(&id));
+        let owner = producer.map_or(UserId::ANONYMOUS, |producer| producer.row.user);
+        let is_free = owner == UserId::ANONYMOUS || self.user_by_id(owner).is_none();
+        if is_free || owner == command.user || command.may_take_over {
+            return Ok(());
+        }
+        let name = command.name.clone().unwrap_or_default();
+        Err(Rejection::ProducerOfOtherUser { name })
     }
 
     /// Whether what the caller knows of the name is so.
@@ -87,7 +106,7 @@ impl State {
     }
 
     /// Raises a named producer's epoch, unless this request did already.
-    fn reopen_producer(&mut self, id: ProducerId, fresh_id: ProducerId) -> Answer {
+    fn reopen_producer(&mut self, id: ProducerId, fresh_id: ProducerId, user: UserId) -> Answer {
         if fresh_id != id {
             let taken = self.producers.get(&fresh_id).is_some();
             check(!taken, "fresh_id", "not be another producer's id")?;
@@ -108,6 +127,7 @@ impl State {
         };
         if let Some(producer) = self.producers.get_mut(&id) {
             producer.row.epoch = epoch;
+            producer.row.user = user;
             producer.note_opener(fresh_id);
         }
         self.use_producer(id);
@@ -127,6 +147,7 @@ impl State {
             used_at,
             landmarks: Vec::new(),
             rests: false,
+            user: command.user,
         });
         if command.name.is_some() {
             self.named_producers = self.named_producers.saturating_add(1);
@@ -184,6 +205,8 @@ mod tests {
             name: name.map(Into::into),
             fresh_id: ProducerId(fresh_id),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     }
 

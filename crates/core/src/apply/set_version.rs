@@ -47,6 +47,7 @@ mod tests {
                 wall_now: WallTime(500),
             },
             commands: vec![publish("q", 1), command(STATE_VERSION + 1)],
+            acts: std::vec![],
         };
         let halt = script.state.apply(9, &entry, &()).unwrap_err();
         assert!(halt.reason.contains("release of the other nodes"), "{halt}");

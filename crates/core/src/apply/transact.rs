@@ -17,6 +17,7 @@ use crate::data::outcome::{Outcome, Rejection, SettleException};
 use crate::data::version::TRANSACTIONS;
 use crate::delivery::foresee::Foresight;
 use crate::state::State;
+use crate::state::namespace::Namespace;
 
 impl State {
     pub(super) fn transact(
@@ -46,7 +47,7 @@ impl State {
         let are_here = queues.all(|queue| *queue.namespace == *command.namespace);
         let must = "name only queues of the namespace";
         check(are_here, "settle.ranges", must)?;
-        let (prospect, settlements) = self.judge_settlements(&command.settle);
+        let (prospect, settlements) = self.judge_settlements(namespace, &command.settle);
         let judged = self.judge(namespace, at, &command.publish, headers, prospect);
         if !settlements.is_empty() || judged.has_refusal() {
             let items = judged.into_refused().collect();
@@ -64,8 +65,13 @@ impl State {
     }
 
     /// What the settlements that are right will leave, and those that are wrong.
-    fn judge_settlements(&self, settle: &Settle) -> (Prospect, Vec<SettleException>) {
+    fn judge_settlements(
+        &self,
+        namespace: &Namespace,
+        settle: &Settle,
+    ) -> (Prospect, Vec<SettleException>) {
         let (mut foresight, mut wrong) = (Foresight::default(), Vec::new());
+        let (has_quota, mut acked_bytes) = (namespace.row.quota.max_bytes > 0, 0);
         for (range, place) in settle.ranges.iter().zip(0..) {
             if let Err(status) = foresight.add(self, range) {
                 wrong.push(SettleException {
@@ -74,13 +80,24 @@ impl State {
                     count: 1,
                     status,
                 });
+            } else if has_quota && range.kind == SettleKind::Ack {
+                acked_bytes += self.bytes_freed_by(range);
             }
         }
         let prospect = Prospect {
             outlook: Outlook::after(self, &foresight),
             coming: Coming::after(foresight.held),
+            acked_bytes,
         };
         (prospect, wrong)
+    }
+
+    /// An ack in a group frees nothing: the stream keeps the message.
+    fn bytes_freed_by(&self, ack: &SettleRange) -> u128 {
+        let queue = self.queues.get(&ack.queue);
+        let queue = queue.filter(|queue| queue.is_work_queue());
+        let store = &self.context.messages;
+        queue.map_or(0, |queue| queue.load_of(store, ack.first_offset).bytes)
     }
 
     fn settle_as_foreseen(&mut self, place: u32, settle: &Settle) {

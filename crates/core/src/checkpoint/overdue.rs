@@ -149,7 +149,15 @@ mod tests {
             };
             let (index, commands) = (state.applied_index() + 1, vec![]);
             state
-                .apply(index, &Entry { stamps, commands }, &())
+                .apply(
+                    index,
+                    &Entry {
+                        stamps,
+                        commands,
+                        acts: std::vec![],
+                    },
+                    &(),
+                )
                 .unwrap();
         }
         state

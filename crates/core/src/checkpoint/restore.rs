@@ -165,6 +165,10 @@ impl Restoring {
             }
             (RowKey::Node(id), Row::Node(row)) => return self.state.nodes.load(id, row),
             (RowKey::TlsRule, Row::TlsRule(rule)) => return self.state.tls_rule.load((), rule),
+            (RowKey::User(id), Row::User(user)) => return self.state.users.load(id, user),
+            (RowKey::Audit(number), Row::Audit(row)) => {
+                return row.number == number && self.state.audit.load(number, row);
+            }
             (RowKey::Job(id), Row::Job(row)) => return self.state.jobs.load(id, row),
             (RowKey::Requests(chunk), Row::Requests(rows)) => {
                 return self.state.requests.log.load(chunk, rows);
@@ -248,6 +252,9 @@ impl Restoring {
         }
         let state = &mut self.state;
         set_meta(state, meta);
+        if state.users.rows.keys().any(|id| *id > meta.last_user) {
+            return Err(error("a user has an id that was not given out"));
+        }
         for (id, row) in self.groups {
             if !put_queue(state, id, *row) {
                 return Err(error("a group has no stream, or is there twice"));
@@ -313,6 +320,7 @@ impl Restoring {
         }
         state.count_held_bytes();
         for id in state.queues.keys().copied().collect::<Vec<_>>() {
+            state.meter_queue(id);
             state.wait_for_target(id);
             state.note_overfull(id);
             state.list_group(id);
@@ -338,6 +346,7 @@ fn set_meta(state: &mut State, meta: MetaRow) {
     state.next_message_id = meta.next_message_id;
     state.unroutable = meta.unroutable;
     state.requests.reprieve = meta.reprieve;
+    state.users.last_id = meta.last_user;
 }
 
 fn put_queue(state: &mut State, id: QueueId, row: QueueRow) -> bool {
@@ -398,8 +407,9 @@ fn put_binding(state: &mut State, id: ExchangeId, number: u64, binding: BindingR
         return false;
     };
     state.edges.add(id, number, to);
-    state.binding_count = state.binding_count.saturating_add(1);
-    exchange.load(number, binding)
+    let is_alone = exchange.load(number, binding);
+    state.count_bindings(id, 1);
+    is_alone
 }
 
 fn index_producer(state: &mut State, id: ProducerId) -> bool {

@@ -53,6 +53,12 @@ impl State {
         if let Some(rule) = self.tls_rule() {
             rows.push((RowKey::TlsRule, Row::TlsRule(rule)));
         }
+        for (id, user) in self.users.rows.iter() {
+            rows.push((RowKey::User(*id), Row::User(user.clone())));
+        }
+        for (number, row) in self.audit.iter() {
+            rows.push((RowKey::Audit(*number), Row::Audit(row.clone())));
+        }
         self.context.deduplication.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.context.reasons.rows());
@@ -110,6 +116,12 @@ impl State {
         });
         self.tls_rule.drain_dirty(rows_left, |(), rule| {
             tell_new(RowKey::TlsRule, rule.copied().map(Row::TlsRule));
+        });
+        self.users.rows.drain_dirty(rows_left, |id, user| {
+            tell_new(RowKey::User(*id), user.cloned().map(Row::User));
+        });
+        self.audit.drain_dirty(rows_left, |number, row| {
+            tell_new(RowKey::Audit(*number), row.cloned().map(Row::Audit));
         });
         self.jobs.drain_dirty(rows_left, |id, job| {
             tell_new(RowKey::Job(*id), job.map(|job| Row::Job(job.clone())));
@@ -208,6 +220,7 @@ impl State {
             next_message_id: self.next_message_id,
             unroutable: self.unroutable,
             reprieve: self.requests.reprieve,
+            last_user: self.users.last_id,
         })
     }
 }

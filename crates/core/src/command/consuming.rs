@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use crate::data::failure::shortened;
-use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId};
+use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, UserId};
 
 /// Leases up to `max_messages` ready messages at once, in order, to nobody's session; from version 2 on, no more
 /// than [`crate::data::limits::RECEIVE_BYTES_MAX`], where the messages of a [`super::PublishRun`] share its bytes evenly. An `attempt`
@@ -42,6 +42,7 @@ pub struct Receive {
 /// Answer: `Attached` with what it holds; [`crate::Event::SessionMoved`] if the owner is another
 /// one now. From now on the queue hands it ready messages while it holds fewer than `prefetch`, in
 /// turn with the queue's other consumers. Bounds are checked in the order of the fields, before the queue is looked for.
+/// Directly after the bounds: `SessionNotFound` if the session is known and belongs to another user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttachConsumer {
     /// The queue's namespace.
@@ -71,6 +72,8 @@ pub struct AttachConsumer {
     pub consumer_name: String,
     /// Most messages of one key that it holds, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Not known before version 3.
     pub key_prefetch: u32,
+    /// Who attaches; a new session belongs to this user. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
+    pub user: UserId,
 }
 
 /// Changes a consumer's prefetch; below what it holds, it gets nothing until it settled enough; 0

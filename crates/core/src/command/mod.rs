@@ -111,9 +111,11 @@ mod messages;
 mod publishing;
 mod topology;
 mod transactions;
+mod users;
 
 use alloc::vec::Vec;
 
+use crate::data::audit::Act;
 use crate::data::id::{LeaseTime, WallTime};
 use crate::data::trace::ReasonAt;
 
@@ -125,6 +127,7 @@ pub use self::messages::*;
 pub use self::publishing::*;
 pub use self::topology::*;
 pub use self::transactions::*;
+pub use self::users::*;
 pub use crate::data::outcome::PurgeRest;
 
 /// One entry of the log: a batch of commands and the proposer's clocks.
@@ -134,6 +137,14 @@ pub struct Entry {
     pub stamps: Stamps,
     /// Done in this order; each one whole or not at all, independent of its neighbours.
     pub commands: Vec<Command>,
+    /// Who asked for some of the commands, each with the place of its command. After the last command, if the state has version 3 then, each
+    /// becomes an [`crate::AuditRow`], in this order. The newest [`crate::data::limits::AUDIT_ROWS_MAX`] are kept. No answer, event or digest
+    /// depends on them. An act is overlooked if its place has no command, or if the answer says that nothing was done:
+    ///
+    /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
+    /// * `UserChanged` or `TlsPolicySet` with `changed` false;
+    /// * `created` false, to `CreateQueue`, `CreateGroup`, `CreateExchange` or `CreateBinding`.
+    pub acts: Vec<(u32, Act)>,
 }
 
 impl Entry {
@@ -237,6 +248,20 @@ pub enum Command {
     RetireNode(RetireNode),
     /// Says whether the nodes accept connections without TLS.
     SetTlsPolicy(SetTlsPolicy),
+    /// Makes a user.
+    CreateUser(CreateUser),
+    /// Changes a user and its permissions.
+    UpdateUser(UpdateUser),
+    /// Gives a user another secret.
+    AddSecret(AddSecret),
+    /// Sets the end of a secret.
+    EndSecret(EndSecret),
+    /// Removes a user.
+    DeleteUser(DeleteUser),
+    /// Sets how much a namespace may hold.
+    SetQuota(SetQuota),
+    /// Does nothing, and answers `Done`. It carries the [`Act`] of something that has no command, such as a backup.
+    Note,
 }
 
 impl Command {

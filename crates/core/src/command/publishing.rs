@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::command::MessageAt;
-use crate::data::id::{DeduplicationHash, KeyHash, MessageId, ProducerId, WallTime};
+use crate::data::id::{DeduplicationHash, KeyHash, MessageId, ProducerId, UserId, WallTime};
 use crate::data::limits::DELAY_MS_MAX;
 
 /// Opens a producer. Without a name: a new producer `fresh_id` at epoch 1. With a name that is
@@ -18,6 +18,10 @@ use crate::data::limits::DELAY_MS_MAX;
 /// A producer that was not used for [`crate::data::limits::PRODUCER_IDLE_MS`] of wall time is forgotten. From version 2 on that is so only without a name: with
 /// one it rests. It keeps only its epoch, its last sequence and *landmarks*: the digests of its first and its last
 /// [`crate::data::limits::PRODUCER_LANDMARKS`] messages. It goes on when it is used again.
+///
+/// A producer belongs to the user who opened its newest epoch. A known name is `ProducerOfOtherUser` if its owner is another user, who still exists and
+/// is not `anonymous`, unless `may_take_over` is set. That is checked directly after the namespace, before `expected`. Asking again changes no owner.
+/// Without a name, a `fresh_id` that is the producer of another user is `InvalidField`, as that of another namespace is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenProducer {
     /// The producer's namespace; must exist.
@@ -29,6 +33,10 @@ pub struct OpenProducer {
     /// What must be so, else nothing is opened; only with a name, else `InvalidField`. Whoever asks again is answered as the first time all the
     /// same. Not known to version 1.
     pub expected: Option<ProducerPast>,
+    /// Who opens it. The state machine does not look this user up. Before version 3 nodes send only `anonymous`.
+    pub user: UserId,
+    /// The user may take the name from another one.
+    pub may_take_over: bool,
 }
 
 /// Whether messages were stored under a producer's name. A name that is not known has none.
@@ -69,6 +77,7 @@ pub struct DeleteProducer {
 /// From version 2 on, a message that would make one of its queues hold more than its limit, with all before it that are accepted, is refused in all
 /// of them: `QueueFull`. In a queue that rather gives something up that is so only for a message with a delay, where nothing is ready that could be
 /// given up; and, if it makes dead letters of it, while so many are parked there as it may hold.
+/// The quota of the namespace is judged with these limits: see [`super::SetQuota`].
 ///
 /// # Keys and deduplication ids
 ///
@@ -176,7 +185,8 @@ pub struct PublishRequest {
 ///
 /// Order of checks per message: producer of that namespace unknown and sequence not 1:
 /// `UnknownProducer` — unknown and sequence 1 too, since ids are handed out by `OpenProducer` and a
-/// forgotten one is not new; older epoch: `ProducerFenced`; epoch never opened: `InvalidField`;
+/// forgotten one is not new; older epoch: `ProducerFenced`, also for a user who has lost the name; the producer of another user:
+/// `UnknownProducer`; epoch never opened: `InvalidField`;
 /// sequence 0: `InvalidField`; next in sequence: accept; seen before and same digest: accepted as
 /// duplicate with the first id; seen before and other digest: `SequenceReused`; seen before but no
 /// longer remembered: duplicate without id (0), or `SequenceReused` if it is a landmark with another digest; a gap: `OutOfSequence` with the expected sequence.
@@ -194,6 +204,8 @@ pub struct ProducerSequence {
     /// What version 1 took for these, if any differs, else empty; from a node that has not heard of version 2 yet, what that takes. A message is
     /// the same again if one of the two is. Not known to version 1.
     pub former_digests: Vec<u64>,
+    /// Who publishes. Before version 3 nodes send only `anonymous`.
+    pub user: UserId,
 }
 
 /// Neighbouring messages with the same routing, priority and timing.

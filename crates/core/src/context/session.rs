@@ -57,6 +57,7 @@ impl Session {
             key_prefetch: self.row.key_prefetch,
             held: self.held,
             client: self.row.client,
+            user: self.row.user,
         }
     }
 

@@ -10,6 +10,7 @@ use crate::data::id::{LeaseTime, Owner, Position, WallTime};
 use crate::data::outcome::{
     AcceptedRange, Outcome, RefusedItem, Rejection, Removal, SettleException, SettleStatus,
 };
+use crate::data::user::UserRow;
 
 /// A digest with one more word in it.
 #[must_use]
@@ -257,7 +258,32 @@ impl Fold {
                 self.word(21);
                 self.word(u64::from(*changed));
             }
+            Outcome::UserChanged { user, changed } => {
+                self.word(22);
+                self.user(user);
+                self.word(u64::from(*changed));
+            }
         }
+    }
+
+    /// Without its key and its verifiers: the digest is shown, and hides nothing.
+    fn user(&mut self, user: &UserRow) {
+        self.word(user.id.0);
+        self.text(&user.name);
+        self.text(&user.description);
+        self.word(u64::from(user.disabled));
+        self.word(u64::from(user.max_connections));
+        self.each(&user.permissions, |fold, permission| {
+            fold.text(permission.right.word());
+            fold.text(&permission.namespace);
+            fold.text(&permission.name);
+            fold.text(&permission.group);
+        });
+        self.each(&user.secrets, |fold, secret| {
+            fold.word(secret.id.0);
+            fold.word(u64::from(secret.kind.0));
+            fold.word(secret.ends_at.map_or(u64::MAX, |end| end.0));
+        });
     }
 
     fn accepted(&mut self, range: &AcceptedRange) {
@@ -474,6 +500,44 @@ impl Fold {
             Rejection::QueueIsExclusive { queue } => {
                 self.word(35);
                 self.text(queue);
+            }
+            Rejection::UserNotFound { user } => {
+                self.word(43);
+                self.text(user);
+            }
+            Rejection::UserExists { user } => {
+                self.word(44);
+                self.text(user);
+            }
+            Rejection::SecretNotFound { user, secret } => {
+                self.word(45);
+                self.text(user);
+                self.word(secret.0);
+            }
+            Rejection::LastAdmin => self.word(46),
+            Rejection::ProducerOfOtherUser { name } => {
+                self.word(47);
+                self.text(name);
+            }
+            Rejection::QuotaExceeded {
+                namespace,
+                quota,
+                limit,
+            } => {
+                self.word(48);
+                self.text(namespace);
+                self.text(quota);
+                self.word(*limit);
+            }
+            Rejection::QuotaFull {
+                namespace,
+                limit,
+                never_fits,
+            } => {
+                self.word(49);
+                self.text(namespace);
+                self.word(*limit);
+                self.word(u64::from(*never_fits));
             }
         }
     }

@@ -49,6 +49,20 @@ number!(
     ProducerId, u128
 );
 number!(
+    /// A user. A name that is deleted and created again gets a new one. Never reused; starts at 1, after [`UserId::ANONYMOUS`].
+    UserId, u64
+);
+
+impl UserId {
+    /// The user who makes the calls that have no login.
+    pub const ANONYMOUS: Self = Self(0);
+}
+
+number!(
+    /// A secret of a user (random), unique in the cluster.
+    SecretId, u64
+);
+number!(
     /// A node of the cluster; never 0, never used again once its disk is gone.
     NodeId, u64
 );

@@ -42,6 +42,28 @@ pub const PRIORITY_DEFAULT: u8 = 4;
 pub const SESSIONS_MAX: usize = 100_000;
 /// Node ids that a cluster remembers, those of removed nodes included.
 pub const NODES_MAX: usize = 10_000;
+/// Users in a cluster, beside `anonymous`; in this crate's own tests few enough to be reached.
+pub const USERS_MAX: usize = if cfg!(test) { 20 } else { 10_000 };
+/// Longest name of a user, in bytes.
+pub const USER_NAME_BYTES_MAX: usize = 128;
+/// Longest description of a user, in bytes.
+pub const DESCRIPTION_BYTES_MAX: usize = 1_024;
+/// Permissions of one user.
+pub const PERMISSIONS_MAX: usize = 100;
+/// Longest pattern of a permission, in bytes: a name and a `*`.
+pub const PATTERN_BYTES_MAX: usize = NAME_BYTES_MAX + 1;
+/// Secrets of one user.
+pub const SECRETS_MAX: usize = 32;
+/// What is kept to verify one secret, in bytes.
+pub const VERIFIER_BYTES_MAX: usize = 1_024;
+/// Longest name of a client's certificate, in bytes.
+pub const CERTIFICATE_NAME_BYTES_MAX: usize = 255;
+/// How far ahead the end of a secret may be, 100 years in ms.
+pub const SECRET_MS_MAX: u64 = 100 * DELAY_MS_MAX;
+/// Rows of the audit log that are kept, some 400 bytes each; in this crate's own tests few enough to be reached.
+pub const AUDIT_ROWS_MAX: usize = if cfg!(test) { 30 } else { 100_000 };
+/// So many bytes of the detail of an act are kept.
+pub const AUDIT_DETAIL_BYTES_MAX: usize = 512;
 /// Producers in a cluster that remember what they stored, resting ones not counted; at the cap new ones are refused, live ones never evicted.
 pub const PRODUCERS_MAX: usize = 100_000;
 /// Names of producers in a cluster, resting ones included; some 400 bytes each.

@@ -2,6 +2,7 @@
 //!
 //! Nothing here knows the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
 
+pub(crate) mod audit;
 pub mod digest;
 pub mod event;
 pub mod exchange;
@@ -14,9 +15,12 @@ pub mod job;
 pub mod labels;
 pub mod limits;
 pub mod outcome;
+pub(crate) mod permission;
+pub(crate) mod quota;
 pub mod row;
 pub mod settings;
 pub(crate) mod tls;
 pub mod trace;
+pub(crate) mod user;
 pub mod version;
 pub mod view;

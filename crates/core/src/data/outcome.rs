@@ -1,10 +1,12 @@
 //! What the state machine answers.
 
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::data::grant::Grant;
-use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId};
+use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, SecretId};
+use crate::data::user::UserRow;
 
 /// Answer to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,6 +98,13 @@ pub enum Outcome {
     /// The cluster has the TLS policy.
     TlsPolicySet {
         /// It had another one before, or none.
+        changed: bool,
+    },
+    /// A user is as the command wants it.
+    UserChanged {
+        /// The user, after the command.
+        user: Arc<UserRow>,
+        /// It was different before, or not there.
         changed: bool,
     },
     /// A producer is open.
@@ -430,7 +439,7 @@ pub enum Rejection {
     BatchRefused,
     /// A cap of the cluster is reached.
     TooMany {
-        /// Of what (`producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`, `jobs`, `bytes of labels`).
+        /// Of what (`producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`, `jobs`, `bytes of labels`, `users`, and `secrets` of one user).
         what: &'static str,
         /// The cap.
         limit: u64,
@@ -443,6 +452,48 @@ pub enum Rejection {
         node: NodeId,
         /// It was removed.
         retired: bool,
+    },
+    /// No such user.
+    UserNotFound {
+        /// Its name.
+        user: String,
+    },
+    /// There is a user of this name.
+    UserExists {
+        /// The name.
+        user: String,
+    },
+    /// The user has no such secret.
+    SecretNotFound {
+        /// The user's name.
+        user: String,
+        /// The secret.
+        secret: SecretId,
+    },
+    /// Afterwards nobody could log in as an administrator for good.
+    LastAdmin,
+    /// The name of the producer belongs to another user.
+    ProducerOfOtherUser {
+        /// The name.
+        name: String,
+    },
+    /// A namespace has as many queues or routes as its quota allows.
+    QuotaExceeded {
+        /// Its name.
+        namespace: String,
+        /// Which limit: `max_queues` or `max_routes`.
+        quota: &'static str,
+        /// Its value.
+        limit: u64,
+    },
+    /// The quota of a namespace has no room for a message.
+    QuotaFull {
+        /// Its name.
+        namespace: String,
+        /// Its `max_bytes`.
+        limit: u64,
+        /// See [`Rejection::QueueFull`].
+        never_fits: bool,
     },
 }
 

@@ -23,15 +23,18 @@ pub use self::publishers::{
     WindowId,
 };
 pub use self::queues::{Allowance, Counters, CursorRow, QueueRow, StreamRow};
+use crate::data::audit::AuditRow;
 use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::history::History;
 use crate::data::id::{
     DiskId, ExchangeId, JobId, LeaseTime, MessageId, NodeId, Offset, ProducerId, QueueId, ReasonId,
-    SessionId, WallTime,
+    SessionId, UserId, WallTime,
 };
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
+use crate::data::quota::Quota;
 use crate::data::tls::TlsRule;
+use crate::data::user::UserRow;
 
 /// Which row. The order is that of [`crate::State::rows`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -127,6 +130,10 @@ pub enum RowKey {
     Held(QueueId, Offset),
     /// The TLS policy, once one was set: [`Row::TlsRule`].
     TlsRule,
+    /// A user; `anonymous` only once it was changed: [`Row::User`].
+    User(UserId),
+    /// A row of the audit log, by its number: [`Row::Audit`].
+    Audit(u64),
 }
 
 /// What has labels, as the key of its own row names it.
@@ -191,6 +198,10 @@ pub enum Row {
     UntilDoneIds(Vec<UntilDoneId>),
     /// The TLS policy.
     TlsRule(TlsRule),
+    /// A user.
+    User(alloc::sync::Arc<UserRow>),
+    /// A row of the audit log. Boxed because it is much larger than its neighbours.
+    Audit(alloc::boxed::Box<AuditRow>),
 }
 
 /// An exchange.
@@ -266,6 +277,8 @@ pub struct MetaRow {
     pub unroutable: u64,
     /// What the last outage did for the requests that were known then.
     pub reprieve: Option<Reprieve>,
+    /// The highest id that a user ever had.
+    pub last_user: UserId,
 }
 
 /// A namespace.
@@ -273,4 +286,6 @@ pub struct MetaRow {
 pub struct NamespaceRow {
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
+    /// How much it may hold.
+    pub quota: Quota,
 }

@@ -86,3 +86,6 @@ pub const TRANSACTIONS: u32 = RELEASE_0_3_0;
 
 /// A cluster remembers whether its nodes accept connections without TLS.
 pub const TLS_POLICY: u32 = RELEASE_0_3_0;
+
+/// A cluster has users and an audit log. Sessions and producers belong to users, and namespaces have quotas.
+pub const USERS: u32 = RELEASE_0_3_0;

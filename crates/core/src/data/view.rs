@@ -8,7 +8,7 @@ use crate::data::failure::{FailureKind, Failures};
 use crate::data::history::Death;
 use crate::data::id::{
     BodyRef, ExchangeId, JobId, KeyHash, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
-    SessionId, WallTime,
+    SessionId, UserId, WallTime,
 };
 use crate::data::row::Counters;
 use crate::data::settings::QueueSettings;
@@ -217,6 +217,8 @@ pub struct SessionView {
     pub held: u64,
     /// Where its client connects from; none where that was not recorded.
     pub client: Option<SocketAddr>,
+    /// The user to whom it belongs, who may have been deleted.
+    pub user: UserId,
 }
 
 /// An exchange, as it is.
@@ -261,6 +263,8 @@ pub struct ProducerView {
     pub epoch: u32,
     /// The last sequence stored, 0 at first.
     pub last_sequence: u64,
+    /// The user to whom it belongs, who may have been deleted.
+    pub user: UserId,
 }
 
 /// A producer with a name, as it is.
@@ -276,6 +280,8 @@ pub struct NamedProducer<'a> {
     pub last_sequence: u64,
     /// When it was last used, rounded down to [`crate::data::limits::PRODUCER_USE_STEP_MS`].
     pub used_at: WallTime,
+    /// The user to whom it belongs, who may have been deleted.
+    pub user: UserId,
 }
 
 /// How much is live.

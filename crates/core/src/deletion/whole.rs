@@ -81,7 +81,7 @@ impl State {
         if let Some(binding) = there.and_then(|exchange| exchange.remove(number)) {
             self.edges.remove(exchange, number, binding.to);
             self.labels.remove(&LabelsOf::Binding(exchange, number));
-            self.binding_count = self.binding_count.saturating_sub(1);
+            self.count_bindings(exchange, -1);
         }
     }
 

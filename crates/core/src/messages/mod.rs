@@ -2,11 +2,12 @@
 //! Nothing here knows who gets them.
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
-//! `stream` has what a stream knows besides, and `freeing` removes what it has cut.
+//! `stream` has what a stream knows besides, and `freeing` removes what it has cut. `meters` adds up the bytes of each namespace.
 
 pub(crate) mod freeing;
 pub(crate) mod keys;
 mod live_counts;
+pub(crate) mod meters;
 mod rows;
 pub(crate) mod runs;
 pub(crate) mod store;
@@ -23,6 +24,7 @@ use crate::data::id::{BodyRef, KeyHash, MessageId, Offset, QueueId, WallTime, sa
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Run, RunSeries};
 use crate::messages::live_counts::LiveCounts;
+use crate::messages::meters::Meter;
 use crate::messages::runs::Runs;
 use crate::messages::stream::Stream;
 
@@ -75,6 +77,8 @@ pub(crate) struct Messages {
     pub(crate) expiries: Deadlines,
     /// Bytes of all messages; wide, so that no claim of a publish can overflow the sum.
     pub(crate) bytes: u128,
+    /// Where they are counted with those of their namespace.
+    meter: Option<Meter>,
     /// What is known besides, if they are the kept messages of a stream.
     pub(crate) stream: Option<Box<Stream>>,
 }

@@ -10,6 +10,7 @@ use core::ops::{Index, IndexMut};
 
 use super::Messages;
 use super::live_counts::LiveCounts;
+use super::meters::Meters;
 use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
@@ -39,6 +40,8 @@ pub(crate) struct MessageStore {
     free: Vec<Source>,
     /// The bodies that messages refer to.
     pub(crate) live: LiveCounts,
+    /// The bytes of each namespace.
+    pub(crate) meters: Meters,
     /// When the next message of each owner may expire.
     pub(crate) expiries: QueueTimes,
     /// Streams that have cut messages to free.
@@ -66,6 +69,7 @@ impl MessageStore {
     pub(crate) fn close(&mut self, source: Source) {
         let messages = core::mem::take(&mut self[source]);
         messages.expiries.cancel(messages.owner, &mut self.expiries);
+        self.meters.change(messages.meter, messages.weight(), 0);
         self.free.push(source);
     }
 
@@ -78,7 +82,9 @@ impl MessageStore {
         keeps_sizes: bool,
     ) -> Offset {
         self.live.add(&EntryPart::of(&run));
-        self[source].append(run, priority, keeps_sizes)
+        let messages = &mut self.slots[source.slot()];
+        self.meters.change(messages.meter, 0, run.bytes.into());
+        messages.append(run, priority, keeps_sizes)
     }
 
     /// Removes the messages `first..end`.
@@ -91,7 +97,12 @@ impl MessageStore {
         first: Offset,
         end: Offset,
     ) -> Result<(), &'static str> {
-        self.slots[source.slot()].forget(first, end, &mut self.live, &mut self.expiries)
+        let messages = &mut self.slots[source.slot()];
+        let before = messages.weight();
+        messages.forget(first, end, &mut self.live, &mut self.expiries)?;
+        self.meters
+            .change(messages.meter, before, messages.weight());
+        Ok(())
     }
 
     /// The bodies of the messages `first..end` are no longer needed by this source, which is about to be closed.

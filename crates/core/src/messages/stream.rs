@@ -70,7 +70,7 @@ impl Stream {
         self.bytes_before_end = self.bytes_before_end.saturating_add(bytes.into());
     }
 
-    fn kept_bytes(&self) -> u128 {
+    pub(super) fn kept_bytes(&self) -> u128 {
         self.bytes_before_end - self.bytes_before_first
     }
 
@@ -286,7 +286,10 @@ impl MessageStore {
         let messages = &mut self.slots[source.slot()];
         let count = below.0.saturating_sub(messages.first_offset.0);
         if count > 0 {
+            let before = messages.weight();
             messages.cut(below);
+            self.meters
+                .change(messages.meter, before, messages.weight());
             self.freeing.insert(messages.owner);
         }
         count

@@ -392,6 +392,7 @@ impl State {
                 epoch: row.epoch,
                 last_sequence: row.last_sequence,
                 used_at: row.used_at,
+                user: row.user,
             })
         })
     }
@@ -409,6 +410,7 @@ impl State {
         (row.namespace == namespace).then_some(ProducerView {
             epoch: row.epoch,
             last_sequence: row.last_sequence,
+            user: row.user,
         })
     }
 

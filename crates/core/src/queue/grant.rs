@@ -391,6 +391,7 @@ mod tests {
         let entry = Entry {
             stamps: Stamps::default(),
             commands: vec![attach("q", 1, 1)],
+            acts: std::vec![],
         };
         let next = script.state.applied_index() + 1;
         let halt = script.state.apply(next, &entry, &()).unwrap_err();

@@ -1,14 +1,17 @@
-//! The state of a cluster: its queues, exchanges, namespaces, producers and jobs, and how to find one.
+//! The state of a cluster: its queues, exchanges, namespaces, producers, jobs and users, and how to find one.
 //!
 //! Later folders add what changes it. `apply/entry.rs` has [`State::apply`].
 
+mod audit;
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
 pub(crate) mod producer;
+mod quota;
 pub(crate) mod readers;
 pub(crate) mod request_log;
 pub(crate) mod requests;
 mod transactions;
+pub(crate) mod users;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -18,6 +21,7 @@ use core::fmt;
 
 use crate::collections::tracked::Tracked;
 use crate::context::ApplyContext;
+use crate::data::audit::AuditRow;
 use crate::data::id::{
     ExchangeId, JobId, LeaseTime, MessageId, NodeId, ProducerId, QueueId, WallTime,
 };
@@ -33,6 +37,7 @@ use crate::state::producer::Producer;
 use crate::state::readers::Readers;
 use crate::state::request_log::RequestLog;
 use crate::state::requests::Requests;
+use crate::state::users::Users;
 
 /// The state machine: see [`State::apply`]. Made empty, or from rows by [`State::restore`].
 #[derive(Default)]
@@ -62,6 +67,9 @@ pub struct State {
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
     /// Empty until a policy is set.
     pub(crate) tls_rule: Tracked<(), TlsRule>,
+    pub(crate) users: Users,
+    /// The audit log, by number.
+    pub(crate) audit: Tracked<u64, Box<AuditRow>>,
     pub(crate) producers: Tracked<ProducerId, Producer>,
     /// Producers by their last use.
     pub(crate) producer_uses: BTreeSet<(WallTime, ProducerId)>,

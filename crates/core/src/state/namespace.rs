@@ -11,6 +11,7 @@ use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, NamespaceRow, RouteTarget};
 use crate::data::version::STREAMS;
 use crate::data::view::BindingPlace;
+use crate::messages::meters::Meter;
 use crate::messages::store::Source;
 use crate::state::State;
 
@@ -22,6 +23,10 @@ pub(crate) struct Namespace {
     /// The groups of its streams, by their joined names. They are apart, so that nothing is routed to one.
     pub(crate) groups: BTreeMap<String, QueueId>,
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
+    /// Bindings of these.
+    pub(crate) bindings: u64,
+    /// Counts the bytes in its queues, once it has had any.
+    pub(crate) meter: Option<Meter>,
     pub(crate) producers: BTreeSet<ProducerId>,
     pub(crate) producer_names: BTreeMap<String, ProducerId>,
     /// Queues with parked dead letters, by the name of the queue that they wait for.

@@ -357,6 +357,8 @@ fn a_duplicate_uses_up_its_sequence() {
         name: None,
         fresh_id: ProducerId(1),
         expected: None,
+        user: UserId::ANONYMOUS,
+        may_take_over: false,
     }));
     let claimed = |first_sequence, ids: &[u64]| Publish {
         producer: Some(ProducerSequence {
@@ -365,6 +367,7 @@ fn a_duplicate_uses_up_its_sequence() {
             first_sequence,
             digests: ids.to_vec(),
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS,
         }),
         ..with_ids("q", ids.iter().copied())
     };

@@ -1,5 +1,6 @@
 //! Tests that tell stories: a script of commands, and the expected answers and events in words. `script` is their one helper.
 
+mod audit;
 mod capacity;
 mod careful_delivery;
 mod consumers;
@@ -13,8 +14,10 @@ mod keys;
 mod keys_in_groups;
 mod keys_prefetch;
 mod labels;
+mod owners;
 mod priorities;
 mod programs;
+mod quotas;
 mod retention;
 mod routing;
 pub(crate) mod script;
@@ -23,3 +26,4 @@ mod streams;
 mod times;
 mod tls_policy;
 mod transactions;
+mod users;

@@ -15,6 +15,8 @@ fn open(fresh_id: u128, expected: Option<ProducerPast>) -> Command {
         name: Some("shop".into()),
         fresh_id: ProducerId(fresh_id),
         expected,
+        user: UserId::ANONYMOUS,
+        may_take_over: false,
     })
 }
 
@@ -40,6 +42,7 @@ fn claimed(epoch: u32, first_sequence: u64, count: u32, salt: u64) -> Publish {
             first_sequence,
             digests: digests.collect(),
             former_digests: vec![],
+            user: UserId::ANONYMOUS,
         }),
         atomic: false,
         ..publish
@@ -156,6 +159,8 @@ fn what_its_owner_expects_of_a_name_is_so_or_nothing_is_opened() {
         name: None,
         fresh_id: ProducerId(9),
         expected: Some(ProducerPast::New),
+        user: UserId::ANONYMOUS,
+        may_take_over: false,
     };
     let field = script.refused(Command::OpenProducer(unnamed));
     assert!(matches!(
@@ -176,6 +181,8 @@ fn names_have_a_cap_and_go_when_somebody_deletes_them() {
             name: Some(std::format!("p{n:03}")),
             fresh_id: ProducerId(n as u128 + 1),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     };
     for n in 0..limits::PRODUCER_NAMES_MAX {

@@ -360,7 +360,14 @@ fn long_streams_cut_exactly_and_a_restored_one_alike() {
             wall_now: WallTime(now),
             ..Stamps::default()
         };
-        let (index, entry) = (state.applied_index() + 1, Entry { stamps, commands });
+        let (index, entry) = (
+            state.applied_index() + 1,
+            Entry {
+                stamps,
+                commands,
+                acts: Vec::new(),
+            },
+        );
         let time = now - below(1_000).min(now);
         for state in [&mut state, &mut restored] {
             state.apply(index, &entry, &()).unwrap();

@@ -11,7 +11,7 @@ use crate::*;
 use Destination::{Exchange, Queue};
 use ExchangeType::{Direct, Fanout, Topic};
 
-fn exchange(name: &str, kind: ExchangeType, alternate: Option<&str>) -> Command {
+pub(super) fn exchange(name: &str, kind: ExchangeType, alternate: Option<&str>) -> Command {
     Command::CreateExchange(CreateExchange {
         namespace: "default".into(),
         exchange: name.into(),
@@ -33,7 +33,7 @@ fn binding(exchange: &str, to: Destination, key: &str) -> Binding {
     }
 }
 
-fn bind(exchange: &str, to: Destination, key: &str) -> Command {
+pub(super) fn bind(exchange: &str, to: Destination, key: &str) -> Command {
     Command::CreateBinding(CreateBinding {
         namespace: "default".into(),
         binding: binding(exchange, to, key),
@@ -53,7 +53,7 @@ fn delete(exchange: &str, with_bindings: bool) -> Command {
     })
 }
 
-fn run_to(exchange: &str, key: &str, count: u32) -> PublishRun {
+pub(super) fn run_to(exchange: &str, key: &str, count: u32) -> PublishRun {
     PublishRun {
         exchange: exchange.into(),
         routing_key: key.into(),
@@ -65,7 +65,7 @@ fn run_to(exchange: &str, key: &str, count: u32) -> PublishRun {
     }
 }
 
-fn publish_to(runs: Vec<PublishRun>) -> Command {
+pub(super) fn publish_to(runs: Vec<PublishRun>) -> Command {
     Command::Publish(Publish {
         namespace: "default".into(),
         producer: None,
@@ -378,6 +378,8 @@ fn what_is_known_by_its_sequence_is_not_routed() {
         name: None,
         fresh_id,
         expected: None,
+        user: UserId::ANONYMOUS,
+        may_take_over: false,
     }));
     let mut publish = |messages: u64| {
         let runs = (0..messages).map(|key| run_to("x", &std::format!("{key}"), 1));
@@ -390,6 +392,7 @@ fn what_is_known_by_its_sequence_is_not_routed() {
             first_sequence: 1,
             digests: (0..messages).collect(),
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS,
         });
         reached(script.run(Command::Publish(publish)))
     };
@@ -427,6 +430,7 @@ fn after_the_first_message_without_hops_left_nothing_is_looked_at() {
     let entry = Entry {
         stamps: Stamps::default(),
         commands: vec![publish_to(vec![run_to("x", "", 900)])],
+        acts: Vec::new(),
     };
     let next = script.state.applied_index() + 1;
     let headers = Counted::default();
@@ -465,6 +469,7 @@ fn a_headers_exchange_looks_at_each_message() {
     let entry = Entry {
         stamps: Stamps::default(),
         commands: vec![publish_to(vec![run_to("x", "", 5)])],
+        acts: Vec::new(),
     };
     let next = script.state.applied_index() + 1;
     let mut applied = script.state.apply(next, &entry, &Numbered).unwrap();

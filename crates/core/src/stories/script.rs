@@ -88,13 +88,19 @@ impl Script {
     }
 
     pub(crate) fn entry(&mut self, stamps: Stamps, commands: Vec<Command>) -> Vec<Outcome> {
+        let acts = Vec::new();
+        self.apply(&Entry {
+            stamps,
+            commands,
+            acts,
+        })
+    }
+
+    pub(crate) fn apply(&mut self, entry: &Entry) -> Vec<Outcome> {
         let index = self.state.applied_index() + 1;
-        let entry = Entry { stamps, commands };
-        let applied = self.state.apply(index, &entry, &()).unwrap();
+        let applied = self.state.apply(index, entry, &()).unwrap();
         let trace = applied.trace.iter();
-        self.trace = trace
-            .map(|traced| traced_in_words(traced, &entry))
-            .collect();
+        self.trace = trace.map(|traced| traced_in_words(traced, entry)).collect();
         self.events = applied.events.iter().map(event_in_words).collect();
         self.check_rows();
         applied.outcomes
@@ -111,6 +117,8 @@ impl Script {
         assert_eq!(stored, rows, "drained changes do not add up to the rows");
         let mut restored = State::restore(rows.clone()).unwrap();
         assert_eq!(restored.rows(), rows);
+        check_use(&self.state);
+        check_use(&restored);
         // By wall time it may look too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&self.state));
@@ -231,6 +239,23 @@ impl Script {
     }
 }
 
+/// What each namespace has counted for its quota is what its queues and exchanges have.
+fn check_use(state: &State) {
+    for (name, namespace) in state.namespaces.iter() {
+        let bytes = state.queues(name, None).map(|queue| queue.bytes);
+        let counted = u64::try_from(state.bytes_in(namespace)).unwrap_or(u64::MAX);
+        assert_eq!(
+            counted,
+            bytes.fold(0, u64::saturating_add),
+            "bytes of {name}"
+        );
+        let bindings = state
+            .exchanges(name, None)
+            .map(|exchange| exchange.bindings);
+        assert_eq!(namespace.bindings, bindings.sum(), "bindings of {name}");
+    }
+}
+
 pub(crate) fn create(name: &str, settings: QueueSettings) -> Command {
     Command::CreateQueue(CreateQueue {
         namespace: "default".into(),
@@ -347,6 +372,7 @@ pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
         exclusive: false,
         consumer_name: "".into(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     })
 }
 

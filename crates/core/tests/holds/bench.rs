@@ -104,7 +104,14 @@ impl Bench {
 
     fn entry(&mut self, what: &'static str, commands: Vec<Command>) -> Vec<Outcome> {
         let (stamps, headers) = (self.stamps, std::mem::take(&mut self.headers));
-        let (index, entry) = (self.state.applied_index() + 1, Entry { stamps, commands });
+        let (index, entry) = (
+            self.state.applied_index() + 1,
+            Entry {
+                stamps,
+                commands,
+                acts: Vec::new(),
+            },
+        );
         let effects = self.hold(what, |state| state.apply(index, &entry, &headers).unwrap());
         self.headers = headers;
         for outcome in &effects.outcomes {

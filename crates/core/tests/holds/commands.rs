@@ -124,6 +124,7 @@ pub(crate) fn attach(session: u64, prefetch: u64) -> Command {
         client: None,
         exclusive: false,
         consumer_name: String::new(),
+        user: UserId::ANONYMOUS,
     })
 }
 

@@ -48,9 +48,9 @@ impl Coming {
         }
     }
 
-    /// Adds neighbours, of which `count` have so many bytes, to these queues: as many as there is capacity for in all of them, and why not more.
-    pub(crate) fn add(
-        &mut self,
+    /// Of neighbours, of which `count` have so many bytes: for how many there is capacity in all these queues, and why not for more.
+    pub(crate) fn judge(
+        &self,
         state: &State,
         queues: &[QueueId],
         count: u32,
@@ -86,16 +86,7 @@ impl Coming {
             if fits(fitting) {
                 continue;
             }
-            // More messages never need less capacity.
-            let (mut most, mut too_many) = (0, fitting);
-            while most + 1 < too_many {
-                let middle = most + (too_many - most) / 2;
-                if fits(middle) {
-                    most = middle;
-                } else {
-                    too_many = middle;
-                }
-            }
+            let most = most_that_fit(fitting, fits);
             fitting = most;
             let at_once = match together {
                 Together::All => coming.plus(load(most + 1)),
@@ -108,17 +99,28 @@ impl Coming {
                 never_fits: !evicts && !queue.settings.allows(at_once),
             });
         }
-        if fitting > 0 {
-            for id in queues {
-                if state.has_limit(*id) {
-                    let coming = self.loads.entry(*id).or_default();
-                    *coming = coming.plus(Load {
-                        messages: u64::from(fitting),
-                        bytes: u128::from(share(bytes, fitting, count)),
-                    });
-                }
-            }
-        }
         (fitting, refusal)
     }
+
+    /// Accepted messages come to each of these queues.
+    pub(crate) fn add(&mut self, state: &State, queues: &[QueueId], load: Load) {
+        for id in queues.iter().filter(|id| state.has_limit(**id)) {
+            let coming = self.loads.entry(*id).or_default();
+            *coming = coming.plus(load);
+        }
+    }
+}
+
+/// The highest count below one that does not fit, or 0. More messages never need less capacity.
+pub(super) fn most_that_fit(mut too_many: u32, fits: impl Fn(u32) -> bool) -> u32 {
+    let mut most = 0;
+    while most + 1 < too_many {
+        let middle = most + (too_many - most) / 2;
+        if fits(middle) {
+            most = middle;
+        } else {
+            too_many = middle;
+        }
+    }
+    most
 }

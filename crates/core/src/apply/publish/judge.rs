@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::outlook::Outlook;
+use super::room::{Neighbours, Room};
 use super::router::Queues;
 use super::{Prospect, check};
 use crate::apply::publish::capacity::{Coming, Together};
@@ -12,7 +13,9 @@ use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::{RefusedItem, Rejection};
 use crate::data::row::share;
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::queue::capacity::Load;
 use crate::state::State;
+use crate::state::namespace::Namespace;
 use crate::state::producer::Producer;
 
 /// What becomes of neighbouring messages of one run.
@@ -61,6 +64,8 @@ pub(super) struct Judge<'a> {
     pub(super) state: &'a State,
     /// What those that were accepted bring to queues with limits.
     coming: Coming,
+    /// What the quota of their namespace leaves them, if it limits bytes.
+    room: Option<Room<'a>>,
     /// As version 1 did: what reaches no queue is dropped unless it is mandatory.
     drops_any_key: bool,
     claim: Option<&'a ProducerSequence>,
@@ -85,7 +90,12 @@ pub(super) struct Judge<'a> {
 }
 
 impl<'a> Judge<'a> {
-    pub(super) fn new(state: &'a State, command: &'a Publish, prospect: Prospect) -> Self {
+    pub(super) fn new(
+        state: &'a State,
+        namespace: &Namespace,
+        command: &'a Publish,
+        prospect: Prospect,
+    ) -> Self {
         let claim = command.producer.as_ref();
         let producer = claim
             .and_then(|claim| state.producers.get(&claim.id))
@@ -93,6 +103,7 @@ impl<'a> Judge<'a> {
         Self {
             state,
             coming: prospect.coming,
+            room: Room::of(state, namespace, command, prospect.acked_bytes),
             drops_any_key: !state.has(CAREFUL_DELIVERY),
             claim,
             producer,
@@ -187,7 +198,7 @@ impl<'a> Judge<'a> {
         bytes: u64,
     ) -> (u32, Option<Rejection>) {
         // Most have no limit, and then nothing is to be counted.
-        if !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
+        if self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
             return (count, None);
         }
         let is_delayed = run.timing.ready_at(self.state.wall_now()).is_some();
@@ -197,7 +208,27 @@ impl<'a> Judge<'a> {
             (false, 1) => Together::One,
             (false, _) => Together::Unknown,
         };
-        coming.add(state, queues.ids(), count, bytes, is_delayed, together)
+        let (mut fitting, mut refusal) =
+            coming.judge(state, queues.ids(), count, bytes, is_delayed, together);
+        if let Some(room) = &mut self.room {
+            let copies = queues.len();
+            let neighbours = Neighbours {
+                count,
+                bytes,
+                copies,
+            };
+            let (most, no_room) = room.judge(neighbours, fitting, together);
+            (fitting, refusal) = (most, no_room.or(refusal));
+            room.take(neighbours, fitting);
+        }
+        if fitting > 0 {
+            let load = Load {
+                messages: u64::from(fitting),
+                bytes: u128::from(share(bytes, fitting, count)),
+            };
+            coming.add(state, queues.ids(), load);
+        }
+        (fitting, refusal)
     }
 
     /// Refuses a message that was next in sequence.
@@ -266,6 +297,9 @@ impl<'a> Judge<'a> {
             return Err(Rejection::ProducerFenced {
                 current_epoch: producer.row.epoch,
             });
+        }
+        if claim.user != producer.row.user {
+            return Err(Rejection::UnknownProducer);
         }
         let opened = claim.epoch == producer.row.epoch;
         check(opened, "producer.epoch", "be an epoch that was opened")?;

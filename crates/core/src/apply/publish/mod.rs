@@ -10,6 +10,7 @@ mod correction;
 mod judge;
 mod marked;
 mod outlook;
+mod room;
 mod router;
 mod store;
 
@@ -34,6 +35,8 @@ use crate::state::namespace::Namespace;
 pub(super) struct Prospect {
     pub(super) coming: Coming,
     pub(super) outlook: Outlook,
+    /// What these settlements free of the quota of bytes, if there is one.
+    pub(super) acked_bytes: u128,
 }
 
 impl State {
@@ -66,6 +69,7 @@ impl State {
         let prospect = Prospect {
             coming: Coming::in_place_of(command.takes),
             outlook: Outlook::default(),
+            acked_bytes: 0,
         };
         let judged = self.judge(namespace, at, command, headers, prospect);
         if command.atomic && judged.has_refusal() {
@@ -99,7 +103,7 @@ impl State {
         headers: &dyn MessageHeaders,
         prospect: Prospect,
     ) -> Judged {
-        let mut judge = Judge::new(self, command, prospect);
+        let mut judge = Judge::new(self, namespace, command, prospect);
         let mut router = Router {
             state: self,
             name: &command.namespace,
@@ -286,6 +290,7 @@ mod tests {
                 .map(|k| first_sequence.wrapping_add(k).wrapping_add(salt))
                 .collect(),
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS,
         });
         publish
     }
@@ -302,6 +307,8 @@ mod tests {
             name: Some("p".into()),
             fresh_id: ProducerId(fresh_id),
             expected: None,
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         }));
     }
 

@@ -3,7 +3,9 @@
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::data::id::{Fence, LeaseTime, Offset, Owner, QueueId, SessionId, saturating_u32};
+use crate::data::id::{
+    Fence, LeaseTime, Offset, Owner, QueueId, SessionId, UserId, saturating_u32,
+};
 
 /// A consumer's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +38,8 @@ pub struct SessionRow {
     pub client: Option<SocketAddr>,
     /// Its last connection ended with a goodbye.
     pub left_in_order: bool,
+    /// The user to whom it belongs.
+    pub user: UserId,
 }
 
 /// All leases of a session that were granted after one.

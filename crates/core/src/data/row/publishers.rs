@@ -3,7 +3,9 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::data::id::{DeduplicationHash, LeaseTime, MessageId, Offset, ProducerId, WallTime};
+use crate::data::id::{
+    DeduplicationHash, LeaseTime, MessageId, Offset, ProducerId, UserId, WallTime,
+};
 
 /// A request to publish that was stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,6 +96,8 @@ pub struct ProducerRow {
     pub landmarks: Vec<Landmark>,
     /// It has a name, and was not used for so long that only landmarks are left of what it stored.
     pub rests: bool,
+    /// The user to whom it belongs.
+    pub user: UserId,
 }
 
 /// A message that a producer stored, known by its digest alone.

@@ -1,0 +1,91 @@
+//! Whether the quota of a namespace has room for the messages of a publish. [`crate::command::SetQuota`] has the rules.
+
+use super::capacity::{Together, most_that_fit};
+use crate::command::{Publish, Taken};
+use crate::data::outcome::Rejection;
+use crate::data::row::share;
+use crate::state::State;
+use crate::state::namespace::Namespace;
+
+/// The bytes that one command may add to a namespace with `max_bytes`.
+pub(super) struct Room<'a> {
+    namespace: &'a str,
+    limit: u64,
+    bytes: u128,
+    /// By the messages that were accepted so far.
+    taken: u128,
+}
+
+impl<'a> Room<'a> {
+    /// None where the namespace has no such limit. `acked` are the bytes that the settlements of a transaction free.
+    #[inline]
+    pub(super) fn of(
+        state: &State,
+        namespace: &Namespace,
+        command: &'a Publish,
+        acked: u128,
+    ) -> Option<Self> {
+        let limit = namespace.row.quota.max_bytes;
+        if limit == 0 {
+            return None;
+        }
+        let replaced = command.takes.map(Taken::at).and_then(|at| {
+            let queue = state.queues.get(&at.queue)?;
+            let load = queue.load_of(&state.context.messages, at.offset);
+            queue.is_work_queue().then_some(load.bytes)
+        });
+        let free = u128::from(limit).saturating_sub(state.bytes_in(namespace));
+        Some(Self {
+            namespace: &command.namespace,
+            limit,
+            bytes: free + acked + replaced.unwrap_or(0),
+            taken: 0,
+        })
+    }
+
+    /// How many of the first `wanted` neighbours fit, and why not all of them do.
+    pub(super) fn judge(
+        &self,
+        neighbours: Neighbours,
+        wanted: u32,
+        together: Together,
+    ) -> (u32, Option<Rejection>) {
+        let fits = |messages| self.taken + neighbours.bytes_of(messages) <= self.bytes;
+        if fits(wanted) {
+            return (wanted, None);
+        }
+        let most = most_that_fit(wanted, fits);
+        let at_once = match together {
+            Together::All => self.taken + neighbours.bytes_of(most + 1),
+            Together::One => neighbours.bytes_of(1),
+            Together::Unknown => 0,
+        };
+        let rejection = Rejection::QuotaFull {
+            namespace: self.namespace.into(),
+            limit: self.limit,
+            never_fits: at_once > u128::from(self.limit),
+        };
+        (most, Some(rejection))
+    }
+
+    /// So many of the neighbours are accepted.
+    pub(super) fn take(&mut self, neighbours: Neighbours, accepted: u32) {
+        self.taken += neighbours.bytes_of(accepted);
+    }
+}
+
+/// Messages that go the same way.
+#[derive(Clone, Copy)]
+pub(super) struct Neighbours {
+    pub(super) count: u32,
+    /// Of one copy of them all.
+    pub(super) bytes: u64,
+    /// The queues that store each.
+    pub(super) copies: usize,
+}
+
+impl Neighbours {
+    fn bytes_of(self, messages: u32) -> u128 {
+        u128::from(share(self.bytes, messages, self.count)) * self.copies as u128
+    }
+}

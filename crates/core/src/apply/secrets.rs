@@ -1,0 +1,106 @@
+//! `AddSecret` and `EndSecret`. Their tests are in `stories/users.rs`.
+
+use super::users::{is_line, unchanged};
+use super::{Answer, check};
+use crate::command::{AddSecret, EndSecret};
+use crate::data::id::UserId;
+use crate::data::limits;
+use crate::data::outcome::Rejection;
+use crate::data::user::{NewSecret, Secret, SecretKind, UserRow};
+use crate::state::State;
+use crate::state::users::certificates;
+
+impl State {
+    pub(super) fn add_secret(&mut self, command: &AddSecret) -> Answer {
+        let (before, new) = (self.find_user(&command.user)?, &command.secret);
+        let must = "not be `anonymous`, who has no secrets";
+        check(before.id != UserId::ANONYMOUS, "user", must)?;
+        let is_same = |there: &Secret| {
+            (there.id, there.kind, &there.verifier) == (new.id, new.kind, &new.verifier)
+        };
+        if before.secrets.iter().any(is_same) {
+            return Ok(unchanged(before));
+        }
+        let after_ms = command.end_others_after_ms;
+        check_delay("end_others_after_ms", after_ms.unwrap_or(0))?;
+        let mut user = self.without_ended_secrets(before);
+        let secret = self.secret_for(&user, new)?;
+        if user.secrets.len() >= limits::SECRETS_MAX {
+            return Err(Rejection::TooMany {
+                what: "secrets",
+                limit: limits::SECRETS_MAX as u64,
+            });
+        }
+        if let Some(end) = after_ms.map(|ms| self.context.wall_now.plus_ms(ms)) {
+            for other in user.secrets.iter_mut().filter(|it| it.kind == new.kind) {
+                other.ends_at = Some(other.ends_at.map_or(end, |earlier| earlier.min(end)));
+            }
+        }
+        user.secrets.push(secret);
+        self.put_user(user)
+    }
+
+    pub(super) fn end_secret(&mut self, command: &EndSecret) -> Answer {
+        let before = self.find_user(&command.user)?;
+        check_delay("after_ms", command.after_ms)?;
+        if self.users.owner_of_secret(command.secret) != Some(before.id) {
+            return Err(Rejection::SecretNotFound {
+                user: command.user.clone(),
+                secret: command.secret,
+            });
+        }
+        let end = Some(self.context.wall_now.plus_ms(command.after_ms));
+        let mut user = self.without_ended_secrets(before);
+        match user.secrets.iter_mut().find(|it| it.id == command.secret) {
+            Some(secret) if secret.ends_at != end => secret.ends_at = end,
+            _ => return Ok(unchanged(before)),
+        }
+        self.put_user(user)
+    }
+
+    /// A new secret as it is kept, for a user who has dropped those that ended.
+    pub(super) fn secret_for(&self, user: &UserRow, new: &NewSecret) -> Result<Secret, Rejection> {
+        check_bounds(new)?;
+        let is_others = |owner: Option<UserId>| owner.is_some_and(|owner| owner != user.id);
+        let is_taken = is_others(self.users.owner_of_secret(new.id))
+            || user.secrets.iter().any(|secret| secret.id == new.id);
+        check(!is_taken, "secret.id", "not be the id of another secret")?;
+        if new.kind == SecretKind::CERTIFICATE {
+            let is_taken = is_others(self.users.owner_of_certificate(&new.verifier))
+                || certificates(&user.secrets).any(|name| name == new.verifier);
+            let must = "not be the name of a certificate that a user has already";
+            check(!is_taken, "secret.certificate_name", must)?;
+        }
+        let now = self.context.wall_now;
+        Ok(Secret {
+            id: new.id,
+            kind: new.kind,
+            verifier: new.verifier.clone(),
+            created_at: now,
+            ends_at: new.valid_for_ms.map(|ms| now.plus_ms(ms)),
+        })
+    }
+}
+
+fn check_bounds(new: &NewSecret) -> Result<(), Rejection> {
+    check(
+        (1..=limits::VERIFIER_BYTES_MAX).contains(&new.verifier.len()),
+        "secret.verifier",
+        "be 1 to 1,024 bytes",
+    )?;
+    let is_name = |name| is_line(name, limits::CERTIFICATE_NAME_BYTES_MAX);
+    check(
+        new.kind != SecretKind::CERTIFICATE || str::from_utf8(&new.verifier).is_ok_and(is_name),
+        "secret.certificate_name",
+        "be 1 to 255 bytes of text without control characters",
+    )?;
+    check(
+        (1..=limits::SECRET_MS_MAX).contains(&new.valid_for_ms.unwrap_or(1)),
+        "secret.valid_for_ms",
+        "be 1 ms to 100 years",
+    )
+}
+
+fn check_delay(field: &'static str, ms: u64) -> Result<(), Rejection> {
+    check(ms <= limits::SECRET_MS_MAX, field, "be up to 100 years")
+}

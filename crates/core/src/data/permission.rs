@@ -1,0 +1,116 @@
+//! Rights, and the names on which a user has them. Permissions only add up: none forbids anything.
+
+use alloc::string::String;
+
+/// The pattern that matches every name.
+const EVERYTHING: &str = "*";
+
+/// A kind of access. Each includes `Watch` on the same names, and `Admin` includes all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Right {
+    /// See that a queue or exchange exists, its settings and its counts.
+    Watch,
+    /// Publish messages.
+    Publish,
+    /// Receive and settle messages; bind something to an exchange.
+    Consume,
+    /// Read messages without taking them.
+    Peek,
+    /// Create, change and delete queues, exchanges and bindings.
+    Configure,
+    /// Purge, pause, redrive and the like; create, move and delete consumer groups.
+    Operate,
+    /// Everything, in the whole cluster.
+    Admin,
+}
+
+/// A right on the names that match some patterns: see [`pattern_matches`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Permission {
+    /// The right.
+    pub right: Right,
+    /// A pattern of namespaces; never empty, and `*` for `Admin`.
+    pub namespace: String,
+    /// A pattern of queues and exchanges; never empty, and `*` for `Admin`.
+    pub name: String,
+    /// A pattern of consumer groups, only for `Consume` and `Operate`. The right then holds only in these groups, and `Watch` holds for them
+    /// and their stream. Empty means the queue itself and all its groups.
+    pub group: String,
+}
+
+/// Whether a name is the pattern, or begins with what stands before a `*` at its end. A `*` elsewhere is an ordinary character.
+#[must_use]
+pub fn pattern_matches(pattern: &str, name: &str) -> bool {
+    match pattern.as_bytes() {
+        [b'*'] => true,
+        [beginning @ .., b'*'] => name.as_bytes().starts_with(beginning),
+        _ => pattern == name,
+    }
+}
+
+impl Right {
+    /// All rights, ascending.
+    pub const ALL: [Self; 7] = [
+        Self::Watch,
+        Self::Publish,
+        Self::Consume,
+        Self::Peek,
+        Self::Configure,
+        Self::Operate,
+        Self::Admin,
+    ];
+
+    /// Its name for people: `publish`.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Watch => "watch",
+            Self::Publish => "publish",
+            Self::Consume => "consume",
+            Self::Peek => "peek",
+            Self::Configure => "configure",
+            Self::Operate => "operate",
+            Self::Admin => "admin",
+        }
+    }
+
+    fn includes(self, wanted: Self) -> bool {
+        self == wanted || self == Self::Admin || wanted == Self::Watch
+    }
+}
+
+impl Permission {
+    /// The right on all names of all namespaces.
+    #[must_use]
+    pub fn everywhere(right: Right) -> Self {
+        Self {
+            right,
+            namespace: EVERYTHING.into(),
+            name: EVERYTHING.into(),
+            group: String::new(),
+        }
+    }
+
+    pub(crate) fn allows(&self, right: Right, namespace: &str, name: &str, group: &str) -> bool {
+        self.allows_somewhere(right, namespace)
+            && pattern_matches(&self.name, name)
+            && self.covers_group(right, group)
+    }
+
+    pub(crate) fn allows_somewhere(&self, right: Right, namespace: &str) -> bool {
+        self.right.includes(right) && pattern_matches(&self.namespace, namespace)
+    }
+
+    pub(crate) fn allows_everywhere(&self, right: Right, namespace: &str) -> bool {
+        let all_groups = self.group.is_empty() || right == Right::Watch && self.group == EVERYTHING;
+        self.allows_somewhere(right, namespace) && self.name == EVERYTHING && all_groups
+    }
+
+    fn covers_group(&self, right: Right, group: &str) -> bool {
+        match (self.group.is_empty(), group.is_empty()) {
+            (true, _) => true,
+            (false, true) => right == Right::Watch,
+            (false, false) => pattern_matches(&self.group, group),
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! The rows of the audit log. [`crate::Entry::acts`] says how they come to be.
+
+use alloc::boxed::Box;
+
+use crate::data::audit::{Act, AuditRow};
+use crate::data::limits::AUDIT_ROWS_MAX;
+use crate::state::State;
+
+impl State {
+    /// The rows of the audit log with lower numbers, the newest first. `u64::MAX` gives all.
+    pub fn audit(&self, before_number: u64) -> impl Iterator<Item = &AuditRow> {
+        let before = |number: u64| self.audit.last_in(..number).map(|(_, row)| &**row);
+        core::iter::successors(before(before_number), move |row| before(row.number))
+    }
+
+    /// The oldest row that is kept. Older ones were dropped unless its number is 1.
+    #[must_use]
+    pub fn oldest_audit(&self) -> Option<&AuditRow> {
+        self.audit.first().map(|(_, row)| &**row)
+    }
+
+    pub(crate) fn add_to_audit(&mut self, act: &Act) {
+        // The newest row is never dropped, so the count needs no row of its own.
+        let newest = self.audit.last_in(..).map_or(0, |(number, _)| *number);
+        let row = AuditRow {
+            number: newest.saturating_add(1),
+            time: self.context.wall_now,
+            act: act.shortened(),
+        };
+        self.audit.insert(row.number, Box::new(row));
+        if self.audit.len() > AUDIT_ROWS_MAX
+            && let Some(oldest) = self.oldest_audit().map(|row| row.number)
+        {
+            self.audit.remove(&oldest);
+        }
+    }
+}

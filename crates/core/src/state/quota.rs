@@ -1,0 +1,78 @@
+//! What a namespace uses of its quota. Every count is kept as things come and go, so no command walks through a namespace.
+
+use crate::data::id::{ExchangeId, QueueId};
+use crate::data::outcome::Rejection;
+use crate::data::quota::{Quota, QuotaUse};
+use crate::state::State;
+use crate::state::namespace::Namespace;
+
+impl State {
+    /// The quota of a namespace, and how much of it is used. None if it has no limit, or is not there.
+    #[must_use]
+    pub fn quota(&self, namespace: &str) -> Option<(Quota, QuotaUse)> {
+        let space = self.namespaces.get(namespace)?;
+        let used = QuotaUse {
+            queues: (space.queues.len() + space.groups.len()) as u64,
+            bytes: u64::try_from(self.bytes_in(space)).unwrap_or(u64::MAX),
+            routes: space.bindings.saturating_add(space.exchanges.len() as u64),
+        };
+        (space.row.quota != Quota::default()).then_some((space.row.quota, used))
+    }
+
+    pub(crate) fn bytes_in(&self, namespace: &Namespace) -> u128 {
+        self.context.messages.meters.bytes(namespace.meter)
+    }
+
+    /// Whether the namespace may have one more queue, stream or group.
+    pub(crate) fn check_queue_quota(&self, namespace: &str) -> Result<(), Rejection> {
+        let (quota, used) = self.quota(namespace).unwrap_or_default();
+        check_count(namespace, "max_queues", quota.max_queues, used.queues)
+    }
+
+    /// Whether it may have one more exchange or binding.
+    pub(crate) fn check_route_quota(&self, namespace: &str) -> Result<(), Rejection> {
+        let (quota, used) = self.quota(namespace).unwrap_or_default();
+        check_count(namespace, "max_routes", quota.max_routes, used.routes)
+    }
+
+    /// Counts the messages of a new or restored queue for its namespace, from now on. A group has none of its own.
+    pub(crate) fn meter_queue(&mut self, id: QueueId) {
+        let Some(queue) = self.queues.get(&id).filter(|queue| !queue.is_group()) else {
+            return;
+        };
+        let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) else {
+            return;
+        };
+        let store = &mut self.context.messages;
+        let meter = *namespace.meter.get_or_insert_with(|| store.meters.open());
+        for source in [Some(queue.source), queue.kept].into_iter().flatten() {
+            store.connect(source, meter);
+        }
+    }
+
+    /// Counts bindings of an exchange that came or went, for the cluster and for its namespace.
+    pub(crate) fn count_bindings(&mut self, exchange: ExchangeId, more: i64) {
+        self.binding_count = self.binding_count.saturating_add_signed(more);
+        if let Some(exchange) = self.exchanges.get(&exchange)
+            && let Some(namespace) = self.namespaces.get_unmarked(&exchange.row.namespace)
+        {
+            namespace.bindings = namespace.bindings.saturating_add_signed(more);
+        }
+    }
+}
+
+fn check_count(
+    namespace: &str,
+    quota: &'static str,
+    limit: u64,
+    used: u64,
+) -> Result<(), Rejection> {
+    if limit == 0 || used < limit {
+        return Ok(());
+    }
+    Err(Rejection::QuotaExceeded {
+        namespace: namespace.into(),
+        quota,
+        limit,
+    })
+}

@@ -1,0 +1,147 @@
+//! The users of a cluster, and how to find one.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Unbounded};
+
+use crate::collections::tracked::Tracked;
+use crate::data::id::{SecretId, UserId};
+use crate::data::user::{ANONYMOUS, Secret, SecretKind, UserRow};
+use crate::state::State;
+
+/// The rows, and what is derived from them.
+pub(crate) struct Users {
+    /// `anonymous` is among them once it was changed. Change them only by the methods here.
+    pub(crate) rows: Tracked<UserId, Arc<UserRow>>,
+    /// The highest id that was given out.
+    pub(crate) last_id: UserId,
+    /// `anonymous` until then.
+    unchanged_anonymous: Arc<UserRow>,
+    names: BTreeMap<String, UserId>,
+    /// Who lists each secret.
+    secrets: BTreeMap<SecretId, UserId>,
+    /// Who lists each name of a certificate.
+    certificates: BTreeMap<Vec<u8>, UserId>,
+    lasting_admins: BTreeSet<UserId>,
+}
+
+impl Default for Users {
+    fn default() -> Self {
+        Self {
+            rows: Tracked::new(),
+            last_id: UserId::ANONYMOUS,
+            unchanged_anonymous: Arc::new(UserRow::anonymous()),
+            names: BTreeMap::from([(ANONYMOUS.into(), UserId::ANONYMOUS)]),
+            secrets: BTreeMap::new(),
+            certificates: BTreeMap::new(),
+            lasting_admins: BTreeSet::from([UserId::ANONYMOUS]),
+        }
+    }
+}
+
+impl State {
+    /// The user of this name.
+    #[must_use]
+    pub fn user(&self, name: &str) -> Option<&Arc<UserRow>> {
+        self.users.get(*self.users.names.get(name)?)
+    }
+
+    /// The user of this id.
+    #[must_use]
+    pub fn user_by_id(&self, id: UserId) -> Option<&Arc<UserRow>> {
+        self.users.get(id)
+    }
+
+    /// The users after a name, by name; all of them after the empty one. `anonymous` is always one of all.
+    pub fn users<'a>(
+        &'a self,
+        after_name: &str,
+    ) -> impl Iterator<Item = &'a Arc<UserRow>> + use<'a> {
+        let after = (Excluded(after_name), Unbounded);
+        let names = self.users.names.range::<str, _>(after);
+        names.filter_map(|(_, id)| self.users.get(*id))
+    }
+}
+
+impl Users {
+    /// How many there are beside `anonymous`.
+    pub(crate) fn count(&self) -> usize {
+        self.names.len().saturating_sub(1)
+    }
+
+    pub(crate) fn owner_of_secret(&self, id: SecretId) -> Option<UserId> {
+        self.secrets.get(&id).copied()
+    }
+
+    pub(crate) fn owner_of_certificate(&self, name: &[u8]) -> Option<UserId> {
+        self.certificates.get(name).copied()
+    }
+
+    /// Whether this user is the only lasting administrator.
+    pub(crate) fn is_last_admin(&self, id: UserId) -> bool {
+        self.lasting_admins.len() == 1 && self.lasting_admins.contains(&id)
+    }
+
+    /// Adds a user, or replaces the one of its id. Its name and its secrets are no other user's.
+    pub(crate) fn put(&mut self, user: Arc<UserRow>) {
+        self.unindex(user.id);
+        self.index(&user);
+        self.rows.insert(user.id, user);
+    }
+
+    /// Removes a user other than `anonymous`.
+    pub(crate) fn remove(&mut self, id: UserId) {
+        self.unindex(id);
+        self.rows.remove(&id);
+    }
+
+    /// Puts in what is stored already. False if it cannot be beside the others.
+    pub(crate) fn load(&mut self, id: UserId, user: Arc<UserRow>) -> bool {
+        self.unindex(id);
+        let is_named_right = (id == UserId::ANONYMOUS) == (user.name == ANONYMOUS);
+        user.id == id && is_named_right && self.index(&user) && self.rows.load(id, user)
+    }
+
+    fn get(&self, id: UserId) -> Option<&Arc<UserRow>> {
+        let unchanged = (id == UserId::ANONYMOUS).then_some(&self.unchanged_anonymous);
+        self.rows.get(&id).or(unchanged)
+    }
+
+    /// False if its name or one of its secrets was taken.
+    fn index(&mut self, user: &UserRow) -> bool {
+        let mut is_alone = self.names.insert(user.name.clone(), user.id).is_none();
+        for secret in &user.secrets {
+            is_alone &= self.secrets.insert(secret.id, user.id).is_none();
+        }
+        for name in certificates(&user.secrets) {
+            is_alone &= self.certificates.insert(name.into(), user.id).is_none();
+        }
+        if user.is_lasting_admin() {
+            self.lasting_admins.insert(user.id);
+        }
+        is_alone
+    }
+
+    fn unindex(&mut self, id: UserId) {
+        let Some(user) = self.get(id).cloned() else {
+            return;
+        };
+        self.names.remove(&user.name);
+        for secret in &user.secrets {
+            self.secrets.remove(&secret.id);
+        }
+        for name in certificates(&user.secrets) {
+            self.certificates.remove(name);
+        }
+        self.lasting_admins.remove(&id);
+    }
+}
+
+/// The names of the certificates among some secrets.
+pub(crate) fn certificates(secrets: &[Secret]) -> impl Iterator<Item = &[u8]> {
+    let secrets = secrets.iter();
+    let certificates = secrets.filter(|secret| secret.kind == SecretKind::CERTIFICATE);
+    certificates.map(|secret| secret.verifier.as_slice())
+}

@@ -1,0 +1,94 @@
+//! The audit log.
+
+use std::vec;
+use std::vec::Vec;
+
+use crate::limits::{AUDIT_DETAIL_BYTES_MAX, AUDIT_ROWS_MAX};
+use crate::stories::script::*;
+use crate::*;
+
+fn act(action: &str) -> Act {
+    Act {
+        user: "alice".into(),
+        address: "192.0.2.7:5000".into(),
+        node: NodeId(2),
+        action: action.into(),
+        ..Act::default()
+    }
+}
+
+impl Script {
+    /// An entry at wall time 500 in which each command has an act.
+    fn audited(&mut self, commands: Vec<(Command, Act)>) {
+        let (commands, acts): (Vec<_>, Vec<_>) = commands.into_iter().unzip();
+        let stamps = Stamps {
+            lease_now: LeaseTime(0),
+            wall_now: WallTime(500),
+        };
+        let acts = (0..).zip(acts).collect();
+        self.apply(&Entry {
+            stamps,
+            commands,
+            acts,
+        });
+    }
+
+    fn actions(&self, before: u64) -> Vec<(u64, &str)> {
+        let rows = self.state.audit(before);
+        rows.map(|row| (row.number, &*row.act.action)).collect()
+    }
+}
+
+#[test]
+fn only_what_took_effect_becomes_a_row_in_the_same_entry() {
+    let mut script = Script::newest();
+    script.audited(vec![
+        (create("q", QueueSettings::default()), act("made")),
+        (create("q", QueueSettings::default()), act("declared")),
+        (create("q", impatient()), act("rejected")),
+        (publish("missing", 1), act("refused")),
+        (Command::Note, act("Backup")),
+    ]);
+    assert_eq!(script.actions(u64::MAX), [(2, "Backup"), (1, "made")]);
+    assert_eq!(script.actions(2), [(1, "made")]);
+    let oldest = script.state.oldest_audit().unwrap();
+    assert_eq!((oldest.time, &oldest.act), (WallTime(500), &act("made")));
+}
+
+#[test]
+fn before_version_3_an_act_changes_no_row_and_no_digest() {
+    let (mut with, mut without) = (Script::new(), Script::new());
+    with.audited(vec![(create("q", impatient()), act("made"))]);
+    let stamps = Stamps {
+        lease_now: LeaseTime(0),
+        wall_now: WallTime(500),
+    };
+    without.entry(stamps, vec![create("q", impatient())]);
+    assert_eq!(with.state.rows(), without.state.rows());
+}
+
+#[test]
+fn the_oldest_rows_are_dropped_and_the_numbers_go_on_after_a_restore() {
+    let mut script = Script::newest();
+    script.audited(vec![(Command::Note, act("Backup")); AUDIT_ROWS_MAX + 2]);
+    script.state = State::restore(script.state.rows()).unwrap();
+    script.audited(vec![(Command::Note, act("AddNode"))]);
+    let actions = script.actions(u64::MAX);
+    assert_eq!(actions.len(), AUDIT_ROWS_MAX);
+    assert_eq!(actions[0], (AUDIT_ROWS_MAX as u64 + 3, "AddNode"));
+    assert_eq!(script.state.oldest_audit().unwrap().number, 4);
+}
+
+#[test]
+fn a_long_text_is_cut_between_characters() {
+    let mut script = Script::newest();
+    let long = Act {
+        name: "ü".repeat(200),
+        detail: "d".repeat(9_000),
+        ..act("Backup")
+    };
+    script.audited(vec![(Command::Note, long)]);
+    let kept = &script.state.oldest_audit().unwrap().act;
+    assert_eq!(kept.name, "ü".repeat(127));
+    assert_eq!(kept.detail.len(), AUDIT_DETAIL_BYTES_MAX);
+}
