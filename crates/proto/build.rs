@@ -37,6 +37,8 @@ fn main() -> Result<()> {
         .bytes(".")
         // Ordered maps: the same message always has the same bytes.
         .btree_map(".")
+        // Few commands have an act, and all of them are moved about.
+        .boxed(".ticketrail.store.v1.Command.act")
         .compile_fds(compiler(root, PRIVATE)?.file_descriptor_set())?;
     Ok(())
 }

@@ -9,6 +9,7 @@ mod rejection;
 mod routing;
 mod streams;
 mod transaction;
+mod users;
 
 pub use nearest::{edits, nearest_name};
 pub use problem::{Problem, reason_of, retry_after_of};

@@ -55,3 +55,74 @@ pub fn failures(failures: core::Failures) -> v1::Failures {
         reason: failures.reason,
     }
 }
+
+/// A user, without what verifies its secrets.
+#[must_use]
+pub fn user(user: &core::UserRow) -> v1::User {
+    v1::User {
+        name: user.name.clone(),
+        description: user.description.clone(),
+        disabled: user.disabled,
+        permissions: user.permissions.iter().map(permission).collect(),
+        secrets: user.secrets.iter().map(secret).collect(),
+        max_connections: user.max_connections,
+        created_at: (user.id != core::UserId::ANONYMOUS).then(|| timestamp(user.created_at)),
+    }
+}
+
+/// A right on some names.
+#[must_use]
+pub fn permission(permission: &core::Permission) -> v1::Permission {
+    v1::Permission {
+        right: right(permission.right).into(),
+        namespace: permission.namespace.clone(),
+        name: permission.name.clone(),
+        group: permission.group.clone(),
+    }
+}
+
+/// A kind of access.
+#[must_use]
+pub fn right(right: core::Right) -> v1::Right {
+    match right {
+        core::Right::Watch => v1::Right::Watch,
+        core::Right::Publish => v1::Right::Publish,
+        core::Right::Consume => v1::Right::Consume,
+        core::Right::Peek => v1::Right::Peek,
+        core::Right::Configure => v1::Right::Configure,
+        core::Right::Operate => v1::Right::Operate,
+        core::Right::Admin => v1::Right::Admin,
+    }
+}
+
+/// The id of a secret: 16 hexadecimal digits.
+#[must_use]
+pub fn secret_id(id: core::SecretId) -> String {
+    format!("{:016x}", id.0)
+}
+
+fn secret(secret: &core::Secret) -> v1::Secret {
+    let kind = match secret.kind {
+        core::SecretKind::TOKEN => v1::SecretKind::Token,
+        core::SecretKind::PASSWORD => v1::SecretKind::Password,
+        core::SecretKind::CERTIFICATE => v1::SecretKind::Certificate,
+        _ => v1::SecretKind::Unspecified,
+    };
+    v1::Secret {
+        id: secret_id(secret.id),
+        kind: kind.into(),
+        created_at: Some(timestamp(secret.created_at)),
+        ends_at: secret.ends_at.map(timestamp),
+        certificate_name: match kind {
+            v1::SecretKind::Certificate => String::from_utf8_lossy(&secret.verifier).into_owned(),
+            _ => String::new(),
+        },
+    }
+}
+
+fn timestamp(time: core::WallTime) -> prost_types::Timestamp {
+    prost_types::Timestamp {
+        seconds: (time.0 / 1_000).cast_signed(),
+        nanos: (time.0 % 1_000) as i32 * 1_000_000,
+    }
+}

@@ -27,9 +27,10 @@ mod row_parts;
 mod row_requests;
 mod settings;
 mod tls;
+mod users;
 
 pub use bodies::{Bodies, StoredBody, decode_bodies};
-pub use command::{Origin, StoredCommand, decode_command, encode_command};
+pub use command::{Origin, StoredCommand, decode_command, encode_command, encode_command_with_act};
 pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};

@@ -284,6 +284,7 @@ impl ReplicaState {
         let nothing = CoreEntry {
             stamps: ticketrail_core::Stamps::default(),
             commands: Vec::new(),
+            acts: Vec::new(),
         };
         self.sink.applied(
             &applied.state,

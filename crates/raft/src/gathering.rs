@@ -88,6 +88,7 @@ mod tests {
         let entry = Entry {
             stamps: Stamps::default(),
             commands: commands.into_iter().collect(),
+            acts: Vec::new(),
         };
         state.apply(state.applied_index() + 1, &entry, &()).unwrap();
     }

@@ -6,13 +6,16 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
     DEDUPLICATION, ENDING_QUEUES, EXCHANGES, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
+    LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
-use ticketrail_core::{Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, split_group};
+use ticketrail_core::{
+    Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, UserId,
+    split_group,
+};
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
 
-use super::kinds::{self, A_GROUP, A_JOB, AN_EXCHANGE, ENDING_LEASES};
+use super::kinds::{self, A_GROUP, A_JOB, A_USER, AN_EXCHANGE, ENDING_LEASES};
 use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
 use crate::input::message::NewMessage;
@@ -39,6 +42,14 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::RetireNode(RetireNode { node: _ }) => Needs::NOTHING,
         Command::SetTlsPolicy(SetTlsPolicy { cluster_id: _, policy }) => kinds::tls_policy(*policy),
 
+        Command::CreateUser(CreateUser { name: _, description: _, permissions, secret, max_connections: _, key: _ }) => A_USER.and(each(permissions, of_permission)).and(each(secret, of_secret)),
+        Command::UpdateUser(UpdateUser { name: _, description: _, disabled: _, max_connections: _, replace_permissions: _, disallow, allow }) => A_USER.and(each(disallow.iter().chain(allow), of_permission)),
+        Command::AddSecret(AddSecret { user: _, secret, end_others_after_ms: _ }) => of_secret(secret),
+        Command::EndSecret(EndSecret { user: _, secret: _, after_ms: _ })
+        | Command::DeleteUser(DeleteUser { name: _ }) => A_USER,
+        Command::SetQuota(SetQuota { namespace: _, max_queues: _, max_bytes: _, max_routes: _ }) => since(USERS, "a quota"),
+        Command::Note => since(USERS, "the audit log"),
+
         Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _ })
         // Version 1 leaves parked messages where they are.
         | Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
@@ -57,7 +68,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
         Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
 
-        Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected }) => each(*expected, kinds::producer_past),
+        // Before version 3 all producers are those of `anonymous`, so `may_take_over` changes nothing.
+        Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected, user, may_take_over: _ }) => each(*expected, kinds::producer_past).and(of_user(*user)),
         Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
         Command::Publish(publish) => of_publish(publish),
         Command::Transact(Transact { namespace: _, request: _, settle, publish }) => since(TRANSACTIONS, "a transaction").and(each(&settle.ranges, of_range)).and(of_publish(publish)),
@@ -110,8 +122,34 @@ fn of_producer(producer: &ProducerSequence) -> Needs {
         first_sequence: _,
         digests: _,
         former_digests: _,
+        user,
     } = producer;
-    Needs::NOTHING
+    of_user(*user)
+}
+
+fn of_user(user: UserId) -> Needs {
+    A_USER.when(user != UserId::ANONYMOUS)
+}
+
+fn of_permission(permission: &Permission) -> Needs {
+    let Permission {
+        right,
+        namespace: _,
+        name: _,
+        group: _,
+    } = permission;
+    kinds::right(*right)
+}
+
+fn of_secret(secret: &NewSecret) -> Needs {
+    // The state keeps any `kind`.
+    let NewSecret {
+        id: _,
+        kind: _,
+        verifier: _,
+        valid_for_ms: _,
+    } = secret;
+    A_USER
 }
 
 fn of_run(run: &PublishRun) -> Needs {
@@ -168,12 +206,14 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
         exclusive,
         consumer_name: _,
         key_prefetch,
+        user,
     } = attach;
     of_name(queue)
         .and(since(ENDING_QUEUES, "`exclusive`").when(*exclusive))
         .and(since(PRIORITIES, "`consumer_priority`").when(*priority != 0))
         .and(PREFETCH_BYTES.when(prefetch_bytes.is_some()))
         .and(KEY_PREFETCH.when(*key_prefetch != 1))
+        .and(of_user(*user))
 }
 
 fn of_range(range: &SettleRange) -> Needs {

@@ -4,11 +4,11 @@
 use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
 use ticketrail_core::version::{
     CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, STREAMS,
-    TIMES_AND_LIMITS, TLS_POLICY,
+    TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, ExchangeType, JobTask, OnKeyFailure, OnReject,
-    Overflow, QueueKind, StreamPosition, TlsPolicy,
+    Overflow, QueueKind, Right, StreamPosition, TlsPolicy,
 };
 use ticketrail_proto::v1::DeathReason;
 use ticketrail_proto::v1::header_value::Value;
@@ -20,6 +20,7 @@ pub(super) const A_BINDING: Needs = since(EXCHANGES, "a binding");
 pub(super) const A_JOB: Needs = since(DEAD_LETTERS, "work on dead letters");
 pub(super) const ENDING_LEASES: Needs = since(DEAD_LETTERS, "the end of somebody's leases");
 pub(super) const A_GROUP: Needs = since(STREAMS, "a consumer group");
+pub(super) const A_USER: Needs = since(USERS, "a user");
 
 pub(super) fn queue_kind(kind: QueueKind) -> Needs {
     match kind {
@@ -151,5 +152,17 @@ pub(super) fn tls_policy(policy: TlsPolicy) -> Needs {
         TlsPolicy::AllowPlain | TlsPolicy::RequireForClients | TlsPolicy::Require => {
             since(TLS_POLICY, "a TLS policy")
         }
+    }
+}
+
+pub(super) fn right(right: Right) -> Needs {
+    match right {
+        Right::Watch
+        | Right::Publish
+        | Right::Consume
+        | Right::Peek
+        | Right::Configure
+        | Right::Operate
+        | Right::Admin => A_USER,
     }
 }

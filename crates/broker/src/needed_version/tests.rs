@@ -1,11 +1,12 @@
 use prost::Message as _;
 use ticketrail_core::command::{
-    CancelDelayed, CreateQueue, DeleteQueue, MessageAt, Publish, PublishRun, Settle, StartJob,
-    Taken, Timing, Transact, UpdateQueue,
+    CancelDelayed, CreateQueue, DeleteQueue, DeleteUser, MessageAt, OpenProducer, Publish,
+    PublishRun, SetQuota, Settle, StartJob, Taken, Timing, Transact, UpdateQueue,
 };
 use ticketrail_core::{
     DeadLetter, DeduplicationHash, JobTask, KeyHash, MessageId, Offset, OnReject, Overflow,
-    QueueChanges, QueueId, QueueKind, QueueSettings, Rate, RetryBackoff, WallTime, join_group,
+    ProducerId, QueueChanges, QueueId, QueueKind, QueueSettings, Rate, RetryBackoff, UserId,
+    WallTime, join_group,
 };
 use ticketrail_proto::v1;
 
@@ -299,6 +300,30 @@ fn keys_ids_and_transactions_are_refused_by_name() {
             "`message.properties.deduplication_id`",
         ),
         (Command::Transact(transact), "a transaction"),
+    ] {
+        assert_eq!(of_command(&command), since(3, what));
+    }
+}
+
+#[test]
+fn users_and_quotas_need_version_3_and_anonymous_needs_nothing() {
+    let open = |user| {
+        Command::OpenProducer(OpenProducer {
+            namespace: "default".to_owned(),
+            name: None,
+            fresh_id: ProducerId(1),
+            expected: None,
+            user,
+            may_take_over: true,
+        })
+    };
+    assert_eq!(of_command(&open(UserId::ANONYMOUS)), Needs::NOTHING);
+    let name = "billing".to_owned();
+    for (command, what) in [
+        (open(UserId(1)), "a user"),
+        (Command::DeleteUser(DeleteUser { name }), "a user"),
+        (Command::SetQuota(SetQuota::default()), "a quota"),
+        (Command::Note, "the audit log"),
     ] {
         assert_eq!(of_command(&command), since(3, what));
     }

@@ -1,4 +1,4 @@
-//! Refusals of a queue that has no room for a message, in a client's words.
+//! Refusals of a queue or a namespace that has no room, in a client's words.
 
 use std::time::Duration;
 
@@ -24,6 +24,50 @@ pub(super) fn queue_full(queue: &str, never_fits: bool) -> Problem {
         .with("queue", queue)
         .quota("queue", "its `max_messages` or `max_bytes`")
         .retry_after(FULL_RETRY)
+}
+
+/// The quota of a namespace has no room for a message. Clients treat it as they treat a full queue.
+pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Problem {
+    let problem = if never_fits {
+        let message = format!(
+            "the quota of namespace `{namespace}`, {limit} bytes, is too small for this much at once; publish less at once, or ask an \
+             administrator to raise its `max_bytes` with SetQuota"
+        );
+        Problem::new(Reason::QueueTooSmall, message)
+    } else {
+        let message = format!(
+            "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused; try again after a pause, when its \
+             queues and streams contain less, or ask an administrator to raise its `max_bytes` with SetQuota"
+        );
+        Problem::new(Reason::QueueFull, message).retry_after(FULL_RETRY)
+    };
+    with_quota(problem, namespace, "max_bytes", limit)
+}
+
+/// A namespace has as many queues or routes as its `quota` allows.
+pub(super) fn quota_exceeded(namespace: &str, quota: &str, limit: u64) -> Problem {
+    let what = match quota {
+        "max_routes" => "exchanges and bindings",
+        _ => "queues, streams and consumer groups",
+    };
+    let message = format!(
+        "namespace `{namespace}` has reached its quota of {what}, which is {limit}; delete some, or ask an administrator to raise its \
+         `{quota}` with SetQuota"
+    );
+    with_quota(
+        Problem::new(Reason::QuotaExceeded, message),
+        namespace,
+        quota,
+        limit,
+    )
+}
+
+fn with_quota(problem: Problem, namespace: &str, quota: &str, limit: u64) -> Problem {
+    problem
+        .with("namespace", namespace)
+        .with("quota", quota)
+        .with("limit", limit)
+        .quota("namespace", format!("its `{quota}` is {limit}"))
 }
 
 /// A queue has no room for another key.
@@ -132,6 +176,34 @@ mod tests {
         let status: Status = problem.into();
         assert_eq!(status.code(), Code::FailedPrecondition);
         assert!(status.get_details_retry_info().is_none());
+    }
+
+    #[test]
+    fn a_quota_is_named_and_only_bytes_that_fit_later_invite_a_retry() {
+        let full = |never_fits| Rejection::QuotaFull {
+            namespace: "shop".to_owned(),
+            limit: 7,
+            never_fits,
+        };
+        let count = |quota| Rejection::QuotaExceeded {
+            namespace: "shop".to_owned(),
+            quota,
+            limit: 7,
+        };
+        for (rejection, reason, quota) in [
+            (full(false), Reason::QueueFull, "max_bytes"),
+            (full(true), Reason::QueueTooSmall, "max_bytes"),
+            (count("max_queues"), Reason::QuotaExceeded, "max_queues"),
+            (count("max_routes"), Reason::QuotaExceeded, "max_routes"),
+        ] {
+            let problem = Problem::from(&rejection);
+            assert_eq!(problem.reason(), reason);
+            assert_eq!(problem.wait().is_some(), reason == Reason::QueueFull);
+            assert!(problem.message().contains(quota), "{problem}");
+            let info = Status::from(problem).get_details_error_info().unwrap();
+            assert_eq!(info.metadata["quota"], quota);
+            assert_eq!(info.metadata["namespace"], "shop");
+        }
     }
 
     #[test]

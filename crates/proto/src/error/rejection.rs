@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use ticketrail_core::Rejection;
 
-use super::{Problem, Reason, capacity, routing, streams};
+use super::{Problem, Reason, capacity, routing, streams, users};
 
 /// What there is too many of goes by somebody's deed, not by itself in a moment.
 const TOO_MANY_RETRY: Duration = Duration::from_secs(60);
@@ -130,6 +130,8 @@ impl From<&Rejection> for Problem {
                 what: "requests",
                 limit,
             } => too_many_requests(*limit),
+            Rejection::TooMany { what: "users", limit } => users::too_many_users(*limit),
+            Rejection::TooMany { what: "secrets", limit } => users::too_many_secrets(*limit),
             Rejection::TooMany { what, limit } => too_many(what, *limit),
             Rejection::BatchRefused => Problem::new(
                 Reason::BatchRefused,
@@ -144,6 +146,13 @@ impl From<&Rejection> for Problem {
                 format!("queue `{queue}` was made for another consumer, which alone gets its messages; create one with CreateQueue to share it"),
             )
             .with("queue", queue),
+            Rejection::UserNotFound { user } => users::user_not_found(user),
+            Rejection::UserExists { user } => users::user_exists(user),
+            Rejection::SecretNotFound { user, secret } => users::secret_not_found(user, *secret),
+            Rejection::LastAdmin => users::last_admin(),
+            Rejection::ProducerOfOtherUser { name } => users::producer_of_other_user(name),
+            Rejection::QuotaExceeded { namespace, quota, limit } => capacity::quota_exceeded(namespace, quota, *limit),
+            Rejection::QuotaFull { namespace, limit, never_fits } => capacity::quota_full(namespace, *limit, *never_fits),
             Rejection::ProducerFenced { .. }
             | Rejection::UnknownProducer
             | Rejection::ProducerExists { .. }
@@ -184,6 +193,9 @@ pub fn public_field(field: &'static str) -> &'static str {
         "messages" => "message_ids",
         "priority" => "consumer_priority",
         "kind" => "type",
+        "secret.valid_for_ms" => "secret.valid_for",
+        "end_others_after_ms" => "end_others_after",
+        "after_ms" => "after",
         same => same,
     }
 }

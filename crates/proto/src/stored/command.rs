@@ -12,11 +12,13 @@ use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, DeleteBinding, DeleteExchange, DeleteNamespace,
-    DeleteProducer, DeleteQueue, DetachConsumer, NodeBooted, OpenProducer, ProducerPast,
-    PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch, SetVersion,
-    UpdateExchange, UpdateQueue,
+    DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, NodeBooted, OpenProducer,
+    ProducerPast, PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch,
+    SetVersion, UpdateExchange, UpdateQueue,
 };
-use ticketrail_core::{BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId};
+use ticketrail_core::{
+    Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
+};
 
 use self::publish::{publish, publish_from};
 use self::settle::{settle, settle_from};
@@ -28,6 +30,7 @@ use super::parts::{
     client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
 };
 use super::tls::{set_tls_policy, set_tls_policy_from};
+use super::users;
 use crate::store;
 use crate::store::command::Kind;
 
@@ -51,16 +54,30 @@ pub struct StoredCommand {
     pub command: Command,
     /// For a publish or a transaction: the encoded messages, as many as its runs count; else empty.
     pub messages: Vec<Bytes>,
+    /// Who asked for it, for the audit log.
+    pub act: Option<Box<Act>>,
 }
 
 /// Encodes a command. `messages` are the encoded messages of a publish or a transaction, as many as its runs
 /// count, and empty for any other command.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
+    encode_command_with_act(command, origin, messages, None)
+}
+
+/// The same with an act for the audit log. Only as much of it is encoded as the log keeps.
+#[must_use]
+pub fn encode_command_with_act(
+    command: &Command,
+    origin: Option<Origin>,
+    messages: &[Bytes],
+    act: Option<&Act>,
+) -> Bytes {
     let kind = kind_of(command, messages);
     store::Command {
         origin: origin.map(Into::into),
         kind: Some(kind),
+        act: act.map(|act| Box::new(users::act(act.shortened()))),
     }
     .encode_to_vec()
     .into()
@@ -75,10 +92,12 @@ pub fn decode_command(encoded: Bytes) -> Result<StoredCommand, DecodeError> {
     let mut stored = store::Command::decode(encoded).map_err(DecodeError::malformed("Command"))?;
     let (_, messages) = take_bodies(&mut stored)?.unwrap_or_default();
     let origin = stored.origin.map(Into::into);
+    let act = stored.act.take().map(|act| Box::new(users::act_from(*act)));
     Ok(StoredCommand {
         origin,
         command: command_from(stored)?,
         messages,
+        act,
     })
 }
 
@@ -171,6 +190,8 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
                 Some(ProducerPast::New) => store::ProducerPast::New,
                 Some(ProducerPast::Known) => store::ProducerPast::Known,
             } as i32,
+            user_id: c.user.0,
+            may_take_over: c.may_take_over,
         }),
         Command::DeleteProducer(c) => Kind::DeleteProducer(store::DeleteProducer {
             namespace: c.namespace.clone(),
@@ -200,6 +221,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             exclusive: c.exclusive,
             consumer_name: c.consumer_name.clone(),
             key_prefetch: key_prefetch(c.key_prefetch),
+            user_id: c.user.0,
         }),
         Command::SetPrefetch(c) => Kind::SetPrefetch(store::SetPrefetch {
             session: Some(id128(c.session.0)),
@@ -229,6 +251,15 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         }),
         Command::RetireNode(c) => Kind::RetireNode(store::RetireNode { node_id: c.node.0 }),
         Command::SetTlsPolicy(c) => Kind::SetTlsPolicy(set_tls_policy(c)),
+        Command::CreateUser(c) => Kind::CreateUser(users::create_user(c)),
+        Command::UpdateUser(c) => Kind::UpdateUser(users::update_user(c)),
+        Command::AddSecret(c) => Kind::AddSecret(users::add_secret(c)),
+        Command::EndSecret(c) => Kind::EndSecret(users::end_secret(c)),
+        Command::SetQuota(c) => Kind::SetQuota(users::set_quota(c)),
+        Command::DeleteUser(c) => Kind::DeleteUser(store::DeleteUser {
+            name: c.name.clone(),
+        }),
+        Command::Note => Kind::Note(store::Note {}),
     }
 }
 
@@ -306,6 +337,8 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
                     return Err(DecodeError::OutOfRange { field });
                 }
             },
+            user: UserId(c.user_id),
+            may_take_over: c.may_take_over,
         }),
         Kind::DeleteProducer(c) => Command::DeleteProducer(DeleteProducer {
             namespace: c.namespace,
@@ -335,6 +368,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             exclusive: c.exclusive,
             consumer_name: c.consumer_name,
             key_prefetch: key_prefetch_from(c.key_prefetch),
+            user: UserId(c.user_id),
         }),
         Kind::SetPrefetch(c) => Command::SetPrefetch(SetPrefetch {
             session: session_from(c.session, "SetPrefetch.session")?,
@@ -363,6 +397,13 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             disk: DiskId(id128_from(required(c.disk_id, "AdmitNode.disk_id")?)),
         }),
         Kind::SetTlsPolicy(c) => Command::SetTlsPolicy(set_tls_policy_from(c)?),
+        Kind::CreateUser(c) => Command::CreateUser(users::create_user_from(c)?),
+        Kind::UpdateUser(c) => Command::UpdateUser(users::update_user_from(c)?),
+        Kind::AddSecret(c) => Command::AddSecret(users::add_secret_from(c)?),
+        Kind::EndSecret(c) => Command::EndSecret(users::end_secret_from(c)),
+        Kind::SetQuota(c) => Command::SetQuota(users::set_quota_from(c)),
+        Kind::DeleteUser(c) => Command::DeleteUser(DeleteUser { name: c.name }),
+        Kind::Note(store::Note {}) => Command::Note,
         Kind::RetireNode(c) => Command::RetireNode(RetireNode {
             node: NodeId(c.node_id),
         }),

@@ -6,6 +6,7 @@ use ticketrail_core::{Entry, LeaseTime, Stamps, WallTime};
 use super::bodies::{Bodies, take_bodies};
 use super::command::{Origin, command_from};
 use super::error::DecodeError;
+use super::users::act_from;
 use crate::store;
 
 /// The version of `store.v1.Entry` that this program writes, and the highest that it reads.
@@ -55,10 +56,14 @@ pub fn decode_entry(payload: Bytes) -> Result<StoredEntry, DecodeError> {
     let count = stored.commands.len();
     let mut origins = Vec::with_capacity(count);
     let mut commands = Vec::with_capacity(count);
+    let mut acts = Vec::new();
     let mut bodies = Bodies::default();
     for (place, mut command) in (0..).zip(stored.commands) {
         if let Some((runs, messages)) = take_bodies(&mut command)? {
             bodies.add(place, runs, messages);
+        }
+        if let Some(act) = command.act.take() {
+            acts.push((place, act_from(*act)));
         }
         origins.push(command.origin.map(Into::into));
         commands.push(command_from(command)?);
@@ -68,7 +73,11 @@ pub fn decode_entry(payload: Bytes) -> Result<StoredEntry, DecodeError> {
         wall_now: WallTime(stored.wall_now_ms),
     };
     Ok(StoredEntry {
-        entry: Entry { stamps, commands },
+        entry: Entry {
+            stamps,
+            commands,
+            acts,
+        },
         origins,
         bodies,
     })

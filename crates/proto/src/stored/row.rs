@@ -1,13 +1,15 @@
 //! Rows of a checkpoint: the values.
 
+use std::sync::Arc;
+
 use prost::Message as _;
 use ticketrail_core::row::{
     BindingRow, ExchangeRow, Landmark, MetaRow, NamespaceRow, NodeRow, ParkedRow, ProducerRow,
     QueueRow, Remembered, Reprieve, RouteTarget, Row,
 };
 use ticketrail_core::{
-    DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId, SessionId,
-    WallTime,
+    DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId, Quota,
+    SessionId, UserId, WallTime,
 };
 
 use super::error::{DecodeError, required};
@@ -24,6 +26,7 @@ use super::row_parts::{
 };
 use super::row_requests::{requests, requests_from, transactions, transactions_from};
 use super::tls::{tls_rule, tls_rule_from};
+use super::users::{audit, audit_from, user, user_from};
 use crate::store;
 use crate::store::binding_row::To;
 use crate::store::row::Kind;
@@ -40,6 +43,9 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Meta(row) => Kind::Meta(meta(row)),
         Row::Namespace(row) => Kind::Namespace(store::NamespaceRow {
             created_at_ms: row.created_at.map(|time| time.0),
+            max_queues: row.quota.max_queues,
+            max_bytes: row.quota.max_bytes,
+            max_routes: row.quota.max_routes,
         }),
         Row::Producer(row) => Kind::Producer(producer(row)),
         Row::ProducerChunk(messages) => {
@@ -74,6 +80,8 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         }),
         Row::Reason(text) => Kind::Reason(store::ReasonRow { text: text.clone() }),
         Row::TlsRule(rule) => Kind::TlsRule(tls_rule(rule)),
+        Row::User(row) => Kind::User(user(row)),
+        Row::Audit(row) => Kind::Audit(audit(row)),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -111,6 +119,7 @@ fn meta(row: &MetaRow) -> store::MetaRow {
             stored_from_ms: reprieve.stored_from.0,
             until_ms: reprieve.until.0,
         }),
+        last_user_id: row.last_user.0,
     }
 }
 
@@ -154,6 +163,7 @@ fn producer(row: &ProducerRow) -> store::ProducerRow {
         used_at_ms: row.used_at.0,
         landmarks: row.landmarks.iter().map(landmark).collect(),
         rests: row.rests,
+        user_id: row.user.0,
     }
 }
 
@@ -198,6 +208,11 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Meta(row) => Row::Meta(meta_from(row)?),
         Kind::Namespace(row) => Row::Namespace(NamespaceRow {
             created_at: row.created_at_ms.map(WallTime),
+            quota: Quota {
+                max_queues: row.max_queues,
+                max_bytes: row.max_bytes,
+                max_routes: row.max_routes,
+            },
         }),
         Kind::Producer(row) => Row::Producer(producer_from(row)?),
         Kind::ProducerChunk(row) => {
@@ -242,6 +257,8 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::WindowIds(row) => Row::WindowIds(window_ids_from(&row)?),
         Kind::UntilDoneIds(row) => Row::UntilDoneIds(until_done_ids_from(&row)?),
         Kind::TlsRule(row) => Row::TlsRule(tls_rule_from(row)?),
+        Kind::User(row) => Row::User(Arc::new(user_from(row)?)),
+        Kind::Audit(row) => Row::Audit(Box::new(audit_from(row)?)),
         Kind::Node(row) => Row::Node(NodeRow {
             disk: DiskId(id128_from(required(row.disk_id, "NodeRow.disk_id")?)),
             retired: row.retired,
@@ -270,6 +287,7 @@ fn meta_from(row: store::MetaRow) -> Result<MetaRow, DecodeError> {
             stored_from: WallTime(reprieve.stored_from_ms),
             until: WallTime(reprieve.until_ms),
         }),
+        last_user: UserId(row.last_user_id),
     })
 }
 
@@ -288,6 +306,7 @@ fn producer_from(row: store::ProducerRow) -> Result<ProducerRow, DecodeError> {
         used_at: WallTime(row.used_at_ms),
         landmarks: row.landmarks.iter().map(landmark_from).collect(),
         rests: row.rests,
+        user: UserId(row.user_id),
     })
 }
 

@@ -1,7 +1,7 @@
 //! Rows of a checkpoint that tell who gets messages and holds them: sessions, leases, attempts to receive.
 
 use ticketrail_core::row::{Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Renewal, SessionRow};
-use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId};
+use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};
 
 use super::error::{DecodeError, required};
 use super::parts::{
@@ -31,6 +31,7 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         client: client(row.client),
         left_in_order: row.left_in_order,
         key_prefetch: key_prefetch(row.key_prefetch),
+        user_id: row.user.0,
     }
 }
 
@@ -56,6 +57,7 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         client: client_from(&row.client, "SessionRow.client")?,
         left_in_order: row.left_in_order,
         key_prefetch: key_prefetch_from(row.key_prefetch),
+        user: UserId(row.user_id),
     })
 }
 

@@ -3,7 +3,7 @@
 
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{
-    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, SessionId,
+    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, SessionId, UserId,
 };
 
 use super::DecodeError;
@@ -49,6 +49,8 @@ const ASIDE_SPANS: u8 = 43;
 const FOLLOWER_SPANS: u8 = 44;
 const HELD: u8 = 45;
 const TLS_RULE: u8 = 46;
+const USER: u8 = 47;
+const AUDIT: u8 = 48;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -111,6 +113,8 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::FollowerSpans(queue, offset) => numbers(FOLLOWER_SPANS, &[queue.0, offset.0]),
         RowKey::Held(queue, offset) => numbers(HELD, &[queue.0, offset.0]),
         RowKey::TlsRule => vec![TLS_RULE],
+        RowKey::User(user) => numbers(USER, &[user.0]),
+        RowKey::Audit(number) => numbers(AUDIT, &[*number]),
     }
 }
 
@@ -149,6 +153,8 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         BINDING => RowKey::Binding(ExchangeId(number(rest)?), number(rest)?),
         ATTEMPT => RowKey::Attempt(QueueId(number(rest)?), number(rest)?),
         NODE => RowKey::Node(NodeId(number(rest)?)),
+        USER => RowKey::User(UserId(number(rest)?)),
+        AUDIT => RowKey::Audit(number(rest)?),
         JOB => RowKey::Job(JobId(number(rest)?)),
         REQUESTS => RowKey::Requests(number(rest)?),
         TRANSACTIONS => RowKey::Transactions(number(rest)?),

@@ -124,6 +124,7 @@ fn a_publish_whose_runs_do_not_add_up_is_refused() {
         ..Default::default()
     };
     let command = store::Command {
+        act: None,
         origin: None,
         kind: Some(store::command::Kind::Publish(publish)),
     };
@@ -149,6 +150,7 @@ fn a_transaction_whose_runs_do_not_add_up_is_refused() {
         ..Default::default()
     };
     let command = store::Command {
+        act: None,
         origin: None,
         kind: Some(store::command::Kind::Transact(transact)),
     };
@@ -200,6 +202,13 @@ fn what_no_writer_writes_is_refused_by_its_field() {
             }),
         ),
         (
+            "Permission.right",
+            Kind::UpdateUser(store::UpdateUser {
+                allow: vec![store::Permission::default()],
+                ..Default::default()
+            }),
+        ),
+        (
             "OpenProducer.expected",
             Kind::OpenProducer(store::OpenProducer {
                 fresh_id: Some(store::Id128::default()),
@@ -210,6 +219,7 @@ fn what_no_writer_writes_is_refused_by_its_field() {
     ];
     for (field, kind) in cases {
         let command = store::Command {
+            act: None,
             origin: None,
             kind: Some(kind),
         };

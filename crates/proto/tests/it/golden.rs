@@ -14,12 +14,12 @@ use std::{env, fs};
 use bytes::Bytes;
 use prost::Message;
 use prost_types::FileDescriptorSet;
-use ticketrail_core::{Fence, Offset, QueueId};
+use ticketrail_core::{Command, Fence, Offset, QueueId};
 use ticketrail_proto::receipt::{Receipt, queue_tag};
 use ticketrail_proto::store;
 use ticketrail_proto::stored::{
     Items, decode_bodies, decode_command, decode_entry, decode_row, decode_row_key, encode_command,
-    encode_row, encode_row_key, keep_bodies,
+    encode_command_with_act, encode_entry, encode_row, encode_row_key, keep_bodies,
 };
 
 use crate::samples;
@@ -83,6 +83,20 @@ fn commands() {
         assert_eq!(read.origin, Some(samples::origin()), "{name}");
         assert_eq!(read.messages, messages, "{name}");
     }
+}
+
+#[test]
+fn an_act_travels_beside_its_command() {
+    let act = samples::act();
+    let encoded = encode_command_with_act(&Command::Note, None, &[], Some(&act));
+    let stored = fixture("store/command_with_an_act", &encoded);
+    let read = decode_command(stored.clone()).unwrap();
+    assert_eq!(read.act.as_deref(), Some(&act));
+    let commands = [encode_command(&Command::Note, None, &[]), stored];
+    let mut payload = bytes::BytesMut::new();
+    encode_entry(samples::stamps(), &commands, &mut payload);
+    let read = decode_entry(payload.freeze()).unwrap();
+    assert_eq!(read.entry.acts, [(1, act)]);
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod streams;
 mod times;
 mod tls;
 mod transactions;
+mod users;
 
 use bytes::Bytes;
 use prost_types::{Duration, Timestamp};
@@ -24,6 +25,7 @@ use ticketrail_proto::v1::header_value::Value;
 
 pub(crate) use released::{commands, messages};
 pub(crate) use rows::rows;
+pub(crate) use users::act;
 
 const ID: u128 = 0x0011_2233_4455_6677_8899_aabb_ccdd_eeff;
 
@@ -158,6 +160,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(keys::commands());
     all.extend(transactions::commands());
     all.extend(tls::commands());
+    all.extend(users::commands());
     all.extend([
         ("purge_rest", Command::PurgeQueue(purge), Vec::new()),
         ("admit_node", Command::AdmitNode(admit), Vec::new()),

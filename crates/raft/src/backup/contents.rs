@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use ticketrail_core::{LiveRun, STATE_VERSION, State};
+use ticketrail_core::{LiveRun, STATE_VERSION, State, UserId};
 use ticketrail_proto::stored::{DecodeError, Items, decode_bodies};
 use ticketrail_storage::{Backup, BackupManifest};
 
@@ -25,6 +25,10 @@ pub struct BackupContents {
     pub messages: u64,
     /// Their bytes, headers and properties included; once where several queues have them.
     pub message_bytes: u64,
+    /// Users, without `anonymous`.
+    pub users: u64,
+    /// `anonymous` has a right.
+    pub is_open: bool,
 }
 
 /// Reads all of a backup and checks everything that can be: every byte against its checks, that the
@@ -86,11 +90,15 @@ impl Opened {
         if state.applied_index() > manifest.last.index {
             return Err(broken(&"its state goes beyond its last entry"));
         }
+        let anonymous = state.user_by_id(UserId::ANONYMOUS);
+        let named = state.users("").filter(|user| user.id != UserId::ANONYMOUS);
         let mut contents = BackupContents {
             manifest,
             queues: (state.queue_count() - state.group_count()) as u64,
             messages: 0,
             message_bytes: 0,
+            users: named.count() as u64,
+            is_open: anonymous.is_some_and(|user| !user.permissions.is_empty()),
         };
         let wanted = survey(&mut state, &mut contents);
         Ok(Self {

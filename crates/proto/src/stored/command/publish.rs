@@ -7,7 +7,7 @@ use ticketrail_core::command::{
     ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
 };
 use ticketrail_core::limits::PRIORITY_DEFAULT;
-use ticketrail_core::{DeduplicationHash, KeyHash, ProducerId, WallTime};
+use ticketrail_core::{DeduplicationHash, KeyHash, ProducerId, UserId, WallTime};
 
 use crate::store;
 use crate::stored::error::{DecodeError, required};
@@ -30,6 +30,7 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
                 first_sequence: producer.first_sequence,
                 digests: producer.digests.clone(),
                 former_digests: producer.former_digests.clone(),
+                user_id: producer.user.0,
             }),
         atomic: publish.atomic,
         runs: publish.runs.iter().map(publish_run).collect(),
@@ -144,5 +145,6 @@ fn producer_from(producer: store::ProducerSequence) -> Result<ProducerSequence, 
         first_sequence: producer.first_sequence,
         digests: producer.digests,
         former_digests: producer.former_digests,
+        user: UserId(producer.user_id),
     })
 }

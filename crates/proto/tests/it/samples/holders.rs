@@ -46,6 +46,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         exclusive: false,
         consumer_name: String::new(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     };
     let attach_alone = AttachConsumer {
         exclusive: true,

@@ -86,6 +86,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         exclusive: false,
         consumer_name: String::new(),
         key_prefetch: 1_000,
+        user: UserId::ANONYMOUS,
     });
     vec![
         (

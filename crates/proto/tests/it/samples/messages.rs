@@ -89,6 +89,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         exclusive: false,
         consumer_name: "packer".to_owned(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     });
     vec![
         ("remove_messages", remove(None), vec![]),

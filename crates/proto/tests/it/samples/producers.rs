@@ -18,6 +18,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             name: Some(name()),
             fresh_id: ProducerId(ID),
             expected: Some(expected),
+            user: UserId::ANONYMOUS,
+            may_take_over: false,
         })
     };
     let delete = Command::DeleteProducer(DeleteProducer {
@@ -51,6 +53,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         first_sequence: 900,
         digests: vec![1],
         former_digests: vec![u64::MAX],
+        user: UserId::ANONYMOUS,
     };
     let request = PublishRequest {
         id: ID,

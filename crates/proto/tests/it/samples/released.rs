@@ -43,6 +43,7 @@ fn publish() -> Publish {
             first_sequence: 900,
             digests: vec![1, u64::MAX, 3],
             former_digests: Vec::new(),
+            user: UserId::ANONYMOUS,
         }),
         atomic: true,
         runs: vec![
@@ -161,6 +162,8 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 name: Some("importer".to_owned()),
                 fresh_id: ProducerId(ID),
                 expected: None,
+                user: UserId::ANONYMOUS,
+                may_take_over: false,
             }),
         ),
         (
@@ -191,6 +194,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 exclusive: false,
                 consumer_name: String::new(),
                 key_prefetch: 1,
+                user: UserId::ANONYMOUS,
             }),
         ),
         (

@@ -58,6 +58,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         exclusive: false,
         consumer_name: String::new(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     };
     let prefetch = SetPrefetch {
         session: SessionId(ID),

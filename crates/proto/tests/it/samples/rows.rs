@@ -45,13 +45,17 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
         (
             "namespace",
             RowKey::Namespace("grün".to_owned()),
-            Row::Namespace(NamespaceRow { created_at: None }),
+            Row::Namespace(NamespaceRow {
+                created_at: None,
+                quota: Quota::default(),
+            }),
         ),
         (
             "namespace_with_its_time",
             RowKey::Namespace("blau".to_owned()),
             Row::Namespace(NamespaceRow {
                 created_at: Some(WallTime(1_800_000_000_000)),
+                quota: Quota::default(),
             }),
         ),
         (
@@ -263,6 +267,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::keys::rows());
     all.extend(super::transactions::rows());
     all.extend(super::tls::rows());
+    all.extend(super::users::rows());
     all
 }
 
@@ -290,6 +295,7 @@ pub(super) fn meta() -> MetaRow {
         next_message_id: MessageId(1_234),
         unroutable: 5,
         reprieve: None,
+        last_user: UserId::ANONYMOUS,
     }
 }
 
@@ -304,6 +310,7 @@ pub(super) fn producer() -> ProducerRow {
         used_at: WallTime(1_799_998_200_000),
         landmarks: Vec::new(),
         rests: false,
+        user: UserId::ANONYMOUS,
     }
 }
 
@@ -376,6 +383,7 @@ pub(super) fn session() -> SessionRow {
         client: None,
         left_in_order: false,
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     }
 }
 
