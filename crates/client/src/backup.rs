@@ -10,6 +10,7 @@ use tonic::{Code, Status, Streaming};
 
 use crate::client::Client;
 use crate::error::{Error, Result};
+use crate::pool::Pick;
 
 /// Longest wait for the next frame. The first comes when the node has written its state to a file.
 const FRAME_WAIT_MAX: Duration = Duration::from_secs(120);
@@ -40,10 +41,20 @@ impl Client {
     /// # Errors
     /// `OVERLOADED` where the node makes a backup already; no leader; no answer.
     pub async fn backup(&self) -> Result<Backup> {
-        let pick = self.shared.pool.pick(Instant::now());
+        let pool = &self.shared.pool;
+        let pick = pool.pick(Instant::now());
+        match Self::backup_at(pick.clone()).await {
+            Err(error) if pool.has_new_login(&pick, &error) => {
+                Self::backup_at(pool.pick(Instant::now())).await
+            }
+            answer => answer,
+        }
+    }
+
+    async fn backup_at(pick: Pick) -> Result<Backup> {
         let failed = |status: &Status| Error::from_status(status, &pick.endpoint);
         let mut service = Self::cluster_service(pick.channel.clone());
-        let asked = in_time(service.backup(v1::BackupRequest {})).await;
+        let asked = in_time(service.backup(pick.request(v1::BackupRequest {}))).await;
         let mut frames = asked.map_err(|status| failed(&status))?.into_inner();
         let first = in_time(frames.message()).await;
         match first.map_err(|status| failed(&status))? {

@@ -86,9 +86,10 @@ impl Client {
         Fut: Future<Output = std::result::Result<Response<R>, Status>>,
     {
         let mut attempts = Attempts::new(self, repeat, wait);
+        let mut is_login_renewed = false;
         loop {
             let (pick, timeout) = attempts.begin()?;
-            let mut framed = Request::new(request.clone());
+            let mut framed = pick.request(request.clone());
             framed.set_timeout(timeout);
             let answer =
                 tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));
@@ -100,6 +101,10 @@ impl Client {
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
                 Err(_) => Error::timed_out(&pick.endpoint, timeout),
             };
+            if !is_login_renewed && self.shared.pool.has_new_login(&pick, &error) {
+                is_login_renewed = true;
+                continue;
+            }
             let pause = attempts.failed(&pick, error)?;
             tokio::time::sleep(pause).await;
         }

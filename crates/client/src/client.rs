@@ -11,10 +11,12 @@ use tonic::transport::Channel;
 use crate::consumer::ConsumerBuilder;
 use crate::endpoints::{self, Endpoints};
 use crate::error::{Error, Result, TLS_FAILED};
+use crate::login::Login;
 use crate::pool::Pool;
 use crate::producer::ProducerBuilder;
 use crate::retry::RetryBudget;
 use crate::tls::TlsOptions;
+use crate::way::Way;
 use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_api::v1::dead_letter_service_client::DeadLetterServiceClient;
@@ -24,6 +26,7 @@ use ticketrail_api::v1::queue_admin_service_client::QueueAdminServiceClient;
 use ticketrail_api::v1::stream_service_client::StreamServiceClient;
 use ticketrail_api::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_api::v1::transaction_service_client::TransactionServiceClient;
+use ticketrail_api::v1::user_service_client::UserServiceClient;
 
 /// How long a call may take with all its retries, unless said otherwise.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
@@ -67,6 +70,8 @@ pub(crate) struct Shared {
     pub(crate) stream_budget: RetryBudget,
     /// The cluster has said that it knows the fields of release 0.3.0. An upgrade is never taken back.
     pub(crate) knows_newer_fields: AtomicBool,
+    /// The cluster has known the login, or has refused a right.
+    pub(crate) has_users: AtomicBool,
 }
 
 /// How a [`Client`] behaves.
@@ -82,6 +87,7 @@ pub struct ClientOptions {
     pub unreachable_max: Duration,
     is_unreachable_max_set: bool,
     pub(crate) tls: TlsOptions,
+    pub(crate) login: Option<Login>,
 }
 
 impl Default for ClientOptions {
@@ -92,6 +98,7 @@ impl Default for ClientOptions {
             unreachable_max: UNREACHABLE_MAX,
             is_unreachable_max_set: false,
             tls: TlsOptions::default(),
+            login: None,
         }
     }
 }
@@ -133,7 +140,8 @@ impl ClientOptions {
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, `INVALID_CA`, `TLS_FAILED`, `TLS_REQUIRED`; `CONNECT_FAILED` and its like when no node answers in time.
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`, `TLS_FAILED`, `TLS_REQUIRED`, `NOT_LOGGED_IN`; `CONNECT_FAILED` and its like
+    /// when no node answers in time.
     pub async fn connect<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
         let client = self.connect_lazy(endpoints)?;
         client.cluster().await?;
@@ -144,14 +152,16 @@ impl ClientOptions {
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT`, `INVALID_CA`.
+    /// `INVALID_ENDPOINT`, `INVALID_CA`, `INVALID_LOGIN`.
     pub fn connect_lazy<E>(self, endpoints: impl Endpoints<E>) -> Result<Client> {
-        let endpoints = endpoints::parse(&endpoints.joined(), self.tls.is_wanted())?;
+        let endpoints = endpoints::parse(&endpoints.joined(), self.wants_tls())?;
+        let way = Way::new(self.tls.connector(&endpoints)?, self.login)?;
         let shared = Shared {
-            pool: Pool::new(&endpoints, self.tls.connector(&endpoints)?)?,
+            pool: Pool::new(&endpoints, way)?,
             budget: RetryBudget::new(Instant::now()),
             stream_budget: RetryBudget::new(Instant::now()),
             knows_newer_fields: AtomicBool::new(false),
+            has_users: AtomicBool::new(false),
         };
         Ok(Client {
             shared: Arc::new(shared),
@@ -284,6 +294,10 @@ impl Client {
 
     pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {
         ClusterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
+    }
+
+    pub(crate) fn user_service(channel: Channel) -> UserServiceClient<Channel> {
+        UserServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
 
     /// Says which endpoints did not answer, where one error stands for all of them.

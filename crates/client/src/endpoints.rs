@@ -6,6 +6,7 @@ use crate::error::{Error, Result};
 pub(crate) const INVALID_ENDPOINT: &str = "INVALID_ENDPOINT";
 pub(crate) const HTTP: &str = "http://";
 pub(crate) const HTTPS: &str = "https://";
+pub(crate) const UNIX: &str = "unix:";
 
 /// The addresses of nodes: one text such as `"a:7400,b:7400"`, or any list of texts. [`parse_endpoints`] says how they are written.
 ///
@@ -53,6 +54,8 @@ impl Endpoints<OneText> for String {
 /// All endpoints of a list have one scheme. One without a scheme has that of the others, and `http` if none has any. A client with a
 /// [CA](crate::ClientOptions::ca_file) takes `https` then, so give it the text itself and not this function's result.
 ///
+/// `unix:PATH` is the socket of one node, such as its `admin.sock`. It stands alone, and is without TLS.
+///
 /// # Errors
 ///
 /// `INVALID_ENDPOINT` names the part that is not an endpoint, or says that the list is empty or mixes the schemes. It never quotes a
@@ -63,6 +66,16 @@ pub fn parse_endpoints(text: &str) -> Result<Vec<String>> {
 
 /// `wants_tls`: the options ask for TLS, whatever the text says.
 pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
+    if is_socket(text.trim()) {
+        let path = &text.trim()[UNIX.len()..];
+        return match path.strip_prefix("//").unwrap_or(path) {
+            "" => Err(Error::invalid(
+                INVALID_ENDPOINT,
+                "`unix:` needs the path of a socket",
+            )),
+            path => Ok(vec![format!("{UNIX}{path}")]),
+        };
+    }
     // Before the text is split, because a password may contain commas.
     if text.contains('@') {
         return Err(invalid(
@@ -81,7 +94,7 @@ pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
     if has(HTTP) && wants_tls {
         return Err(Error::invalid(
             INVALID_ENDPOINT,
-            "an endpoint begins with http://, which is without TLS, but a CA or a server name is given: write https://, or give neither",
+            "an endpoint begins with http://, which is without TLS, but a CA, a server name or a certificate is given: write https://, or give none",
         ));
     }
     let scheme = scheme(wants_tls || has(HTTPS));
@@ -96,6 +109,13 @@ pub(crate) fn parse(text: &str, wants_tls: bool) -> Result<Vec<String>> {
         return Err(invalid("the list of endpoints is empty"));
     }
     Ok(endpoints)
+}
+
+/// `unix:7400` is a port of a host with that name.
+pub(crate) fn is_socket(text: &str) -> bool {
+    let first = text.split(',').next().unwrap_or(text);
+    let rest = first.strip_prefix(UNIX);
+    rest.is_some_and(|rest| rest.trim().trim_end_matches('/').parse::<u16>().is_err())
 }
 
 /// What an endpoint begins with.
@@ -190,6 +210,18 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(&parse_endpoints(text).unwrap(), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn a_socket_stands_alone_and_is_without_tls() {
+        for text in ["unix:/a,b@c/admin.sock", " unix:///a,b@c/admin.sock"] {
+            assert_eq!(parse(text, true).unwrap(), ["unix:/a,b@c/admin.sock"]);
+        }
+        assert_eq!(
+            parse_endpoints("unix:1,2").unwrap(),
+            ["http://unix:1", "http://unix:2"]
+        );
+        assert!(parse_endpoints("unix:").is_err() && parse_endpoints("a:1,unix:/a").is_err());
     }
 
     #[test]

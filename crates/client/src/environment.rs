@@ -1,10 +1,11 @@
-//! The nodes, the namespace and the CA that the environment names. The command line and the other clients read the same variables.
+//! The nodes, the namespace, the CA and the login that the environment names. The command line and the other clients read the same variables.
 
 use ticketrail_tls::Pem;
 
 use crate::client::{Client, ClientOptions};
 use crate::endpoints;
 use crate::error::Result;
+use crate::login::Login;
 use crate::tls::{Ca, invalid_ca};
 
 /// The first of these that is set names the nodes.
@@ -25,24 +26,25 @@ impl Client {
     /// | the namespace | `TICKETRAIL_NAMESPACE` | `default` |
     /// | the [CA](ClientOptions::ca_file), as a path or as PEM text | `TICKETRAIL_CA` | no TLS, or the system's CAs for `https://` |
     /// | the [server name](ClientOptions::server_name) | `TICKETRAIL_SERVER_NAME` | the endpoint's host, or `ticketrail` |
+    /// | the login | `TICKETRAIL_TOKEN`, or [another](Login::from_env) | none: the user is `anonymous` |
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable.
+    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable; `INVALID_LOGIN`.
     pub fn from_env() -> Result<Self> {
         ClientOptions::new().connect_lazy_from_env()
     }
 }
 
 impl ClientOptions {
-    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace), a CA or a server name in them wins over that of
-    /// the environment.
+    /// As [`Client::from_env`], with these options. A [namespace](Self::namespace), a CA, a server name or a login in them wins over
+    /// that of the environment.
     ///
     /// # Errors
     ///
-    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable.
+    /// `INVALID_ENDPOINT` or `INVALID_CA`, which name the variable; `INVALID_LOGIN`.
     pub fn connect_lazy_from_env(self) -> Result<Client> {
-        self.connect_by(|name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
+        self.connect_by(variable)
     }
 
     fn connect_by(mut self, variable: impl Fn(&str) -> Option<String>) -> Result<Client> {
@@ -57,16 +59,23 @@ impl ClientOptions {
         if self.tls.server_name.is_none() {
             self.tls.server_name = value_of(SERVER_NAME_VARIABLE);
         }
+        if self.login.is_none() {
+            self.login = Login::from_variables(&variable)?;
+        }
         let mut names = ENDPOINTS_VARIABLES.into_iter();
         let Some((name, endpoints)) = names.find_map(|name| Some((name, value_of(name)?))) else {
             return self.connect_lazy(ENDPOINTS_DEFAULT);
         };
-        let endpoints = endpoints::parse(&endpoints, self.tls.is_wanted()).map_err(|error| {
+        let endpoints = endpoints::parse(&endpoints, self.wants_tls()).map_err(|error| {
             let message = format!("in {name}, {}", error.message());
             error.with_message(message)
         })?;
         self.connect_lazy(endpoints)
     }
+}
+
+pub(crate) fn variable(name: &str) -> Option<String> {
+    Some(std::env::var_os(name)?.to_string_lossy().into_owned())
 }
 
 #[cfg(test)]

@@ -93,6 +93,7 @@ impl Error {
     /// | --- | --- | --- |
     /// | `INVALID_ENDPOINT` | an endpoint or the server name cannot be read, or `http://` is given with a CA | no |
     /// | `INVALID_CA` | the CA cannot be read, or has no certificate | no |
+    /// | `INVALID_LOGIN` | the login cannot be read, is one of two, or would be sent unencrypted | no |
     /// | `CONNECT_FAILED` | no connection to any endpoint | no |
     /// | `TLS_FAILED` | the TLS handshake failed; the [`metadata`](Error::metadata) `cause` is `ca`, `name`, `date`, `not_tls` or `other` | no |
     /// | `NOT_PROPOSED` | the time for the call was over before it could be sent | no |
@@ -167,6 +168,11 @@ impl Error {
             Reason::TooManyDeduplicationIds,
         ];
         reasons.into_iter().any(|reason| self.is(reason))
+    }
+
+    /// The login is wrong, or its user lacks a right.
+    pub(crate) fn is_about_access(&self) -> bool {
+        self.is(Reason::NotLoggedIn) || self.is(Reason::NotAllowed)
     }
 
     /// No node answered, or the connection broke: the error says nothing about the request.

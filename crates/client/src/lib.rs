@@ -63,7 +63,26 @@
 //! After a failed handshake the client tries the other nodes. If it fails with all of them, a call returns `TLS_FAILED` at once, and so
 //! does the start of a consumer, worker or producer. One that has started tries again, as in any outage.
 //!
-//! TLS encrypts, and proves to the client who the node is. It does not log the client in.
+//! # Logging in
+//!
+//! A client without a [`Login`] is the user `anonymous`, who has no rights in a closed cluster. [`Client::from_env`] takes the login from
+//! `TICKETRAIL_TOKEN` or [the other variables](Login::from_env).
+//!
+//! ```no_run
+//! use ticketrail_client::{ClientOptions, Login};
+//!
+//! # async fn example() -> ticketrail_client::Result<()> {
+//! let login = Login::TokenFile("billing.token".into());
+//! let options = ClientOptions::new().ca_file("ticketrail-ca.pem").login(login);
+//! let client = options.connect("node-1:7400,node-2:7400,node-3:7400").await?;
+//! println!("{:?}", client.who_am_i().await?.user);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A wrong login is refused with [`Reason::NotLoggedIn`], and a missing right with [`Reason::NotAllowed`]. Neither is retried, unless the
+//! token's file has changed. Both end a consumer, a worker and a producer. Each unconfirmed message of that producer was surely not stored,
+//! unless its error [says otherwise](Error::is_outcome_unknown).
 //!
 //! # Queues
 //!
@@ -346,6 +365,7 @@ mod failure_reason;
 mod health;
 mod jobs;
 mod keys;
+mod login;
 mod members;
 mod message;
 mod messages;
@@ -360,11 +380,14 @@ mod publishing;
 mod random_id;
 mod receive;
 mod retry;
+mod socket;
 mod streams;
 mod tls;
 mod topology;
 mod transaction;
 mod upgraded;
+mod users;
+mod way;
 mod worker;
 
 pub use backup::{Backup, BackupPart};
@@ -378,6 +401,7 @@ pub use delivery::{Delivery, Receipt, last_death};
 pub use endpoints::{Endpoints, parse_endpoints};
 pub use error::{Error, RefusedItem, Result};
 pub use health::HealthOf;
+pub use login::Login;
 pub use message::{HeaderValue, Message};
 pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks};
 pub use publish::{Publication, Published};
@@ -386,12 +410,12 @@ pub use receive::{Settlement, Wanted};
 pub use streams::{ConsumerGroup, KeptMessage, StreamPosition, StreamReader};
 pub use topology::{Binding, ExchangeOptions, Labelled, Labels, QueueOptions, Target};
 pub use transaction::{Transacted, Transaction};
+pub use users::LoginActivity;
 pub use worker::{Failure, Job, Worker};
 
 /// The generated types of package `ticketrail.v1`, which the thin calls take and give.
 pub use ticketrail_api::v1 as proto;
 
-pub use ticketrail_api::Reason;
 /// Whose leases [`Client::end_leases`] ends.
 pub use ticketrail_api::v1::end_leases_request::Holder as LeasesOf;
 /// Which bindings [`Client::list_bindings`] gives.
@@ -402,6 +426,7 @@ pub use ticketrail_api::v1::{
     OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings, QueueStats, RejectPolicy,
     RetryBackoff, SettleKind, SettleOutcome,
 };
+pub use ticketrail_api::{ANONYMOUS, Reason};
 
 pub use bytes::Bytes;
 /// The durations and times of the generated types.

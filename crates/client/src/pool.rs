@@ -5,21 +5,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use ticketrail_tls::Connector;
+use ticketrail_api::Reason;
 use tokio::time::Instant;
-use tonic::transport::{Channel, Endpoint, Uri};
+use tonic::Request;
+use tonic::transport::Channel;
 
-use crate::endpoints::{self, HTTP, INVALID_ENDPOINT, address_of};
+use crate::endpoints::{self, address_of};
 use crate::error::{Error, Result, SHUTTING_DOWN};
-use crate::program::USER_AGENT;
-use crate::tls;
+use crate::login::{Authorization, Header};
+use crate::way::Way;
 
-/// Of a plain connection. A connector has its own limits.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
-const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
-const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// How long an endpoint is left out after its first failure in a row; doubled by each further one.
 const AVOID_FIRST: Duration = Duration::from_millis(250);
 const AVOID_MAX: Duration = Duration::from_secs(5);
@@ -36,8 +31,7 @@ const NODES_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct Pool {
     configured: Vec<String>,
-    /// None if the connections are plain. It is the same for the nodes that others tell of.
-    connector: Option<Connector>,
+    way: Way,
     /// Grows at the end only: an index stays what it is.
     nodes: RwLock<Vec<Arc<Node>>>,
     turn: AtomicUsize,
@@ -66,6 +60,20 @@ pub(crate) struct Pick {
     pub(crate) index: usize,
     pub(crate) endpoint: String,
     pub(crate) channel: Channel,
+    authorization: Option<Header>,
+}
+
+impl Pick {
+    /// A request with the client's login.
+    pub(crate) fn request<T>(&self, message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        if let Some(header) = &self.authorization {
+            request
+                .metadata_mut()
+                .insert("authorization", header.clone());
+        }
+        request
+    }
 }
 
 /// One open publish stream.
@@ -80,15 +88,15 @@ impl Drop for StreamCount {
 
 impl Pool {
     /// Connects when first used, and again whenever a connection was lost.
-    pub(crate) fn new(endpoints: &[String], connector: Option<Connector>) -> Result<Self> {
+    pub(crate) fn new(endpoints: &[String], way: Way) -> Result<Self> {
         let nodes = endpoints
             .iter()
-            .map(|endpoint| Node::new(endpoint, connector.as_ref()).map(Arc::new))
+            .map(|endpoint| Node::new(endpoint, &way).map(Arc::new))
             .collect::<Result<_>>()?;
         let turn = AtomicUsize::new(rand::random_range(0..endpoints.len().max(1)));
         Ok(Self {
             configured: endpoints.to_vec(),
-            connector,
+            way,
             nodes: RwLock::new(nodes),
             turn,
         })
@@ -98,8 +106,23 @@ impl Pool {
         self.nodes().len()
     }
 
-    pub(crate) fn connector(&self) -> Option<&Connector> {
-        self.connector.as_ref()
+    pub(crate) fn way(&self) -> &Way {
+        &self.way
+    }
+
+    /// The socket is the login, so no other node takes its place.
+    pub(crate) fn is_socket(&self) -> bool {
+        self.endpoints().any(endpoints::is_socket)
+    }
+
+    /// Whether the login of this attempt was refused, and the token's file has another one by now.
+    pub(crate) fn has_new_login(&self, pick: &Pick, error: &Error) -> bool {
+        match (self.way.authorization(), &pick.authorization) {
+            (Some(authorization), Some(sent)) => {
+                error.is(Reason::NotLoggedIn) && authorization.renew(sent)
+            }
+            _ => false,
+        }
     }
 
     /// The configured ones.
@@ -120,7 +143,7 @@ impl Pool {
                     .filter(|until| *until > now)
             })
             .expect("a pool has at least one endpoint");
-        nodes[index].pick(index)
+        nodes[index].pick(index, &self.way)
     }
 
     /// The configured endpoint of the leader's address, `host:port`, if one more publish stream should go there:
@@ -135,7 +158,7 @@ impl Pool {
         let takes_more = !is_later(health.avoid_until)
             && !is_later(health.hesitates_until)
             && node.streams.load(Ordering::Relaxed) < LEADER_STREAMS_MAX;
-        takes_more.then(|| node.pick(index))
+        takes_more.then(|| node.pick(index, &self.way))
     }
 
     /// The leader did not open a stream that another node had opened already.
@@ -180,10 +203,13 @@ impl Pool {
             let until = now + LEAVING;
             health.avoid_until = Some(health.avoid_until.map_or(until, |old| old.max(until)));
         });
+        if self.is_socket() {
+            return;
+        }
         let mut nodes = self.nodes.write().expect("nothing panics under this lock");
         for address in others {
             // The scheme is this client's, whatever the node says.
-            let scheme = endpoints::scheme(self.connector.is_some());
+            let scheme = endpoints::scheme(self.way.connector().is_some());
             let told = format!("{scheme}{}", address_of(address));
             let Ok(endpoint) = endpoints::parse_endpoints(&told) else {
                 continue;
@@ -192,7 +218,7 @@ impl Pool {
                 let known = nodes.iter().any(|node| node.endpoint == endpoint);
                 if !known
                     && nodes.len() < NODES_MAX
-                    && let Ok(node) = Node::new(&endpoint, self.connector())
+                    && let Ok(node) = Node::new(&endpoint, &self.way)
                 {
                     nodes.push(Arc::new(node));
                 }
@@ -222,39 +248,21 @@ impl Pool {
 }
 
 impl Node {
-    fn new(endpoint: &str, connector: Option<&Connector>) -> Result<Self> {
-        let uri = |text: &str| {
-            text.parse::<Uri>().map_err(|error| {
-                let message = format!("`{endpoint}` is no endpoint: {error}");
-                Error::invalid(INVALID_ENDPOINT, message)
-            })
-        };
-        let transport = Endpoint::from(uri(&format!("{HTTP}{}", address_of(endpoint)))?)
-            .tcp_nodelay(true)
-            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-            .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-            .keep_alive_while_idle(true)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .user_agent(USER_AGENT.as_str())
-            .expect("the user agent is made of visible ASCII");
-        let channel = match connector {
-            Some(connector) => tls::channel(transport, uri(endpoint)?, connector.clone()),
-            None => transport.connect_timeout(CONNECT_TIMEOUT).connect_lazy(),
-        };
+    fn new(endpoint: &str, way: &Way) -> Result<Self> {
         Ok(Self {
             endpoint: endpoint.to_owned(),
-            channel,
+            channel: way.channel(endpoint)?,
             health: Mutex::default(),
             streams: AtomicUsize::new(0),
         })
     }
 
-    fn pick(&self, index: usize) -> Pick {
+    fn pick(&self, index: usize, way: &Way) -> Pick {
         Pick {
             index,
             endpoint: self.endpoint.clone(),
             channel: self.channel.clone(),
+            authorization: way.authorization().map(Authorization::header),
         }
     }
 
@@ -266,12 +274,13 @@ impl Node {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use ticketrail_tls::Connector;
 
     fn pool(count: u16) -> Pool {
         let endpoints: Vec<_> = (1..=count)
             .map(|port| format!("http://127.0.0.1:{port}"))
             .collect();
-        Pool::new(&endpoints, None).unwrap()
+        Pool::new(&endpoints, Way::default()).unwrap()
     }
 
     #[tokio::test]
@@ -328,7 +337,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_leader_is_found_by_a_name_in_any_case() {
-        let pool = Pool::new(&["http://Node-1:7400".to_owned()], None).unwrap();
+        let pool = Pool::new(&["http://Node-1:7400".to_owned()], Way::default()).unwrap();
         assert!(pool.leader("node-1:7400", Instant::now()).is_some());
     }
 
@@ -349,7 +358,11 @@ mod tests {
     #[tokio::test]
     async fn addresses_that_nodes_tell_take_the_tls_of_the_client() {
         let connector = Connector::new(ticketrail_tls::Trust::system(), None).unwrap();
-        let pool = Pool::new(&["https://a:1".to_owned()], Some(connector)).unwrap();
+        let pool = Pool::new(
+            &["https://a:1".to_owned()],
+            Way::new(Some(connector), None).unwrap(),
+        )
+        .unwrap();
         let now = Instant::now();
         assert!(pool.leader("a:1", now).is_some());
         pool.leaves(0, ["b:2", "http://b:2", "a:1"], now);

@@ -11,6 +11,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use crate::client::{Client, ClientOptions};
 use crate::endpoints::{self, HTTPS, INVALID_ENDPOINT};
 use crate::error::{Error, INVALID_CA, Result, TLS_FAILED};
+use crate::login::Login;
 
 /// What the options say about TLS.
 #[derive(Debug, Clone, Default)]
@@ -55,10 +56,11 @@ impl ClientOptions {
     }
 
     /// Connects as that client does: without TLS, or with its CAs and its server name. Use it for a second client of the same cluster.
+    /// The login is no part of this: see [`login_of`](Self::login_of).
     #[must_use]
     pub fn tls_of(mut self, client: &Client) -> Self {
         self.tls = TlsOptions {
-            connector: client.shared.pool.connector().cloned(),
+            connector: client.shared.pool.way().connector().cloned(),
             ..TlsOptions::default()
         };
         self
@@ -71,12 +73,19 @@ impl ClientOptions {
         self.tls.connector = Some(connector);
         self
     }
+
+    /// Whether an endpoint without a scheme is one with TLS.
+    pub(crate) fn wants_tls(&self) -> bool {
+        let tls = &self.tls;
+        let has_certificate = matches!(self.login, Some(Login::Certificate { .. }));
+        tls.ca.is_some() || tls.server_name.is_some() || tls.connector.is_some() || has_certificate
+    }
 }
 
 impl Client {
     /// Whether its connections use TLS. All of them do, or none.
     pub fn is_encrypted(&self) -> bool {
-        self.shared.pool.connector().is_some()
+        self.shared.pool.way().connector().is_some()
     }
 
     /// The endpoint of an address that a node has told, `host:port`. It has the scheme of this client.
@@ -86,11 +95,6 @@ impl Client {
 }
 
 impl TlsOptions {
-    /// Whether an endpoint without a scheme is one with TLS.
-    pub(crate) fn is_wanted(&self) -> bool {
-        self.ca.is_some() || self.server_name.is_some() || self.connector.is_some()
-    }
-
     /// The connector for these endpoints, which have one scheme. None if they are plain.
     pub(crate) fn connector(self, endpoints: &[String]) -> Result<Option<Connector>> {
         if !endpoints.iter().any(|one| one.starts_with(HTTPS)) {

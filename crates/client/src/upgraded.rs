@@ -17,11 +17,32 @@ impl Client {
     /// Fails with `NOT_YET`, which names `labels`, until the cluster is upgraded.
     ///
     /// It reads the labels of the namespace that always exists. `GetCluster` would not do: it answers from one node's state without waiting,
-    /// so a new cluster or a node that lags would look like an old one.
+    /// so a new cluster or a node that lags would look like an old one. Only an upgraded cluster has users, so a login
+    /// that names one answers the question, too, and so does a missing right.
     pub(crate) async fn check_upgraded(&self) -> Result<()> {
+        let has_users = &self.shared.has_users;
+        if has_users.load(Relaxed) || self.is_logged_in().await? {
+            has_users.store(true, Relaxed);
+            return Ok(());
+        }
         let always_there = self.with_namespace("default");
         let read = always_there.update_labels(Labelled::Namespace, Labels::new(), Vec::new());
-        read.await.map(drop)
+        match read.await {
+            Err(error) if error.is_about_access() => has_users.store(true, Relaxed),
+            answer => drop(answer?),
+        }
+        Ok(())
+    }
+
+    /// An older node overlooks a login, and a certificate may be that of no user.
+    async fn is_logged_in(&self) -> Result<bool> {
+        if !self.has_login() {
+            return Ok(false);
+        }
+        match self.who_am_i().await {
+            Err(error) if error.is(Reason::NotYet) => Ok(false),
+            answer => Ok(!answer?.secret_id.is_empty()),
+        }
     }
 
     /// The same question for a caller that has another way in an older cluster.

@@ -22,6 +22,7 @@ use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
 use crate::error::{Error, Result};
 use crate::outage::Outage;
+use crate::pool::Pick;
 use crate::retry::{Backoff, TurnedAway};
 use crate::tls::TlsFailures;
 
@@ -57,7 +58,7 @@ enum End {
     Closed,
     /// Connect again.
     Broken(Error),
-    /// The node stops, and has answered what was asked of it: take the session to another one.
+    /// The node stops, and has answered what was asked of it: take the session to another one. Or there is a new token.
     Left,
     /// The consumer is over.
     Fatal(Error),
@@ -158,6 +159,21 @@ impl Driver {
             self.settle_by_receipt(SETTLE_FIRST_MAX).await;
         }
         let pick = self.options.client.shared.pool.pick(Instant::now());
+        let end = self.stream_at(pick.clone(), backoff, down_since).await;
+        match end {
+            End::Fatal(error) if self.options.client.shared.pool.has_new_login(&pick, &error) => {
+                End::Left
+            }
+            end => end,
+        }
+    }
+
+    async fn stream_at(
+        &mut self,
+        pick: Pick,
+        backoff: &mut Backoff,
+        down_since: &mut Instant,
+    ) -> End {
         let opening = tokio::time::timeout(OPEN_TIMEOUT, self.open(pick.clone())).await;
         let opening =
             opening.unwrap_or_else(|_| Err(Error::timed_out(&pick.endpoint, OPEN_TIMEOUT)));

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 
 use super::answers::{Answer, Answers};
 use crate::client::{Client, ClientOptions};
+use crate::endpoints::is_socket;
 
 /// Asks each endpoint of a client, all at the same time. One that takes longer than `timeout` is down.
 pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
@@ -39,6 +40,8 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
 #[derive(Debug)]
 pub(super) struct NodeClients {
     options: ClientOptions,
+    /// At any other node, the client of a socket would be `anonymous`.
+    only_sockets: bool,
     /// As they were set, with those that are no endpoints for us.
     wanted: Vec<String>,
     clients: Vec<(String, Client)>,
@@ -48,6 +51,7 @@ impl NodeClients {
     pub(super) fn new(like: &Client, timeout: Duration) -> Self {
         Self {
             options: for_a_look(like, timeout),
+            only_sockets: like.shared.pool.is_socket(),
             wanted: Vec::new(),
             clients: Vec::new(),
         }
@@ -59,7 +63,10 @@ impl NodeClients {
             return false;
         }
         let mut known: HashMap<String, Client> = self.clients.drain(..).collect();
-        for endpoint in endpoints {
+        for endpoint in endpoints
+            .iter()
+            .filter(|one| !self.only_sockets || is_socket(one))
+        {
             let client = match known.remove(endpoint) {
                 Some(client) => Ok(client),
                 None => self.options.clone().connect_lazy([endpoint]),
@@ -87,9 +94,10 @@ impl NodeClients {
 }
 
 /// How a client behaves that only looks: a node that is not there is not waited for, the next look tries again.
-pub(super) fn for_a_look(like: &Client, timeout: Duration) -> ClientOptions {
+pub(crate) fn for_a_look(like: &Client, timeout: Duration) -> ClientOptions {
     ClientOptions::new()
         .tls_of(like)
+        .login_of(like)
         .timeout(timeout)
         .unreachable_max(Duration::ZERO)
 }

@@ -2,7 +2,7 @@
 //!
 //! A [`Watcher`] looks when it is told to. What it gives is an [`Overview`], with a row for each node, queue and group; rates
 //! are those between two looks. What does not answer is no failure of the look: a node that is down has its row, which says
-//! why, and queues that nobody can tell of now stay as they were, with their age.
+//! why, and queues that nobody can tell of now stay as they were, with their age. It has only what the client's user may watch.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -37,12 +37,13 @@ mod workers;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_api::v1::PublishesRefused;
+use ticketrail_api::v1::{Openness, PublishesRefused};
 
 use crate::clock::Clock;
 use crate::error::Error;
 
 pub use answers::{Answer, Answers};
+pub(crate) use ask::for_a_look;
 pub use ask::{ask_all, ask_members};
 pub use group::GroupRow;
 pub use node::{KnownNode, NodeRow, NodeState};
@@ -65,6 +66,8 @@ pub struct Overview {
     pub term: u64,
     /// Why publishes are refused, and on which node; none while they are taken.
     pub publishes_refused: Option<PublishesRefused>,
+    /// What a client without a login may do, and whether others reach any node; none if the nodes are older than release 0.3.0.
+    pub openness: Option<Openness>,
     /// All nodes that any of them knows of, by id.
     pub nodes: Vec<NodeRow>,
     /// No node answered, and this is why. The nodes are those of an earlier look.

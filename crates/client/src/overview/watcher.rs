@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use ticketrail_api::Reason;
 use ticketrail_api::v1::{
     Group, ListConsumersRequest, ListConsumersResponse, Namespace, Queue, QueueStats,
 };
@@ -18,7 +19,7 @@ use super::queue::{Counted, QueueRow};
 use super::workers::Workers;
 use crate::client::Client;
 use crate::clock::Clock;
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// How long one node may take: a node that hangs should be shown as such, soon.
 const NODE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -134,6 +135,11 @@ impl Watcher {
         seen.cluster_id = newest.cluster_id.clone();
         seen.leader_node_id = (newest.leader_node_id != 0).then_some(newest.leader_node_id);
         seen.term = newest.term;
+        seen.openness = newest.openness.clone();
+        if let Some(openness) = &mut seen.openness {
+            let mut told = answers.seen().filter_map(|one| one.openness.as_ref());
+            openness.reachable_by_others = told.any(|one| one.reachable_by_others);
+        }
         seen.clock = Clock::of(newest).or(seen.clock);
         seen.publishes_refused = answers.publishes_refused().cloned();
         let nodes = answers.nodes();
@@ -183,8 +189,8 @@ impl Watcher {
             }
             match self.ask_namespace(&namespace.name, &mut found).await {
                 Ok(()) => {}
-                // Deleted since it was listed.
-                Err(error) if self.everywhere && error.reason() == "NAMESPACE_NOT_FOUND" => {}
+                // Deleted or forbidden since it was listed.
+                Err(error) if self.everywhere && is_out_of_sight(&error) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -294,6 +300,10 @@ impl Watcher {
     }
 }
 
+fn is_out_of_sight(error: &Error) -> bool {
+    error.is(Reason::NamespaceNotFound) || error.is(Reason::NotAllowed)
+}
+
 fn client_of_all<'a>(
     like: &Client,
     endpoints: impl IntoIterator<Item = &'a String>,
@@ -307,7 +317,7 @@ fn client_of_all<'a>(
 mod tests {
     use super::*;
     use crate::client::ClientOptions;
-    use crate::error::{CONNECT_FAILED, Error};
+    use crate::error::CONNECT_FAILED;
     use crate::overview::Answer;
     use ticketrail_api::v1::{GetClusterResponse, Node, QueueConsumers};
     use tonic::Code;
@@ -359,6 +369,16 @@ mod tests {
         assert_eq!(asked, ["https://n1:7400", "https://n2:7400"]);
         let nodes = &watcher.last.nodes;
         assert!(nodes[0].tls.is_some() && nodes[1].tls.is_none());
+    }
+
+    #[tokio::test]
+    async fn a_watcher_keeps_the_login_and_sends_it_in_plain_to_no_other_machine() {
+        let login = crate::Login::Token("t".to_owned());
+        let options = ClientOptions::new().login(login.clone());
+        let mut watcher = Watcher::new(&options.connect_lazy("localhost:1").unwrap(), 10).unwrap();
+        watcher.note_nodes(&of_node_1(Ok(cluster())));
+        assert_eq!(watcher.nodes.endpoints().count(), 1);
+        assert_eq!(watcher.queues.login(), Some(&login));
     }
 
     #[tokio::test]

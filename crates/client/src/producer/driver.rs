@@ -79,7 +79,7 @@ enum End {
     Closed,
     /// Connect again.
     Broken(Error),
-    /// The node stops, and all that it took is confirmed: connect to another one.
+    /// The node stops, and all that it took is confirmed: connect to another one. Or there is a new token.
     Left,
     /// No message can be stored any more.
     Fatal(Error),
@@ -196,6 +196,10 @@ impl Driver {
         };
         let pool = &self.client.shared.pool;
         match &end {
+            End::Broken(error) | End::Fatal(error) if pool.has_new_login(&pick, error) => {
+                return End::Left;
+            }
+            End::Broken(error) if error.is_about_access() => {}
             // A stream breaks for what is wrong with its node, whatever the words.
             End::Broken(error) if error.names_others() => pool.note(index, error, Instant::now()),
             End::Broken(_) => pool.failed(index, Instant::now()),
@@ -238,12 +242,9 @@ impl Driver {
     }
 
     async fn open(&self, pick: Pick) -> Result<Session> {
-        let Pick {
-            index,
-            endpoint,
-            channel,
-        } = pick;
         let (outbound, frames) = mpsc::channel(FRAMES_MAX);
+        let request = pick.request(ReceiverStream::new(frames));
+        let (index, endpoint, channel) = (pick.index, pick.endpoint, pick.channel);
         let open = v1::PublishOpen {
             namespace: self.client.namespace.clone(),
             producer_id: self.opened.id.clone(),
@@ -257,7 +258,7 @@ impl Driver {
             .expect("the channel is new and empty");
         let failed = |status: &tonic::Status| Error::from_status(status, &endpoint);
         let mut inbound = Client::publisher(channel)
-            .publish_stream(ReceiverStream::new(frames))
+            .publish_stream(request)
             .await
             .map_err(|status| failed(&status))?
             .into_inner();
@@ -323,7 +324,7 @@ impl Driver {
                         }
                     }
                     Ok(None) => return End::Broken(session_ended(&session.endpoint)),
-                    Err(status) => return End::Broken(Error::from_status(&status, &session.endpoint)),
+                    Err(status) => return self.broken_by(Error::from_status(&status, &session.endpoint)),
                 },
                 command = self.commands.recv(), if window_is_open && !self.closing => {
                     self.take_commands(command);
@@ -346,6 +347,14 @@ impl Driver {
                 }
             }
         }
+    }
+
+    /// A node confirms all that it has taken before it ends a stream for a login or a right.
+    fn broken_by(&mut self, error: Error) -> End {
+        if error.is_about_access() {
+            self.window.not_taken();
+        }
+        End::Broken(error)
     }
 
     /// Takes the command, and all that wait behind it, so that frames are full.

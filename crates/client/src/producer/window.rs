@@ -191,6 +191,12 @@ impl<R> Window<R> {
     }
 
     fn doubt(&mut self) {
+        // Nothing is stored behind a gap, and no earlier stream can fill this one.
+        let is_gap = |first: &Entry<R>| !first.unsure && first.refusal.is_none();
+        let is_denied = self.refused.as_ref().is_some_and(Error::is_about_access);
+        if is_denied && self.entries.front().is_some_and(is_gap) {
+            return;
+        }
         let sent = self.entries.iter_mut().take(self.sent);
         sent.for_each(|entry| entry.unsure |= entry.refusal.is_none());
     }
@@ -309,7 +315,8 @@ impl<R> Window<R> {
             }
             return Progress::Later(error);
         }
-        let may_give_up = !self.strict && !FATAL.contains(&error.reason());
+        let may_give_up =
+            !self.strict && !FATAL.contains(&error.reason()) && !error.is_about_access();
         let is_crowded = error.reason() == TOO_MANY_COPIES;
         match self.entries.front_mut() {
             Some(first) if is_crowded && !first.comes_first => first.comes_first = true,

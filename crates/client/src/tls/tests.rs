@@ -46,6 +46,7 @@ impl Nodes {
             for_clients: self.ca.issue("node", &[name], valid).unwrap().pair(),
             for_nodes: None,
             ca: None,
+            client_ca: None,
             node_name: None,
         };
         let certificates = Certificates::new(settings).unwrap();

@@ -83,6 +83,21 @@ impl Client {
         }
     }
 
+    /// Sets how much a namespace may hold, and returns it with its quota and use. An empty namespace in the request means that of this
+    /// client.
+    ///
+    /// # Errors
+    ///
+    /// `NAMESPACE_NOT_FOUND`; `NOT_YET` until all nodes run release 0.3.0; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn set_quota(&self, mut request: v1::SetQuotaRequest) -> Result<v1::Namespace> {
+        self.fill_namespace(&mut request.namespace);
+        let what = "setting a quota";
+        let answer = self.call_newer(what, Repeat::Always, request, async |channel, request| {
+            Self::topology(channel).set_quota(request).await
+        });
+        Ok(answer.await?.namespace.unwrap_or_default())
+    }
+
     /// Deletes an empty namespace.
     ///
     /// # Errors

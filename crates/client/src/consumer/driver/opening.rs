@@ -112,7 +112,7 @@ impl Driver {
             .try_send(first)
             .expect("the channel is new and empty");
         let mut inbound = Client::consumer_service(pick.channel.clone())
-            .consume(ReceiverStream::new(frames))
+            .consume(pick.request(ReceiverStream::new(frames)))
             .await
             .map_err(|status| Error::from_status(&status, &pick.endpoint))?
             .into_inner();

@@ -648,3 +648,44 @@ proptest! {
         }
     }
 }
+
+/// For each message of a producer that ends now: whether its outcome is unknown.
+fn unknown_at_the_end(window: &mut Window<u32>) -> Vec<bool> {
+    let (error, mut unknown) = (
+        Error::new(Code::PermissionDenied, "NOT_ALLOWED", ""),
+        Vec::new(),
+    );
+    window.fail(&error, |_, result| {
+        unknown.push(result.unwrap_err().is_outcome_unknown())
+    });
+    unknown
+}
+
+#[test]
+fn a_right_that_is_taken_ends_the_producer_and_leaves_no_doubt() {
+    let denied = [(2, Code::PermissionDenied, "NOT_ALLOWED")];
+    let mut decided = window(2);
+    send(&mut decided);
+    let (progress, confirmed) = answers(&mut decided, refusing(confirm(2, &[(1, 1, 7)]), &denied));
+    assert!(matches!(progress, Progress::Fatal(_)));
+    assert_eq!(confirmed, [(0, Ok(7))]);
+    assert_eq!(unknown_at_the_end(&mut decided), [false]);
+
+    // The stream ends before the third is answered.
+    let mut cut = window(3);
+    send(&mut cut);
+    answers(&mut cut, refusing(confirm(2, &[(1, 1, 7)]), &denied));
+    assert_eq!(unknown_at_the_end(&mut cut), [false, false]);
+}
+
+#[test]
+fn what_a_broken_stream_carried_stays_in_doubt_when_the_right_is_taken() {
+    let mut window = window(1);
+    send(&mut window);
+    window.restart(usize::MAX);
+    window.push(item(10), 1);
+    send(&mut window);
+    let refused = [1, 2].map(|sequence| (sequence, Code::PermissionDenied, "NOT_ALLOWED"));
+    answers(&mut window, refusing(confirm(2, &[]), &refused));
+    assert_eq!(unknown_at_the_end(&mut window), [true, false]);
+}

@@ -1,0 +1,83 @@
+//! The metadata `authorization` of a client's calls.
+
+use std::path::{Path, PathBuf};
+use std::sync::{PoisonError, RwLock};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use tonic::metadata::AsciiMetadataValue;
+
+use super::{Login, invalid, secret_file};
+use crate::error::Result;
+
+/// A value of `authorization`. It is marked as sensitive, so `Debug` does not show it.
+pub(crate) type Header = AsciiMetadataValue;
+
+#[derive(Debug)]
+pub(crate) struct Authorization {
+    header: RwLock<Header>,
+    token_file: Option<PathBuf>,
+}
+
+impl Authorization {
+    /// None for a certificate, which the handshake shows.
+    pub(crate) fn of(login: &Login) -> Result<Option<Self>> {
+        let (header, token_file) = match login {
+            Login::Token(token) => (bearer(token, "the token")?, None),
+            Login::TokenFile(path) => (bearer_in(path)?, Some(path.clone())),
+            Login::Password { user, password } => (basic(user, password)?, None),
+            Login::Certificate { .. } => return Ok(None),
+        };
+        let header = RwLock::new(header);
+        Ok(Some(Self { header, token_file }))
+    }
+
+    pub(crate) fn header(&self) -> Header {
+        let header = self.header.read();
+        header.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Reads the token's file again. Says whether the token is another one now than that which was refused.
+    pub(crate) fn renew(&self, refused: &Header) -> bool {
+        let Some(path) = &self.token_file else {
+            return false;
+        };
+        match bearer_in(path) {
+            Ok(new) => *self.header.write().unwrap_or_else(PoisonError::into_inner) = new,
+            Err(error) => tracing::warn!(%error, "the token was refused, and there is no new one"),
+        }
+        self.header() != *refused
+    }
+}
+
+fn bearer_in(path: &Path) -> Result<Header> {
+    let token = secret_file::read(path, "the token file")?;
+    bearer(&token, &format!("the token in `{}`", path.display()))
+}
+
+fn bearer(token: &str, what: &str) -> Result<Header> {
+    let token = token.trim_start_matches('\u{feff}').trim();
+    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(invalid(format!(
+            "{what} is empty, or has a space or another character that no token has: copy it again"
+        )));
+    }
+    Ok(sensitive(format!("Bearer {token}")))
+}
+
+/// RFC 7617.
+fn basic(user: &str, password: &str) -> Result<Header> {
+    if user.is_empty() || user.contains(':') {
+        return Err(invalid(
+            "the user's name is empty or contains `:`: give the name and the password apart",
+        ));
+    }
+    let pair = STANDARD.encode(format!("{user}:{password}"));
+    Ok(sensitive(format!("Basic {pair}")))
+}
+
+fn sensitive(text: String) -> Header {
+    let mut header = Header::try_from(text).expect("it is made of visible ASCII");
+    header.set_sensitive(true);
+    header
+}

@@ -1,0 +1,60 @@
+//! Reads a token or a password from a file, as editors and shells write it.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use super::invalid;
+use crate::error::Result;
+
+/// Above the longest password in UTF-16.
+const FILE_BYTES_MAX: usize = 4096;
+const TOKEN_PREFIX: &str = "trk1_";
+
+/// The one line of the file, without its end. Errors call the file `what`, and never quote its text.
+pub(super) fn read(path: &Path, what: &str) -> Result<String> {
+    let mut bytes = Vec::new();
+    let limit = FILE_BYTES_MAX as u64 + 1;
+    let read = File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes));
+    if let Err(error) = read {
+        // What names no file may be the secret itself, given in the wrong place.
+        let is_path = !is_a_secret(path) && (what != super::PASSWORD_FILE || path.is_absolute());
+        return Err(invalid(match is_path {
+            true => format!("{what} `{}` cannot be read: {error}", path.display()),
+            false => format!("{what} cannot be read: {error}; give a path, not the secret itself"),
+        }));
+    }
+    let wrong = |how| invalid(format!("{what} `{}` {how}", path.display()));
+    if bytes.len() > FILE_BYTES_MAX {
+        return Err(wrong("is too large: it must hold the secret alone"));
+    }
+    let text = decode(&bytes).ok_or_else(|| wrong("is no text: save it as UTF-8"))?;
+    let line = text.trim_start_matches('\u{feff}');
+    match line.trim_end_matches(['\r', '\n']) {
+        "" => Err(wrong("is empty")),
+        line if line.contains('\n') => {
+            Err(wrong("has several lines: it must hold the secret alone"))
+        }
+        line => Ok(line.to_owned()),
+    }
+}
+
+/// Whether a token or a key was given in the place of its file.
+pub(crate) fn is_a_secret(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    text.trim_start().starts_with(TOKEN_PREFIX) || text.contains("-----")
+}
+
+/// PowerShell's `>` writes UTF-16.
+fn decode(bytes: &[u8]) -> Option<String> {
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+        String::from_utf16(&units.collect::<Vec<_>>()).ok()
+    };
+    let text = match bytes {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => String::from_utf8(bytes.to_vec()).ok(),
+    };
+    text.filter(|text| !text.contains('\0'))
+}

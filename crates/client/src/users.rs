@@ -1,0 +1,241 @@
+//! Users, their secrets and rights, and the audit log. All but [`Client::who_am_i`] need the right `admin`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ticketrail_api::v1;
+
+use crate::call::Repeat;
+use crate::client::Client;
+use crate::error::Result;
+use crate::overview::{ask_members, for_a_look};
+use crate::topology::PAGE_SIZE;
+
+/// How long one node may take to tell what it has seen.
+const NODE_TIMEOUT: Duration = Duration::from_secs(3);
+/// What an older cluster refuses.
+const WHAT: &str = "a call about users";
+
+/// What the nodes have seen of logins since their start. Each counts for itself.
+#[derive(Debug, Clone, Default)]
+pub struct LoginActivity {
+    /// The answer of each node, by its id.
+    pub nodes: Vec<v1::GetLoginActivityResponse>,
+    /// The members that gave none.
+    pub silent: Vec<u64>,
+}
+
+impl Client {
+    /// The user of this client, and what it may do. It needs no right.
+    ///
+    /// # Errors
+    ///
+    /// `NOT_LOGGED_IN` for a wrong login; `NOT_YET` from nodes older than release 0.3.0; and what any call may end with: see
+    /// [`Error`](crate::Error).
+    pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
+        let request = v1::WhoAmIRequest {};
+        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel).who_am_i(request).await
+        })
+        .await
+    }
+
+    /// Creates a user. Only this answer has its token.
+    ///
+    /// # Errors
+    ///
+    /// `USER_EXISTS`, `TOO_MANY_USERS`, `INVALID_FIELD`; `NOT_YET` until all nodes run release 0.3.0; and what any call may end with: see
+    /// [`Error`](crate::Error). Not repeated where the outcome is unknown.
+    pub async fn create_user(
+        &self,
+        request: v1::CreateUserRequest,
+    ) -> Result<v1::CreateUserResponse> {
+        self.call_newer(
+            WHAT,
+            Repeat::IfNothingDone,
+            request,
+            async |channel, request| Self::user_service(channel).create_user(request).await,
+        )
+        .await
+    }
+
+    /// A user, without the values of its secrets.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn user(&self, name: impl Into<String>) -> Result<v1::User> {
+        let request = v1::GetUserRequest { name: name.into() };
+        let answer = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel).get_user(request).await
+        });
+        Ok(answer.await?.user.unwrap_or_default())
+    }
+
+    /// All users by name, `anonymous` among them.
+    ///
+    /// # Errors
+    ///
+    /// What any call may end with: see [`Error`](crate::Error).
+    pub async fn users(&self) -> Result<Vec<v1::User>> {
+        let (mut all, mut page_token) = (Vec::new(), String::new());
+        loop {
+            let request = v1::ListUsersRequest {
+                page_size: Some(PAGE_SIZE),
+                page_token,
+            };
+            let page = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+                Self::user_service(channel).list_users(request).await
+            });
+            let page = page.await?;
+            all.extend(page.users);
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Changes a user's rights, description or limit of connections, or disables it.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn update_user(
+        &self,
+        request: v1::UpdateUserRequest,
+    ) -> Result<v1::UpdateUserResponse> {
+        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel).update_user(request).await
+        })
+        .await
+    }
+
+    /// Deletes a user. `anonymous` stays, and loses all its rights.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `WOULD_LOCK_OUT`; and what any call may end with: see [`Error`](crate::Error).
+    /// Not repeated where the outcome is unknown.
+    pub async fn delete_user(&self, name: impl Into<String>) -> Result<v1::DeleteUserResponse> {
+        let request = v1::DeleteUserRequest { name: name.into() };
+        self.call_newer(
+            WHAT,
+            Repeat::IfNothingDone,
+            request,
+            async |channel, request| Self::user_service(channel).delete_user(request).await,
+        )
+        .await
+    }
+
+    /// Gives a user another secret. Only this answer has the token.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    /// Not repeated where the outcome is unknown.
+    pub async fn add_secret(&self, request: v1::AddSecretRequest) -> Result<v1::AddSecretResponse> {
+        self.call_newer(
+            WHAT,
+            Repeat::IfNothingDone,
+            request,
+            async |channel, request| Self::user_service(channel).add_secret(request).await,
+        )
+        .await
+    }
+
+    /// Sets the end of a secret, and returns its user.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`, `SECRET_NOT_FOUND`, `LAST_ADMIN`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn end_secret(&self, request: v1::EndSecretRequest) -> Result<v1::User> {
+        let answer = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel).end_secret(request).await
+        });
+        Ok(answer.await?.user.unwrap_or_default())
+    }
+
+    /// Whether a user has a right on a name, and by which permission. An empty namespace in `wanted` means `default`.
+    ///
+    /// # Errors
+    ///
+    /// `USER_NOT_FOUND`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn explain_access(
+        &self,
+        user: impl Into<String>,
+        wanted: v1::Permission,
+    ) -> Result<v1::ExplainAccessResponse> {
+        let request = v1::ExplainAccessRequest {
+            user: user.into(),
+            wanted: Some(wanted),
+        };
+        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel).explain_access(request).await
+        })
+        .await
+    }
+
+    /// A page of the audit log, the newest entry first. An empty namespace in the request matches all.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
+    pub async fn audit_page(
+        &self,
+        request: v1::ListAuditEntriesRequest,
+    ) -> Result<v1::ListAuditEntriesResponse> {
+        self.call_newer(
+            "the audit log",
+            Repeat::Always,
+            request,
+            async |channel, request| {
+                Self::user_service(channel)
+                    .list_audit_entries(request)
+                    .await
+            },
+        )
+        .await
+    }
+
+    /// Asks every member what it has seen of one user's logins, or of all if `user` is empty.
+    ///
+    /// # Errors
+    ///
+    /// What any call may end with, if no node answers: see [`Error`](crate::Error).
+    pub async fn login_activity(&self, user: &str) -> Result<LoginActivity> {
+        // A refusal is told once, and not as the silence of all nodes.
+        let mut nodes = vec![self.activity_of_one_node(user).await?];
+        let first = nodes[0].node_id;
+        let answers = ask_members(self, NODE_TIMEOUT).await;
+        let known = answers.nodes();
+        let others = known
+            .iter()
+            .filter(|node| node.node_id != first && node.own.is_some());
+        let options = for_a_look(self, NODE_TIMEOUT);
+        let others = others.filter_map(|node| options.clone().connect_lazy(node.endpoint?).ok());
+        let others: Vec<Self> = others.collect();
+        let asked = join_all(others.iter().map(|one| one.activity_of_one_node(user))).await;
+        nodes.extend(asked.into_iter().flatten());
+        // Behind a balancer, two endpoints may lead to one node.
+        nodes.sort_by_key(|node| node.node_id);
+        nodes.dedup_by_key(|node| node.node_id);
+        let heard: BTreeSet<u64> = nodes.iter().map(|node| node.node_id).collect();
+        let members = known.iter().map(|node| node.node_id);
+        let silent = members.filter(|id| !heard.contains(id)).collect();
+        Ok(LoginActivity { nodes, silent })
+    }
+
+    async fn activity_of_one_node(&self, user: &str) -> Result<v1::GetLoginActivityResponse> {
+        let request = v1::GetLoginActivityRequest {
+            user: user.to_owned(),
+        };
+        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
+            Self::user_service(channel)
+                .get_login_activity(request)
+                .await
+        })
+        .await
+    }
+}
