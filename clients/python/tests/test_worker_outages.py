@@ -66,7 +66,7 @@ def test_a_message_that_comes_again_while_its_handler_runs_is_not_begun_twice(cl
 def test_a_worker_waits_for_its_cluster_and_logs_the_beginning_and_the_end(
     own_node: Node, caplog: pytest.LogCaptureFixture
 ) -> None:
-    seen, replies = [], ExclusiveQueue()
+    seen, replies = [], ExclusiveQueue("replies")
     with Cluster(own_node.endpoint, timeout=PATIENCE_S) as cluster:
         worker = cluster.work(replies, lambda message: seen.append(message.text())).start(wait=False)
         until(lambda: lines(caplog, f"`{replies.name}` waits for the cluster"))

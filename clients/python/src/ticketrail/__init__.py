@@ -27,8 +27,11 @@ from ticketrail.errors import AlreadyExists as AlreadyExists
 from ticketrail.errors import Error as Error
 from ticketrail.errors import InvalidArgument as InvalidArgument
 from ticketrail.errors import InvalidCa as InvalidCa
+from ticketrail.errors import InvalidLogin as InvalidLogin
 from ticketrail.errors import LeaseLost as LeaseLost
+from ticketrail.errors import NotAllowed as NotAllowed
 from ticketrail.errors import NotFound as NotFound
+from ticketrail.errors import NotLoggedIn as NotLoggedIn
 from ticketrail.errors import OutOfRange as OutOfRange
 from ticketrail.errors import ProducerFenced as ProducerFenced
 from ticketrail.errors import QueueFull as QueueFull
@@ -65,6 +68,7 @@ from ticketrail.v1.queue_admin_service_pb2 import *
 from ticketrail.v1.stream_service_pb2 import *
 from ticketrail.v1.topology_service_pb2 import *
 from ticketrail.v1.transaction_service_pb2 import *
+from ticketrail.v1.user_service_pb2 import *
 from ticketrail.worker import NotNow as NotNow
 from ticketrail.worker import Reject as Reject
 from ticketrail.worker import Worker as Worker

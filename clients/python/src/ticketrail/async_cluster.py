@@ -17,6 +17,7 @@ from ticketrail.drivers import awaited, checked, run_async
 from ticketrail.engine.options import WorkOptions
 from ticketrail.handlers import AsyncHandler, AsyncQueues, ByQueue
 from ticketrail.keys import keys
+from ticketrail.login import LoginOptions
 from ticketrail.producers import AsyncProducer, Expected
 from ticketrail.received import AsyncReceivedMessage
 from ticketrail.receiving import ReceiveOptions
@@ -52,9 +53,10 @@ class AsyncCluster(Client):
         channel: grpc.Channel | None = None,
         ca: Ca | None = None,
         server_name: str | None = None,
+        **login: Unpack[LoginOptions],
     ) -> None:
         self.blocking = Cluster(
-            endpoints, namespace=namespace, timeout=timeout, channel=channel, ca=ca, server_name=server_name
+            endpoints, namespace=namespace, timeout=timeout, channel=channel, ca=ca, server_name=server_name, **login
         )
         self._line = self.blocking._line
 

@@ -12,20 +12,26 @@ from typing import TYPE_CHECKING, TypeAlias
 import grpc
 
 from ticketrail.addresses import is_address, parse
+from ticketrail.hints import check_keywords
+from ticketrail.login import Login, LoginOptions
 from ticketrail.nodes import Nodes
 
 if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
     from ticketrail.handshakes import Tls
 
 Ca: TypeAlias = "str | bytes | os.PathLike[str]"
 
 DEV_NODES = "127.0.0.1:7400,7401,7402"
-# A second one of these would take messages that came after the first one, or move a group again.
+# A second one of these would take messages that came after the first one, move a group again, or make a second token.
 ONCE = [
     {"service": "ticketrail.v1.QueueAdminService", "method": "PurgeQueue"},
     {"service": "ticketrail.v1.QueueAdminService", "method": "EndLeases"},
     {"service": "ticketrail.v1.DeadLetterService", "method": "DeleteDeadLetters"},
     {"service": "ticketrail.v1.StreamService", "method": "SeekGroup"},
+    {"service": "ticketrail.v1.UserService", "method": "CreateUser"},
+    {"service": "ticketrail.v1.UserService", "method": "AddSecret"},
 ]
 SERVICES = (
     "Publisher",
@@ -37,6 +43,7 @@ SERVICES = (
     "Message",
     "Stream",
     "Cluster",
+    "User",
 )
 RETRIES = {"maxAttempts": 5, "initialBackoff": "0.05s", "maxBackoff": "2s", "backoffMultiplier": 4}
 # As proto/retry-service-config.json has it, so that the wheel needs no other file.
@@ -76,7 +83,13 @@ OPTIONS = [
 ]
 
 
-def connect(nodes: str | Sequence[str] = "", *, ca: Ca | None = None, server_name: str | None = None) -> grpc.Channel:
+def connect(
+    nodes: str | Sequence[str] = "",
+    *,
+    ca: Ca | None = None,
+    server_name: str | None = None,
+    **login: Unpack[LoginOptions],
+) -> grpc.Channel:
     """A channel to nodes such as `10.0.0.1:7400,name:7400,[fd00::3]:7400`, any of which serves any call.
 
     It is for programs that use the stubs themselves: `Cluster` makes its own.
@@ -84,10 +97,15 @@ def connect(nodes: str | Sequence[str] = "", *, ca: Ca | None = None, server_nam
     Without nodes it takes those of TICKETRAIL_NODES, else of TICKETRAIL_ENDPOINTS, else of `ticketrail dev`. A name
     stands for all of its addresses, and is looked up again while the channel is used. The first call connects.
 
-    `ca` and `server_name` are those of `Cluster`. A call raises `TlsFailed` at once if no node can be trusted.
+    `ca`, `server_name` and the keywords of a login are those of `Cluster`, and so are their variables. A call raises
+    `TlsFailed` at once if no node can be trusted.
     """
-    text, source = endpoints(nodes)
-    return Nodes(parse(text, source), OPTIONS, tls_of(text, source, ca, server_name))
+    check_keywords("connect", login, ["nodes", "ca", "server_name", *LoginOptions.__annotations__])
+    (text, source), user = endpoints(nodes), Login.given(login)
+    parsed, tls = parse(text, source), tls_of(text, source, ca, server_name, user)
+    if not tls:
+        user.check_plain(parsed)
+    return Nodes(parsed, OPTIONS, tls, user)
 
 
 def endpoints(nodes: str | Sequence[str]) -> tuple[str, str]:
@@ -104,7 +122,7 @@ def endpoints(nodes: str | Sequence[str]) -> tuple[str, str]:
     return DEV_NODES, ""
 
 
-def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None) -> Tls | None:
+def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None, login: Login) -> Tls | None:
     """None if nothing asks for TLS."""
     if not isinstance(ca, (str, bytes, os.PathLike)) and ca is not None:
         raise TypeError(f"`ca` is of type {type(ca).__name__}: give the path of a file, or PEM text")
@@ -116,7 +134,12 @@ def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None) -> T
     name = os.environ.get(name_setting, "") if server_name is None else server_name
     # An empty `ca` is no way to turn TLS off: it may be the text of a file that is still being written.
     has_ca = bool(ca) or ca_setting == "ca"
-    asking = {"https://": "https://" in nodes, ca_setting: has_ca, name_setting: bool(name)}
+    asking = {
+        "https://": "https://" in nodes,
+        ca_setting: has_ca,
+        name_setting: bool(name),
+        login.setting: bool(login.pair),
+    }
     if not (asked_by := " and ".join(f"`{what}`" for what, asks in asking.items() if asks)):
         return None
     if "http://" in nodes:
@@ -129,7 +152,8 @@ def tls_of(nodes: str, source: str, ca: Ca | None, server_name: str | None) -> T
     from ticketrail.handshakes import Tls  # only programs with TLS pay for these
     from ticketrail.trust import Trust
 
-    return Tls(Trust.given(ca_setting, ca or b"") if has_ca else Trust.of_system(), name, name_setting, asked_by)
+    trust = Trust.given(ca_setting, ca or b"") if has_ca else Trust.of_system()
+    return Tls(trust, name, name_setting, asked_by, login.pair)
 
 
 def usual_name() -> str:

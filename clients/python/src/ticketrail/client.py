@@ -22,6 +22,7 @@ from ticketrail import arguments
 from ticketrail.arguments import Seconds
 from ticketrail.errors import Error, error_of, is_passing, reason, sentence
 from ticketrail.hints import NearNames
+from ticketrail.login import Login
 from ticketrail.namespaces import Namespaced
 from ticketrail.nodes import Nodes
 from ticketrail.retry import Attempts, Waits, known_again
@@ -75,6 +76,7 @@ class Line:
 
     def __init__(self, channel: grpc.Channel, namespace: str, timeout: Seconds | None) -> None:
         self.nodes = channel if isinstance(channel, Nodes) else None
+        self.login = self.nodes.login if self.nodes else Login()
         self.namespace = namespace
         self.channel = Namespaced(channel, namespace) if namespace else channel
         self.timeout_s = math.inf if timeout is None else arguments.seconds("timeout", timeout)

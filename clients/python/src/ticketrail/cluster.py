@@ -17,6 +17,7 @@ from ticketrail.engine.supervisor import stop_workers_of
 from ticketrail.errors import is_passing, reason, said
 from ticketrail.handlers import ByQueue, Handler, Queues
 from ticketrail.keys import keys
+from ticketrail.login import LoginOptions
 from ticketrail.producers import Expected, Producer
 from ticketrail.received import ReceivedMessage
 from ticketrail.receiving import ReceiveOptions
@@ -33,6 +34,7 @@ from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
 from ticketrail.v1.stream_service_pb2_grpc import StreamServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 from ticketrail.v1.transaction_service_pb2_grpc import TransactionServiceStub
+from ticketrail.v1.user_service_pb2_grpc import UserServiceStub
 from ticketrail.worker import Worker
 
 if TYPE_CHECKING:
@@ -69,14 +71,21 @@ class Cluster(Client):
             CAs of the system.
         server_name: The name that each node's certificate must have. By default TICKETRAIL_SERVER_NAME; without one,
             the node's host or `ticketrail`. It turns TLS on, too.
+        token: Logs in with this token. Without any keyword of a login, the variables of the same names are used, such
+            as TICKETRAIL_TOKEN. Without those the user is `anonymous`. A token or a password needs TLS, except on
+            loopback.
+        token_file: A file with the token. It is read again when the cluster refuses the token.
+        user, password: Logs in with these. There is also TICKETRAIL_PASSWORD_FILE.
+        certificate, key: Logs in with the client certificate in these PEM files. They turn TLS on.
 
     Raises:
         InvalidCa: The CA cannot be read, is incomplete, or is no certificate.
+        InvalidLogin: The login cannot be read, is one of two, or would be sent without encryption.
 
     Attributes:
-        publisher, consumer, topology, queues, streams, dead_letters, messages, transactions, nodes: The stubs of the
-            services, for the calls of the protos that have no method here. They are repeated, too, and raise the errors
-            of gRPC.
+        publisher, consumer, topology, queues, streams, dead_letters, messages, transactions, nodes, users: The stubs of
+            the services, for the calls of the protos that have no method here. They are repeated, too, and raise the
+            errors of gRPC.
     """
 
     @checked
@@ -89,6 +98,7 @@ class Cluster(Client):
         channel: grpc.Channel | None = None,
         ca: Ca | None = None,
         server_name: str | None = None,
+        **login: Unpack[LoginOptions],
     ) -> None:
         if endpoints is not None and channel is not None:
             raise TypeError("`endpoints` and `channel` both say where the cluster is: give one of them")
@@ -96,9 +106,11 @@ class Cluster(Client):
             endpoints, channel = None, endpoints
         if channel is not None and (ca is not None or server_name is not None):
             raise TypeError("a `channel` has its own TLS: give `ca` and `server_name` to `connect`, which makes one")
+        if channel is not None and any(value is not None for value in login.values()):
+            raise TypeError("a `channel` has its own login: give it to `connect`, which makes one")
         self._owns_channel = channel is None
         if channel is None:
-            channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name)
+            channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name, **login)
         self._line = line = Line(channel, arguments.text("namespace", namespace), timeout)
         repeating = grpc.intercept_channel(line.channel, Repeat(line.timeout_s, line.waits))
         self.publisher = PublisherServiceStub(repeating)
@@ -110,6 +122,7 @@ class Cluster(Client):
         self.messages = MessageServiceStub(repeating)
         self.transactions = TransactionServiceStub(repeating)
         self.nodes = ClusterServiceStub(repeating)
+        self.users = UserServiceStub(repeating)
 
     publish = blocking(publishing.publish)
     publish_to_exchange = blocking(publishing.publish_to_exchange)

@@ -93,6 +93,17 @@ async def run_async(plan: Plan[T]) -> T:
 
 
 async def response(attempt: Attempt) -> Any:
+    """The channel repeats a call with a new token only if it blocks."""
+    sent = attempt.line.login.authorization
+    try:
+        return await response_once(attempt)
+    except grpc.RpcError as error:
+        if not attempt.line.login.is_renewed(sent, error):
+            raise
+    return await response_once(attempt)
+
+
+async def response_once(attempt: Attempt) -> Any:
     """Cancelling the task cancels the call."""
     if attempt.line.nodes:
         for futures, wait_s in attempt.line.nodes.preparations():

@@ -33,6 +33,10 @@ class Route(NamedTuple):
     name: str
     addresses: frozenset[Node]
     roots: bytes
+    own: tuple[bytes, bytes] | None  # the client's certificate and key
+
+    def __repr__(self) -> str:
+        return f"<Route to {written(self.addresses)}>"
 
 
 class Encrypted:
@@ -163,7 +167,8 @@ class Encrypted:
                 if names := [name for name in self.names_for(place) if name in by_name or not has_trusted]:
                     by_name.setdefault(names[0], set()).add(place[1])
         by_name = by_name or {CLUSTER_NAME: set()}
-        return [Route(name, frozenset(addresses), self.tls.trust.roots) for name, addresses in by_name.items()]
+        roots, own = self.tls.trust.roots, self.tls.own.current() if self.tls.own else None
+        return [Route(name, frozenset(addresses), roots, own) for name, addresses in by_name.items()]
 
     def names_for(self, place: Place) -> list[str]:
         """The wanted names, the best first. `ticketrail` lets nodes share a channel, but a proxy routes by host."""
@@ -175,7 +180,9 @@ class Encrypted:
     def open(self, route: Route) -> grpc.Channel:
         authority = f"[{route.name}]" if ":" in route.name else route.name
         options = [*self.options, ("grpc.default_authority", authority)]
-        return grpc.secure_channel(target(set(route.addresses)), grpc.ssl_channel_credentials(route.roots), options)
+        certificate, key = route.own or (None, None)
+        credentials = grpc.ssl_channel_credentials(route.roots, key, certificate)
+        return grpc.secure_channel(target(set(route.addresses)), credentials, options)
 
     def note_failure(self) -> None:
         """A call got no answer. If no connection is left, a certificate may have expired or been replaced."""

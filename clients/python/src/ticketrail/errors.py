@@ -149,6 +149,18 @@ class InvalidCa(InvalidArgument, ValueError):
     """The CA of `ca=` or TICKETRAIL_CA cannot be read, is incomplete, or is no certificate."""
 
 
+class InvalidLogin(InvalidArgument, ValueError):
+    """The login of the keywords or variables cannot be read, is one of two, or would be sent without encryption."""
+
+
+class NotLoggedIn(Error):
+    """The token, password or certificate is wrong or has ended. Or there is none, and the cluster asks for one."""
+
+
+class NotAllowed(Error):
+    """The user lacks a right. The text names it, and the command with which an administrator can allow it."""
+
+
 class ProducerFenced(Error):
     """Another program has opened a producer of the same name. This one can publish no more."""
 
@@ -186,6 +198,8 @@ BY_REASON: dict[str, type[Error]] = {
     "OVERLOADED": Unavailable,
     "PRODUCER_FENCED": ProducerFenced,
     "TLS_FAILED": TlsFailed,
+    "NOT_LOGGED_IN": NotLoggedIn,
+    "NOT_ALLOWED": NotAllowed,
 }
 BY_CODE: dict[grpc.StatusCode, type[Error]] = {
     grpc.StatusCode.NOT_FOUND: NotFound,

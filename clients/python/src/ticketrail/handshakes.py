@@ -9,6 +9,7 @@ from datetime import datetime, timezone
 
 from ticketrail.addresses import Node, is_address
 from ticketrail.certificates import Certificate, quoted
+from ticketrail.login import KeyPair
 from ticketrail.trust import Trust, client_context
 
 CLUSTER_NAME = "ticketrail"
@@ -27,6 +28,7 @@ class Tls:
     # The keyword or the variable that gave the name, and all that ask for TLS. Sentences name them.
     name_setting: str
     asked_by: str
+    own: KeyPair | None = None
 
     def wanted(self, host: str) -> list[str]:
         """A certificate must be for one of these names."""

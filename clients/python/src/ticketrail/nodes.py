@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import grpc
 
 from ticketrail.addresses import Addresses, Node, target, written
+from ticketrail.login import Login
 from ticketrail.namespaces import ForwardingChannel, InNamespace
 
 if TYPE_CHECKING:
@@ -57,8 +58,14 @@ class Nodes(ForwardingChannel):
     process is a fork of the one that opened the channel.
     """
 
-    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]], tls: Tls | None = None) -> None:
-        self.nodes, self.options, self.tls = nodes, options, tls
+    def __init__(
+        self,
+        nodes: list[Node],
+        options: Sequence[tuple[str, object]],
+        tls: Tls | None = None,
+        login: Login | None = None,
+    ) -> None:
+        self.nodes, self.options, self.tls, self.login = nodes, options, tls, login or Login()
         self.connections = Connections(nodes, options, tls)
         self.is_closed = False
 
@@ -103,7 +110,9 @@ class Nodes(ForwardingChannel):
             return own.channel
 
     def ended(self, call: grpc.Call | grpc.RpcError) -> None:
-        if call.code() is grpc.StatusCode.UNAVAILABLE:
+        # Only a new connection shows a renewed certificate.
+        needs_certificate = self.login.pair and call.code() is grpc.StatusCode.UNAUTHENTICATED
+        if call.code() is grpc.StatusCode.UNAVAILABLE or needs_certificate:
             self.connections.has_failed = True
         if (encrypted := self.connections.encrypted) and call.code() in UNANSWERED:
             encrypted.note_failure()
@@ -138,19 +147,34 @@ class Nodes(ForwardingChannel):
 
 
 class Method:
-    """What a stub calls. It tells the nodes how each call ended."""
+    """What a stub calls. It adds the login, and tells the nodes how each call ended."""
 
     def __init__(self, nodes: Nodes, current: Callable[[], Any]) -> None:
         self.nodes, self.current = nodes, current
 
     def call(self, way: str, *arguments: Any, **options: Any) -> Any:
+        sent = self.nodes.login.authorization
+        try:
+            return self.attempt(way, *arguments, **options)
+        except grpc.RpcError as error:
+            if not self.nodes.login.is_renewed(sent, error):
+                raise
+        return self.attempt(way, *arguments, **options)
+
+    def attempt(self, way: str, *arguments: Any, **options: Any) -> Any:
+        if sent := self.nodes.login.authorization:
+            # gRPC's order is request, timeout, metadata.
+            options.update(zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), arguments[1:]))
+            arguments, given = arguments[:1], options.get("metadata") or ()
+            if all(name != "authorization" for name, _ in given):
+                options["metadata"] = (*given, ("authorization", sent))
         try:
             answer = getattr(self.current(), way)(*arguments, **options)
         except grpc.RpcError as error:
             self.nodes.ended(error)
             raise
         if isinstance(answer, grpc.Call):  # a stream, or a future
-            ended = partial(ended_if_alive, self.nodes, weakref.ref(answer))
+            ended = partial(ended_if_alive, self.nodes, weakref.ref(answer), sent)
             if not answer.add_callback(ended):
                 ended()
         return answer
@@ -160,7 +184,8 @@ class Method:
     future = partialmethod(call, "future")
 
 
-def ended_if_alive(nodes: Nodes, call: weakref.ref[grpc.Call]) -> None:
+def ended_if_alive(nodes: Nodes, call: weakref.ref[grpc.Call], sent: str) -> None:
     """The reference is weak, since gRPC cancels a stream that its program has let go."""
     if (alive := call()) is not None:
         nodes.ended(alive)
+        nodes.login.is_renewed(sent, alive)  # for the next call

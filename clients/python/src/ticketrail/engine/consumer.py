@@ -84,6 +84,8 @@ class Consumer:
         self.opening = consuming.ConsumeOpen(
             queue=self.queue, group=self.group, consumer_name=name, exclusive=bool(self.exclusive)
         )
+        self.is_named_by_cluster = self.exclusive is not None and not self.exclusive._given_name
+        self.forget_session()
         if self.has_key_prefetch:
             self.opening.key_prefetch = assignment.key_prefetch
         self.call: Any = None
@@ -132,7 +134,8 @@ class Consumer:
 
     def read_stream(self) -> bool:
         """Opens a stream and reads it to its end. Returns whether all is done, and raises a refusal."""
-        stream = Stream(self.leases.bell)
+        stream, login = Stream(self.leases.bell), self.cluster._line.login
+        sent = login.authorization
         try:
             self.call = self.cluster.consumer.Consume(self.requests(stream))
             for frame in self.call:
@@ -142,7 +145,7 @@ class Consumer:
                 self.read(frame, stream)
             return stream.is_drained and not self.leases.unsettled_count
         except grpc.RpcError as error:
-            if not self.is_aborted:
+            if not self.is_aborted and not login.is_renewed(sent, error):
                 self.recover(error)
             return False
         finally:
@@ -175,6 +178,8 @@ class Consumer:
 
     def read_opened(self, opened: consuming.ConsumeOpened, stream: Stream) -> None:
         self.opening.session_id, self.name_taken_since = opened.session_id, math.inf
+        if self.exclusive and self.is_named_by_cluster:
+            self.queue = self.leases.queue = self.opening.queue = self.exclusive._name = opened.queue
         self.leases.open_stream(opened.resumed)
         stream.lease_s = opened.lease_duration.ToMilliseconds() / 1_000
         self.leases.ring()
@@ -214,8 +219,9 @@ class Consumer:
     def recover(self, error: grpc.RpcError) -> None:
         """Prepares the next stream, or raises the error if that would end in the same way."""
         why = reason(error)
-        if why == "SESSION_NOT_FOUND":
-            self.opening.session_id = b""  # it was away for too long
+        has_lost_queue = why == "QUEUE_NOT_FOUND" and self.is_named_by_cluster and self.opening.session_id
+        if why == "SESSION_NOT_FOUND" or has_lost_queue:
+            self.forget_session()  # it was away for too long
         elif why == "SESSION_MOVED":
             pass  # to a node that had frozen when it was asked: the next stream takes it back
         elif why == "ALREADY_EXISTS" and self.has_failed:
@@ -228,6 +234,11 @@ class Consumer:
         elif not is_passing(error) and error.code() not in BROKEN:
             raise error
         self.outage.note_failure(sentence(error))
+
+    def forget_session(self) -> None:
+        self.opening.session_id = b""
+        if self.is_named_by_cluster:
+            self.opening.queue = ""
 
     def explained(self, refusal: grpc.RpcError) -> Error:
         """A stream does not tell the nearest name of a queue that is missing, and `get_queue` does."""

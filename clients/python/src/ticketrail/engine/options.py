@@ -112,7 +112,7 @@ def handlers_by_queue(queues: object, handler: object) -> Mapping[Any, Any]:
 
 
 def name_of(queue: object) -> str:
-    return queue.name if isinstance(queue, ExclusiveQueue) else arguments.name("queue", queue)
+    return queue._label if isinstance(queue, ExclusiveQueue) else arguments.name("queue", queue)
 
 
 def numbers_by_queue(argument: str, given: object, names: list[str], most: int) -> dict[str, int]:

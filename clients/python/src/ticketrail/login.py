@@ -1,0 +1,173 @@
+"""Who a client is: a token, a password or a certificate, from keywords or from the environment."""
+
+from __future__ import annotations
+
+import base64
+import codecs
+import contextlib
+import ipaddress
+import os
+from pathlib import Path
+from typing import NoReturn, TypeAlias, TypedDict
+
+import grpc
+
+from ticketrail.addresses import Node, is_address, log, written
+from ticketrail.errors import InvalidLogin
+
+SECRET_FILE_BYTES_MAX = 4096  # above the longest password in UTF-16
+SECRETS = ("token", "token_file", "password", "password_file", "certificate")
+# What each of these needs beside it.
+PARTNERS = {"password": "user", "password_file": "user", "certificate": "key", "user": "password", "key": "certificate"}
+
+File: TypeAlias = "str | os.PathLike[str]"
+
+
+class LoginOptions(TypedDict, total=False):
+    """The keywords of a login. `Cluster` describes them."""
+
+    token: str | None
+    token_file: File | None
+    user: str | None
+    password: str | None
+    certificate: File | None
+    key: File | None
+
+
+class Login:
+    """Without a login it sends nothing. No `repr` and no error shows a secret."""
+
+    def __init__(self, setting: str = "") -> None:
+        self.setting = setting  # the keyword or the variable
+        self.authorization = ""  # the metadata of each call
+        self.token_file = ""
+        self.pair: KeyPair | None = None
+
+    @staticmethod
+    def given(options: LoginOptions) -> Login:
+        """That of the keywords, if there is any. Else that of the environment."""
+        values = {name: text_of(name, value) for name, value in options.items() if value is not None}
+        names = {name: name for name in (*SECRETS, *PARTNERS)}
+        if not values:
+            names = {name: f"TICKETRAIL_{name.upper()}" for name in names}
+            values = {name: os.environ[variable] for name, variable in names.items() if os.environ.get(variable)}
+        chosen = [name for name in SECRETS if name in values]
+        if len(chosen) > 1:
+            refuse(
+                f"`{names[chosen[0]]}` and `{names[chosen[1]]}` are both given, but a client has one login: give one"
+            )
+        for name in chosen or values:
+            if name in PARTNERS and PARTNERS[name] not in values:
+                refuse(f"`{names[name]}` is given without `{names[PARTNERS[name]]}`: give both")
+        if not chosen:
+            return Login()
+        kind, value = chosen[0], values[chosen[0]]
+        login = Login(names[kind])
+        if kind == "token":
+            login.authorization = bearer(value, login.setting)
+        elif kind == "token_file":
+            login.authorization = bearer(read_secret(value, login.setting), login.setting)
+            login.token_file = os.path.abspath(value)
+        elif kind == "certificate":
+            login.pair = KeyPair(value, values["key"], f"`{login.setting}` and `{names['key']}`")
+        else:
+            password = value if kind == "password" else read_secret(value, login.setting)
+            login.authorization = basic(values["user"], password, names["user"])
+        return login
+
+    def check_plain(self, nodes: list[Node]) -> None:
+        """Without TLS a secret goes only to this machine."""
+        if self.authorization and (others := [node for node in nodes if not is_loopback(node[0])]):
+            what = f"`{self.setting}` is not sent to {written(others)}, because that connection is not encrypted"
+            refuse(f"{what}: give the cluster's CA as `ca=` or in TICKETRAIL_CA, or write `https://`")
+
+    def is_renewed(self, sent: str, call: grpc.Call | grpc.RpcError) -> bool:
+        """Whether the call was refused for the token that it sent, and the token's file has another one by now."""
+        if not self.token_file or call.code() is not grpc.StatusCode.UNAUTHENTICATED:
+            return False
+        try:
+            self.authorization = bearer(read_secret(self.token_file, self.setting), self.setting)
+        except InvalidLogin as error:
+            log.warning("the token was refused, and there is no new one: %s", error)
+        return self.authorization != sent
+
+
+class KeyPair:
+    """The files of a client certificate and of its key."""
+
+    def __init__(self, certificate: str, key: str, origin: str) -> None:
+        if "-----" in certificate + key:
+            refuse(f"{origin} take the paths of PEM files, not their text")
+        self.files, self.origin = (os.path.abspath(certificate), os.path.abspath(key)), origin
+        self.texts = self.read()
+
+    def current(self) -> tuple[bytes, bytes]:
+        """What the files have now, or what they had while they are being replaced."""
+        with contextlib.suppress(InvalidLogin):
+            self.texts = self.read()
+        return self.texts
+
+    def read(self) -> tuple[bytes, bytes]:
+        """gRPC would say of a wrong pair only that no node answers."""
+        import ssl  # only programs with TLS pay for it
+
+        def encrypted() -> NoReturn:
+            refuse(f"{self.origin}: the key has a password; decrypt it with `openssl pkey -in FILE -out NEW`")
+
+        try:
+            certificate, key = (Path(file).read_bytes() for file in self.files)
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(*self.files, password=encrypted)
+            return certificate, key
+        except ssl.SSLError:
+            fault = "are no certificate and its key, in PEM and UTF-8: copy the two that were issued together"
+        except OSError as error:
+            fault = f"must name files that can be read: {error.strerror}"
+        refuse(f"{self.origin} {fault}")
+
+
+def text_of(name: str, value: object) -> str:
+    if isinstance(value, os.PathLike) and name in ("token_file", "certificate", "key"):
+        value = os.fspath(value)
+    if not isinstance(value, str):
+        raise TypeError(f"`{name}` is of type {type(value).__name__}: give a str")
+    return value
+
+
+def read_secret(path: str, setting: str) -> str:
+    """The one line of the file. What names no file may be the secret itself, so only a full path is shown."""
+    origin = f"`{setting}` ({path})" if os.path.isabs(path) else f"`{setting}`"
+    try:
+        with open(path, "rb") as file:
+            data = file.read(SECRET_FILE_BYTES_MAX + 1)
+    except OSError as error:
+        refuse(f"{origin} cannot be read: {error.strerror}; give the path of a file with the secret")
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell's `>` writes it
+    line = data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace").rstrip("\r\n")
+    if not line:
+        refuse(f"{origin} is empty")
+    if len(data) > SECRET_FILE_BYTES_MAX or any(character in line for character in "\n\0\ufffd"):
+        refuse(f"{origin} must hold the secret alone, as one line of UTF-8")
+    return line
+
+
+def bearer(token: str, setting: str) -> str:
+    token = token.lstrip("\ufeff").strip()
+    if not token or not all("!" <= character <= "~" for character in token):
+        refuse(f"the token of `{setting}` is empty, or has a character that no token has: copy it again")
+    return f"Bearer {token}"
+
+
+def basic(user: str, password: str, setting: str) -> str:
+    """RFC 7617."""
+    if not user or ":" in user:
+        refuse(f"`{setting}` is empty or contains `:`: give the name and the password apart")
+    return "Basic " + base64.b64encode(f"{user}:{password}".encode(errors="replace")).decode()
+
+
+def is_loopback(host: str) -> bool:
+    """By its text alone: what another name resolves to can change."""
+    return host.lower() == "localhost" or (is_address(host) and ipaddress.ip_address(host).is_loopback)
+
+
+def refuse(text: str) -> NoReturn:
+    raise InvalidLogin(text, grpc.StatusCode.INVALID_ARGUMENT, [("ticketrail-reason", "INVALID_LOGIN")]) from None
