@@ -10,7 +10,7 @@ import (
 )
 
 // dial opens one channel to all nodes. proto/README.md explains its options.
-func dial(options Options, known *nodes) (*grpc.ClientConn, error) {
+func dial(options Options, known *nodes, login *login) (*grpc.ClientConn, error) {
 	transport := []grpc.DialOption{grpc.WithInsecure()}
 	if known.handshakes != nil {
 		transport = known.handshakes.dialOptions()
@@ -18,7 +18,7 @@ func dial(options Options, known *nodes) (*grpc.ClientConn, error) {
 	ours, calls := namespace(options.Namespace), &repeater{options: options, handshakes: known.handshakes}
 	conn, err := grpc.Dial("nodes:///ticketrail", append(transport, grpc.WithResolvers(known.resolver), grpc.WithUserAgent(program),
 		grpc.WithDefaultServiceConfig(serviceConfig),
-		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat), grpc.WithStreamInterceptor(ours.open),
+		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat, login.call), grpc.WithChainStreamInterceptor(ours.open, login.open),
 		// Else HTTPS_PROXY gets the connections.
 		grpc.WithNoProxy(),
 		// A frozen node is left after both times together; 10 s are the least that the first one may be.
@@ -50,7 +50,8 @@ const serviceConfig = `{
         { "service": "ticketrail.v1.DeadLetterService" },
         { "service": "ticketrail.v1.MessageService" },
         { "service": "ticketrail.v1.StreamService" },
-        { "service": "ticketrail.v1.ClusterService" }
+        { "service": "ticketrail.v1.ClusterService" },
+        { "service": "ticketrail.v1.UserService" }
       ],
       "retryPolicy": {
         "maxAttempts": 5,
@@ -65,7 +66,9 @@ const serviceConfig = `{
         { "service": "ticketrail.v1.QueueAdminService", "method": "PurgeQueue" },
         { "service": "ticketrail.v1.QueueAdminService", "method": "EndLeases" },
         { "service": "ticketrail.v1.DeadLetterService", "method": "DeleteDeadLetters" },
-        { "service": "ticketrail.v1.StreamService", "method": "SeekGroup" }
+        { "service": "ticketrail.v1.StreamService", "method": "SeekGroup" },
+        { "service": "ticketrail.v1.UserService", "method": "CreateUser" },
+        { "service": "ticketrail.v1.UserService", "method": "AddSecret" }
       ]
     }
   ]

@@ -37,6 +37,28 @@ type Options struct {
 	// ServerName is the name that each node's certificate must have. It turns TLS on, too. The default is the variable
 	// TICKETRAIL_SERVER_NAME. Without one, a certificate must be for the node's host or for "ticketrail".
 	ServerName string
+
+	// Token logs in. If this and the next five are empty, the variables TICKETRAIL_TOKEN, TICKETRAIL_TOKEN_FILE, TICKETRAIL_USER,
+	// TICKETRAIL_PASSWORD or TICKETRAIL_PASSWORD_FILE, TICKETRAIL_CERTIFICATE and TICKETRAIL_KEY take their place. Without a login the user
+	// is `anonymous`. A token or a password needs TLS, except on loopback.
+	Token string
+	// TokenFile is the path of a file with the token. It is read again when the cluster refuses the token.
+	TokenFile string
+	// User and Password log in.
+	User, Password string
+	// Certificate and Key are the paths of the PEM files of a client certificate, which logs in. They turn TLS on, and are read again for
+	// each connection.
+	Certificate, Key string
+}
+
+// String shows no secret.
+func (o Options) String() string {
+	return fmt.Sprintf("ticketrail.Options{Endpoints: %q, Namespace: %q, Name: %q, User: %q, ...}", o.Endpoints, o.Namespace, o.Name, o.User)
+}
+
+// GoString shows no secret, either.
+func (o Options) GoString() string {
+	return o.String()
 }
 
 // Logger takes lines from many goroutines. A *log.Logger is one.
@@ -49,6 +71,7 @@ type Cluster struct {
 	options      Options
 	limits       timeLimits
 	handshakes   *handshakes
+	login        *login
 	conn         *grpc.ClientConn
 	publisher    pb.PublisherServiceClient
 	consumer     pb.ConsumerServiceClient
@@ -67,7 +90,7 @@ func DefaultName() string {
 	return fmt.Sprintf("%s (%d)", program, os.Getpid())
 }
 
-// Connect does not wait for a node, so a program may start before its cluster. It fails only for endpoints or a CA that it cannot read.
+// Connect does not wait for a node, so a program may start before its cluster. It fails only for endpoints, a CA or a login that it cannot use.
 func Connect(options Options) (*Cluster, error) {
 	options.Endpoints = firstSet(options.Endpoints, os.Getenv("TICKETRAIL_NODES"), os.Getenv("TICKETRAIL_ENDPOINTS"), "127.0.0.1:7400,7401,7402")
 	options.Namespace = firstSet(options.Namespace, os.Getenv("TICKETRAIL_NAMESPACE"))
@@ -75,16 +98,21 @@ func Connect(options Options) (*Cluster, error) {
 	if options.Logger == nil {
 		options.Logger = log.Default()
 	}
-	verifier, err := newVerifier(options)
+	login, err := newLogin(options)
 	if err != nil {
 		return nil, err
 	}
-	options.CA = "" // a text may have a key in it, and somebody may print a Cluster
-	known, err := newNodes(options.Endpoints, verifier, options.Logger)
+	verifier, err := newVerifier(options, login)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dial(options, known)
+	// Somebody may print a Cluster, and the text of a CA may have a key in it.
+	options.CA, options.Token, options.Password = "", "", ""
+	known, err := newNodes(options.Endpoints, verifier, login, options.Logger)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := dial(options, known, login)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +120,7 @@ func Connect(options Options) (*Cluster, error) {
 		options:      options,
 		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, settings: settingsTimeout},
 		handshakes:   known.handshakes,
+		login:        login,
 		conn:         conn,
 		publisher:    pb.NewPublisherServiceClient(conn),
 		consumer:     pb.NewConsumerServiceClient(conn),
@@ -103,7 +132,7 @@ func Connect(options Options) (*Cluster, error) {
 	}, nil
 }
 
-// Conn is the connection, for the generated stubs. Their calls get the cluster's namespace, fail with an [*Error], and are repeated.
+// Conn is the connection, for the generated stubs. Their calls get the cluster's namespace and login, fail with an [*Error], and are repeated.
 // So give each PublishRequest a RequestId or a Producer, each TransactRequest a RequestId, and each ReceiveRequest a ReceiveAttemptId.
 // Streams are not opened again.
 func (c *Cluster) Conn() *grpc.ClientConn {

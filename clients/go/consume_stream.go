@@ -24,6 +24,8 @@ type stream struct {
 
 	// Only the session uses the rest.
 	isWritable, isOpen, isDraining, isDrained, isClosed bool
+	// What it has logged in with.
+	authorization string
 	// The prefetch that the node was told.
 	prefetch uint32
 	// The lease duration in force.
@@ -36,15 +38,16 @@ type stream struct {
 	extendedAt time.Time
 }
 
-func openStream(consumer pb.ConsumerServiceClient, open *pb.ConsumeOpen) *stream {
+func openStream(cluster *Cluster, open *pb.ConsumeOpen) *stream {
 	ctx, leave := context.WithCancel(context.Background())
 	s := &stream{
 		leave: leave, outgoing: make(chan []*pb.ConsumeRequest, 1), written: make(chan struct{}, 1),
 		incoming: make(chan *pb.ConsumeResponse), ended: make(chan *Error, 1), prefetch: open.GetPrefetch(), heardAt: time.Now(),
+		authorization: cluster.login.current(),
 	}
 	s.outgoing <- []*pb.ConsumeRequest{{Frame: &pb.ConsumeRequest_Open{Open: open}}}
 	go func() {
-		call, err := consumer.Consume(ctx)
+		call, err := cluster.consumer.Consume(ctx)
 		if err != nil {
 			s.ended <- newError(err, metadata.MD{})
 			return

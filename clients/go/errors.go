@@ -45,6 +45,10 @@ var (
 	ErrOutOfRange = errors.New("the stream does not have the position")
 	// ErrTLSFailed means that no node has a certificate that this client accepts, or that none speaks TLS. It matches ErrUnavailable, too.
 	ErrTLSFailed = errors.New("TLS has failed with all nodes")
+	// ErrNotLoggedIn means that the token, password or certificate is wrong or has ended. Or there is none, and the cluster asks for one.
+	ErrNotLoggedIn = errors.New("not logged in")
+	// ErrNotAllowed means that the user lacks a right. The text names it, and the command with which an administrator can allow it.
+	ErrNotAllowed = errors.New("not allowed")
 )
 
 // Error is why a call failed. It also matches the error of its context, if that ended the call.
@@ -101,6 +105,10 @@ func (e *Error) Is(kind error) bool {
 		return e.Reason == "POSITION_OUT_OF_RANGE"
 	case ErrTLSFailed:
 		return e.Reason == "TLS_FAILED"
+	case ErrNotLoggedIn:
+		return e.Reason == "NOT_LOGGED_IN"
+	case ErrNotAllowed:
+		return e.Reason == "NOT_ALLOWED"
 	}
 	return false
 }

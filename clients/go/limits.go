@@ -41,6 +41,9 @@ const (
 	namesToldMax = 8
 )
 
+// A file with a token or a password: above the longest password in UTF-16.
+const secretFileBytesMax = 4096
+
 // Workers.
 const (
 	// Leases are extended so often, or three times in a lease if that is shorter. The answers show that the node is alive.

@@ -45,7 +45,7 @@ type nodes struct {
 }
 
 // newNodes reads `a:7400,[fd00::2]:7400,7401` as the command line does: a port alone belongs to the host before it.
-func newNodes(text string, verifier *verifier, logger Logger) (*nodes, error) {
+func newNodes(text string, verifier *verifier, login *login, logger Logger) (*nodes, error) {
 	if strings.ContainsAny(text, "@?") {
 		// Without the text, which may have a password.
 		return nil, invalid("an endpoint takes no user, password or query: write nodes as host:port,host:port")
@@ -69,6 +69,8 @@ func newNodes(text string, verifier *verifier, logger Logger) (*nodes, error) {
 	}
 	if verifier != nil {
 		n.handshakes = newHandshakes(verifier, n.all, logger)
+	} else if err := login.checkPlain(n.all); err != nil {
+		return nil, err
 	}
 	n.told = n.lookUp()
 	n.resolver.InitialState(resolver.State{Addresses: n.told})

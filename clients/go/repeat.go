@@ -28,7 +28,7 @@ type singleAttempt struct{ grpc.EmptyCallOption }
 
 // repeat makes a call until it is done, or refused for good, or its context is over. So a request must be safe to send twice: a publish by
 // its producer's sequence or its request id, a receive by its attempt id, a settlement by its receipts. A call that would take newer
-// messages the second time, or move a group again, is repeated only if a node says that nothing was done.
+// messages the second time, move a group again or make a second token, is repeated only if a node says that nothing was done.
 func (r *repeater) repeat(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	timeout, once := attemptTimeout, false
@@ -37,7 +37,7 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		timeout += request.Wait.AsDuration() + request.MaxBatchWait.AsDuration()
 	case *pb.ReadStreamRequest:
 		timeout += request.Wait.AsDuration()
-	case *pb.PurgeQueueRequest, *pb.EndLeasesRequest, *pb.DeleteDeadLettersRequest, *pb.SeekGroupRequest:
+	case *pb.PurgeQueueRequest, *pb.EndLeasesRequest, *pb.DeleteDeadLettersRequest, *pb.SeekGroupRequest, *pb.CreateUserRequest, *pb.AddSecretRequest:
 		// No attempt is spent while no node is there.
 		once, timeout, options = true, onlyAttemptTimeout, append([]grpc.CallOption{grpc.WaitForReady(true)}, options...)
 	}

@@ -204,7 +204,7 @@ func (s *session) isOver() bool {
 
 func (s *session) openStream() {
 	options, credit := s.worker.cluster.options, s.prefetch.credit()
-	s.stream = openStream(s.worker.cluster.consumer, &pb.ConsumeOpen{
+	s.stream = openStream(s.worker.cluster, &pb.ConsumeOpen{
 		Queue: s.Queue, Group: s.Group, SessionId: s.id, ConsumerName: options.Name,
 		Prefetch: &credit.Prefetch, PrefetchBytes: credit.PrefetchBytes, LeaseDuration: duration(s.Lease), KeyPrefetch: optional(uint32(s.KeyPrefetch)),
 	})
@@ -219,7 +219,7 @@ func (s *session) leaveStream() {
 
 // streamEnded takes nil for a stream that ended well.
 func (s *session) streamEnded(failure *Error) {
-	wasOpen, wasClosed := s.stream.isOpen, s.stream.isClosed
+	wasOpen, wasClosed, sent := s.stream.isOpen, s.stream.isClosed, s.stream.authorization
 	s.leaveStream()
 	if failure == nil {
 		failure = unavailable("the node ended the stream")
@@ -229,6 +229,8 @@ func (s *session) streamEnded(failure *Error) {
 	case failure.Code == codes.NotFound && s.id != nil:
 		// Away for too long: what we held is delivered again by itself. Or the queue is gone, which the next stream is told.
 		s.id = nil
+		s.openStream()
+	case s.worker.cluster.login.isRenewed(sent, failure):
 		s.openStream()
 	case s.isRefusal(failure):
 		s.isRefused = true

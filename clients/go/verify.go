@@ -24,6 +24,7 @@ var dnsName = regexp.MustCompile(`^([\w-]{1,63}\.)*[\w-]{1,63}\.?$`)
 type verifier struct {
 	trust      atomic.Pointer[trust]
 	serverName string
+	login      *login
 	// The option or the variable that gave the name, and all that ask for TLS. Sentences name them.
 	nameSetting, askedBy string
 }
@@ -36,9 +37,9 @@ func (u *untrusted) Error() string {
 }
 
 // newVerifier returns nil if nothing asks for TLS.
-func newVerifier(options Options) (*verifier, error) {
+func newVerifier(options Options, login *login) (*verifier, error) {
 	caSetting, ca := optionOrVariable("Options.CA", options.CA, "TICKETRAIL_CA")
-	v := &verifier{}
+	v := &verifier{login: login}
 	v.nameSetting, v.serverName = optionOrVariable("Options.ServerName", options.ServerName, "TICKETRAIL_SERVER_NAME")
 	var asking []string
 	if strings.Contains(options.Endpoints, "https://") {
@@ -49,6 +50,9 @@ func newVerifier(options Options) (*verifier, error) {
 	}
 	if v.serverName != "" {
 		asking = append(asking, "`"+v.nameSetting+"`")
+	}
+	if login.certificateFile != "" {
+		asking = append(asking, "`"+login.setting+"`")
 	}
 	v.askedBy, v.serverName = strings.Join(asking, " and "), strings.Trim(v.serverName, "[]")
 	switch {
@@ -81,7 +85,7 @@ func (v *verifier) config(host string) *tls.Config {
 		wanted = []string{firstSet(v.serverName, host)}
 	}
 	return &tls.Config{
-		ServerName: wanted[0], MinVersion: tls.VersionTLS12,
+		ServerName: wanted[0], MinVersion: tls.VersionTLS12, GetClientCertificate: v.login.clientCertificate,
 		// Go's own verification knows one name only. VerifyConnection takes its place.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(state tls.ConnectionState) error { return v.verify(state.PeerCertificates, wanted) },
