@@ -1,6 +1,8 @@
 //! The programs of `examples/`, in Python and in Go, made of generated stubs alone, and those of the Rust client: what
 //! they say is confirmed is worked on and acknowledged, exactly that, though the leader dies in the middle.
 
+mod logins;
+
 use std::collections::BTreeSet;
 use std::env;
 use std::fs::{self, File};
