@@ -18,6 +18,7 @@ mod results;
 mod run;
 mod servers;
 mod system;
+mod user;
 mod versions;
 
 use std::path::PathBuf;

@@ -14,7 +14,7 @@ use crate::results::{Figures, Measurement, Outcome, Results, Run};
 use crate::servers::{Programs, Servers};
 use crate::system::System;
 use crate::versions::versions;
-use crate::{RunArguments, page};
+use crate::{RunArguments, page, user};
 
 /// How long servers may take until they serve.
 const READY_WITHIN: Duration = Duration::from_secs(120);
@@ -75,7 +75,8 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 System::Ticketrail
                 | System::TicketrailBefore
                 | System::TicketrailTls
-                | System::TicketrailTlsClients => session.measure::<Ticketrail>(&loads).await?,
+                | System::TicketrailTlsClients
+                | System::TicketrailUser => session.measure::<Ticketrail>(&loads).await?,
                 System::Rabbitmq => session.measure::<Rabbitmq>(&loads).await?,
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
                 System::Floor => session.measure::<Floor>(&loads).await?,
@@ -140,7 +141,11 @@ impl Session<'_> {
         // SAFETY: takes and gives nothing. What others left unwritten shall not be written meanwhile.
         unsafe { libc::sync() };
         let mut servers = Servers::start(self.system, self.programs, &self.arguments.data)?;
+        user::forget();
         ready::<B>(&mut servers).await?;
+        if self.system == System::TicketrailUser {
+            user::close(&servers.endpoints()).await?;
+        }
         sleep(PAUSE).await;
         Ok(servers)
     }

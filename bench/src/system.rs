@@ -17,6 +17,8 @@ pub(crate) enum System {
     TicketrailTls,
     /// Ticketrail with TLS for clients alone. Only when asked for by name.
     TicketrailTlsClients,
+    /// Ticketrail without TLS, closed, with the loads as a user. Only when asked for by name.
+    TicketrailUser,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -31,11 +33,12 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
         Self::TicketrailTls,
         Self::TicketrailTlsClients,
+        Self::TicketrailUser,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
@@ -44,7 +47,7 @@ impl System {
         Self::Floor,
     ];
 
-    /// The systems of a run that names none. The other brokers are measured without TLS.
+    /// The systems of a run that names none. The other brokers are measured without TLS and without rights of their own.
     pub(crate) fn usual() -> Vec<Self> {
         let all = Self::ALL.into_iter();
         all.filter(|system| !system.has_tls()).collect()
@@ -57,6 +60,7 @@ impl System {
             Self::TicketrailBefore => "Ticketrail, before",
             Self::TicketrailTls => "Ticketrail, TLS",
             Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
+            Self::TicketrailUser => "Ticketrail, as a user",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
@@ -75,6 +79,9 @@ impl System {
             Self::TicketrailBefore => "the same, with the program that `--before` names.",
             Self::TicketrailTls => "the same, with TLS for clients and between nodes.",
             Self::TicketrailTlsClients => "the same, with TLS for clients alone.",
+            Self::TicketrailUser => {
+                "the same, closed and without TLS. The load logs in by a token, and has its rights on a prefix."
+            }
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
@@ -126,8 +133,11 @@ impl System {
         !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.has_tls()
     }
 
-    fn has_tls(self) -> bool {
-        matches!(self, Self::TicketrailTls | Self::TicketrailTlsClients)
+    fn is_secured(self) -> bool {
+        matches!(
+            self,
+            Self::TicketrailTls | Self::TicketrailTlsClients | Self::TicketrailUser
+        )
     }
 
     /// Whether it can be put under this load.
@@ -137,6 +147,11 @@ impl System {
             | Self::TicketrailBefore
             | Self::TicketrailTls
             | Self::TicketrailTlsClients => true,
+            // Its user has rights on the queues of these alone.
+            Self::TicketrailUser => matches!(
+                load,
+                Load::EndToEnd | Load::Publish | Load::Sync64 | Load::Sync1
+            ),
             _ if load.is_only_for_ticketrail() => false,
             _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
             // It delays nothing without a plugin, and its streams have no groups.

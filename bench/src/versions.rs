@@ -23,7 +23,10 @@ pub(crate) fn versions(
     };
     for system in systems {
         match system {
-            System::Ticketrail | System::TicketrailTls | System::TicketrailTlsClients => {
+            System::Ticketrail
+            | System::TicketrailTls
+            | System::TicketrailTlsClients
+            | System::TicketrailUser => {
                 add(
                     "ticketrail",
                     says(Command::new(ticketrail).arg("--version")),

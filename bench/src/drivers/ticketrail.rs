@@ -12,7 +12,7 @@ use ticketrail_client::{
 };
 
 use super::{Address, Broker, Confirm, ExchangeType, Publisher, RECEIVED_MAX, Subscriber};
-use crate::ca;
+use crate::{ca, user};
 
 pub(crate) struct Ticketrail {
     client: Client,
@@ -43,6 +43,9 @@ impl Broker for Ticketrail {
         let mut options = ClientOptions::new();
         if endpoints.iter().any(|one| one.starts_with("https://")) {
             options = options.ca_pem(ca::certificate());
+        }
+        if let Some(login) = user::login() {
+            options = options.login(login);
         }
         Ok(Self {
             client: options.connect(endpoints).await?,

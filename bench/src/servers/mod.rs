@@ -54,7 +54,9 @@ impl Servers {
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let folder = folder.canonicalize()?;
         let plan = match system {
-            System::Ticketrail => ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?,
+            System::Ticketrail | System::TicketrailUser => {
+                ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?
+            }
             System::TicketrailBefore => ticketrail::plan(&folder, &programs.before, Tls::Off)?,
             System::TicketrailTls => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::Everywhere)?
