@@ -1,5 +1,6 @@
-// The shell: which page an address means, the search field, and whether the cluster answers.
+// The shell: which page an address means, the search field, who is logged in, and whether the cluster answers.
 
+import { auditPage } from "./audit.js";
 import { clusterPage } from "./cluster.js";
 import { deadLettersPage, lettersPage } from "./dead-letters.js";
 import { isolated } from "./direction.js";
@@ -8,14 +9,18 @@ import { exchangePage } from "./exchange.js";
 import { clock } from "./format.js";
 import { groupPage } from "./group.js";
 import { connect, live, outage, queueOf, watch } from "./live.js";
+import { loginPage } from "./login.js";
 import { messagePage, pastMessagePage } from "./message.js";
 import { overviewPage, queuesPage } from "./overview.js";
 import { playgroundPage } from "./playground.js";
 import { queuePage } from "./queue.js";
+import { isAdmin, lacks, me } from "./rights.js";
 import { searchPage } from "./search.js";
 import { endReading } from "./server.js";
+import { followSession, showWho } from "./session.js";
 import { streamPage } from "./stream-page.js";
 import { topologyPage } from "./topology.js";
+import { refusedPage, usersPage } from "./users.js";
 
 /** @typedef {{title: string, element: Element, close: () => void}} Page */
 
@@ -26,6 +31,7 @@ let page = null;
 
 /** The page of an address; null where there is none. @param {URL} address @returns {Page | null} */
 function pageOf(address) {
+  if (me.state === "needs_login" || address.pathname === "/login") return loginPage();
   let parts;
   try {
     parts = address.pathname.split("/").filter(Boolean).map(decodeURIComponent);
@@ -46,7 +52,11 @@ function pageOf(address) {
   if (area === "dead-letters" && parts.length === 1) return deadLettersPage(params);
   if (area === "dead-letters" && parts.length === 3) return lettersPage(namespace, name, params);
   if (area === "cluster" && parts.length === 1) return clusterPage();
-  // The server marks a page that came without the token's cookie: another site led here, and must not start anything.
+  if (area === "users" && parts.length === 1) return usersPage(params);
+  if (area === "users" && parts.length === 2 && parts[1] === "audit") return auditPage(params);
+  // A playground creates a namespace.
+  if (area === "playground" && parts.length === 1 && lacks("admin")) return refusedPage("Playground");
+  // The server marks a page to which another site led. It must not start anything.
   if (area === "playground" && parts.length === 1) return playgroundPage(byId("locked") === null, params);
   return null;
 }
@@ -113,17 +123,39 @@ document.addEventListener("keydown", (event) => {
   search.select();
 });
 
+function showHeader() {
+  const isIn = me.state !== "needs_login";
+  for (const part of document.querySelectorAll("header nav, #find")) part.toggleAttribute("hidden", !isIn);
+  document.querySelector("header nav a[href='/users']")?.toggleAttribute("hidden", !isAdmin());
+  document.querySelector("header nav a[href='/playground']")?.toggleAttribute("hidden", lacks("admin") !== null);
+  showWho(byId("who"));
+  document.querySelector("header")?.removeAttribute("hidden");
+}
+
 /** When the figures were last those of the moment, by the cluster's clock. */
 let trueAt = 0;
-watch(() => {
+function showConnection() {
   const why = outage();
   if (!why && live.connected) trueAt = live.at;
   connection.className = why ? "lost" : "";
   document.body.classList.toggle("stale", why !== null);
   if (!why) fill(connection, live.connected ? "live" : "");
   else refill(connection, why, trueAt ? ` The figures are from ${clock(trueAt)}.` : "", live.connected && [" ", h("a", { href: "/cluster" }, "See the nodes")]);
-});
+}
 
-document.querySelector("header")?.removeAttribute("hidden");
-connect();
+const askWho = await followSession((hadRights) => {
+  showHeader();
+  // Until its rights were known, the page offered everything, which is right for an administrator.
+  if (hadRights || !isAdmin()) open(false);
+});
+showHeader();
+if (me.state === "needs_login") {
+  connection.className = "waits";
+  fill(connection, "not logged in");
+} else {
+  watch(showConnection);
+  // The stream ends with the session.
+  watch(() => live.lost && askWho());
+  connect();
+}
 open(false);

@@ -3,6 +3,7 @@
 import { action, confirmed, field, fill, form, h, named, refill, scroll } from "./dom.js";
 import { above, exchangeLink, folded, foreseen, headersEditor, nameInput, queueLink, trouble } from "./forms.js";
 import { labelList, labelsEditor } from "./labels.js";
+import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 
 /**
@@ -92,13 +93,14 @@ function bindingsTable(of, bindings, look) {
   };
   const rows = bindings.map((binding) => {
     const words = `the binding from ${binding.exchange} to ${binding.queue ?? binding.to_exchange} ${bindingWords(binding)}`.trim();
+    const refused = lacks("configure", { namespace, exchange: binding.exchange }) && lacks("configure", { namespace, queue: binding.queue ?? binding.to_exchange ?? "" });
     return h("tr", {},
       !of.exchange && h("td", {}, exchangeLink(namespace, binding.exchange)),
       h("td", {}, bindingWords(binding) ? h("code", {}, bindingWords(binding)) : "–", labelList(binding.labels ?? {})),
       !of.queue && h("td", {}, destination(namespace, binding)),
       h("td", { class: "row-actions" },
         h("button", { type: "button", "aria-label": `Labels of ${words}`, onclick: () => label(binding) }, "Labels"),
-        action("Remove", () => remove(binding), { "aria-label": `Remove ${words}` })));
+        action("Remove", () => remove(binding), { "aria-label": `Remove ${words}`, refused })));
   });
   const heads = [!of.exchange && "From exchange", "Key or headers", !of.queue && "To", "Change"].filter(Boolean);
   return scroll("bindings", h("table", {}, h("thead", {}, h("tr", {}, heads.map((title) => h("th", { scope: "col" }, title)))), h("tbody", {}, rows)));
@@ -143,7 +145,9 @@ export function bindingForm(of, begin, done) {
     await done();
     return created.already_existed ? "This binding was there already." : "The binding is there.";
   };
-  const button = action("Add it", add, { class: "primary" });
+  const end = { namespace, queue: of.queue };
+  const refused = lacks("configure", end) ?? lacks("publish", end) ?? lacks("consume", { namespace, exchange: of.exchange });
+  const button = action("Add it", add, { class: "primary", refused });
   controls.addEventListener("input", () => fill(button.querySelector(".said")));
   effect.again();
   return form(null, controls, effect.element, button);

@@ -6,6 +6,7 @@ import { action, confirmed, fill, h, refill, scroll } from "./dom.js";
 import { bytes, clock, count, many } from "./format.js";
 import { live, majority, outage, standing, watch } from "./live.js";
 import { play } from "./play.js";
+import { lacks } from "./rights.js";
 import { get, post } from "./server.js";
 
 const EVENTS_SHOWN = 30;
@@ -36,13 +37,13 @@ export function clusterPage() {
     const known = buttons.get(node.id);
     if (known?.key === key) return known.element;
     const element = h("span", { class: "bar" },
-      mayLead ? action("Make leader", async () => post("leader", { node: node.id }).then(() => ""), { "aria-label": `Make leader: node ${node.id}` }) : null,
+      mayLead ? action("Make leader", async () => post("leader", { node: node.id }).then(() => ""), { "aria-label": `Make leader: node ${node.id}`, refused: lacks("admin") }) : null,
       startsNodes ? action(node.up ? "Kill" : "Start", async () => {
         const question = `Kill node ${node.id}${leads ? ", which leads" : ""}, as a power cut would?`;
         if (node.up && !await confirmed(question, "Kill it")) return "";
         await post("node", { node: node.id, start: !node.up });
         return node.up ? "It was killed." : "It starts.";
-      }, { class: node.up ? "danger" : "primary", "aria-label": `${node.up ? "Kill" : "Start"} node ${node.id}` }) : null);
+      }, { class: node.up ? "danger" : "primary", "aria-label": `${node.up ? "Kill" : "Start"} node ${node.id}`, refused: lacks("admin") }) : null);
     buttons.set(node.id, { key, element });
     return element;
   }
@@ -71,7 +72,8 @@ export function clusterPage() {
       ["Node", "State", "Address", "Entries behind", "Disk taken", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
     tls.element,
-    h("h2", {}, "Is anything lost when a node dies?"), proof.element,
+    // It is a playground, and creates a namespace.
+    !lacks("admin") && [h("h2", {}, "Is anything lost when a node dies?"), proof.element],
     h("h2", {}, "What happened"), speed.element, events);
   const close = watch(show);
   return { title: "Cluster", element, close: () => {

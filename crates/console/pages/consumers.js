@@ -2,6 +2,7 @@
 
 import { action, confirmed, fill, h, named, refill, scroll } from "./dom.js";
 import { about, clock, count, many, rate } from "./format.js";
+import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 
 /**
@@ -54,7 +55,7 @@ export function workersCell(queue) {
 /** @param {Of} of @returns {{element: HTMLElement, close: () => void}} */
 export function workersSection(of) {
   const [who, list, said] = [h("div"), h("ul", { class: "holders" }), h("p", { class: "said", role: "status" })];
-  const forAll = h("p", { hidden: true }, action("End all leases", () => end({ everybody: true }, everybody)));
+  const forAll = h("p", { hidden: true }, action("End all leases", () => end({ everybody: true }, everybody), { refused: lacks("operate", of) }));
   /** What that button takes, in words. */
   let everybody = "";
   /** By holder. @type {Map<string | null, ReturnType<typeof holderItem>>} */
@@ -76,7 +77,7 @@ export function workersSection(of) {
     const long = holders.filter((holder) => (holder.held_for_seconds ?? Infinity) >= HELD_SECONDS_MIN);
     const before = items;
     items = new Map(long.slice(0, HOLDERS_MAX).map((holder) => {
-      const item = before.get(holder.holder) ?? holderItem(holder.holder, end);
+      const item = before.get(holder.holder) ?? holderItem(of, holder.holder, end);
       item.show(holder, holderName(holder, consumers));
       return [holder.holder, item];
     }));
@@ -102,12 +103,12 @@ export function workersSection(of) {
   return { element: h("div", {}, who, list, forAll, said), close: poll(LOOK_EVERY_MS, look) };
 }
 
-/** A holder in the list, with a button that lasts while its figures change. @param {string | null} id @param {(whose: object, what: string) => Promise<void>} end */
-function holderItem(id, end) {
+/** A holder in the list, with a button that lasts while its figures change. @param {Of} of @param {string | null} id @param {(whose: object, what: string) => Promise<void>} end */
+function holderItem(of, id, end) {
   const words = h("span");
   let what = "";
   return {
-    element: h("li", {}, words, " ", id !== null && action("End its leases", () => end({ holder: id }, what))),
+    element: h("li", {}, words, " ", id !== null && action("End its leases", () => end({ holder: id }, what), { refused: lacks("operate", of) })),
     /** @param {Holder} holder @param {string} name */
     show({ messages, held_for_seconds: held, lease_remaining_seconds: left }, name) {
       what = `${many(messages, "message")} back from ${name}`;

@@ -7,6 +7,7 @@ import { jobList } from "./jobs.js";
 import { filterChips, groupList, lettersLink, whichOf, why } from "./letter-groups.js";
 import { deadLetterQueues, isPlayed, letters, live, queueOf, watch } from "./live.js";
 import { messageItem, nextPage, queueLink } from "./message-list.js";
+import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 
 /** @typedef {import("./letter-groups.js").Which} Which */
@@ -49,6 +50,7 @@ export function deadLettersPage() {
   async function askWhy() {
     for (const { queue, dead } of queues().slice(0, REASONS_MAX)) {
       const known = reasons.get(queue.id);
+      if (lacks("peek", { namespace: queue.namespace, queue: queue.name })) continue;
       if (closed || (known && (known.dead === dead || performance.now() - known.at < REASON_AGE_MS))) continue;
       // Without an answer the line has no reason, and it is asked for again later.
       const brief = await get("letters/brief", nameOf(queue)).catch(() => ({ dead: 0 }));
@@ -134,7 +136,8 @@ export function lettersPage(namespace, name, params) {
       await post("letters/delete", { ...of, which: wanted });
       await jobs.look();
     };
-    return [action(`Send back ${what}`, send, { class: kind }), action(`Delete ${what}`, remove)];
+    const refused = lacks("operate", of);
+    return [action(`Send back ${what}`, send, { class: kind, refused }), action(`Delete ${what}`, remove, { refused })];
   }
 
   function showWork() {

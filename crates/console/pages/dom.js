@@ -183,10 +183,11 @@ function failure(error) {
  * A button that does something on the server. While that lasts it cannot be pressed again; what goes wrong is said beside it.
  * @param {string} text
  * @param {() => Promise<unknown>} act
- * @param {Record<string, any>} [attributes]
+ * @param {Record<string, any>} [attributes] `refused` is why the user may not: the button is disabled, and says so
  * @returns {HTMLElement}
  */
-export function action(text, act, attributes = {}) {
+export function action(text, act, { refused = null, ...attributes } = {}) {
+  if (refused) return h("span", { class: "action" }, h("button", { type: "button", ...attributes, disabled: true }, text), h("small", {}, refused));
   const said = h("span", { class: "said", role: "status" });
   const button = h("button", { type: "button", ...attributes, onclick: async () => {
     button.disabled = true;

@@ -8,6 +8,7 @@ import { changeList } from "./import.js";
 import { labelsEditor } from "./labels.js";
 import { live } from "./live.js";
 import { publishForm } from "./publish.js";
+import { lacks } from "./rights.js";
 import { routeForm } from "./route.js";
 import { get, poll, post } from "./server.js";
 
@@ -55,7 +56,7 @@ export function exchangePage(namespace, name, params) {
     h("h2", {}, "Messages"), publishForm(of),
     h("h2", {}, "Labels"), labels.element,
     h("h2", {}, "Change it"), folded("Change its alternate exchange", () => alternateForm(of, exchange.alternate_exchange, look)),
-    h("p", {}, action("Delete the exchange…", () => remove(of, look))));
+    h("p", {}, action("Delete the exchange…", () => remove(of, look), { refused: lacks("configure", of) })));
 
   async function look() {
     try {
@@ -134,7 +135,7 @@ function keepForm(of, done) {
       await done(queue);
     };
     plan.again();
-    return form(null, controls, plan.element, action("Keep them from now on", keep, { class: "primary" }));
+    return form(null, controls, plan.element, action("Keep them from now on", keep, { class: "primary", refused: lacks("configure", of) }));
   };
   const element = folded("Keep such messages", make);
   let isOffered = false;
@@ -165,7 +166,7 @@ function alternateForm(of, present, done) {
     return "Changed.";
   };
   effect.again();
-  return form(null, controls, effect.element, action("Set the alternate exchange", change, { class: "primary" }),
+  return form(null, controls, effect.element, action("Set the alternate exchange", change, { class: "primary", refused: lacks("configure", of) }),
     h("p", { class: "note" }, "The type of an exchange cannot be changed. Delete it and create it again instead."));
 }
 
@@ -199,5 +200,5 @@ export function newExchangeForm(namespace, done) {
     await done();
   };
   effect.again();
-  return form(null, controls, effect.element, action("Create the exchange", create, { class: "primary" }), made);
+  return form(null, controls, effect.element, action("Create the exchange", create, { class: "primary", refused: lacks("configure", { namespace }) }), made);
 }

@@ -13,6 +13,7 @@ import { messageList } from "./message-list.js";
 import { needList } from "./needs.js";
 import { lane, laneEnds, laneLegend } from "./position.js";
 import { pauseButton } from "./queue-actions.js";
+import { lacks } from "./rights.js";
 import { seekForm } from "./seek.js";
 import { get, poll, post } from "./server.js";
 import { givenUp, settingsForm } from "./settings.js";
@@ -70,7 +71,7 @@ export function groupPage(namespace, stream, name, params) {
     now();
   });
   const whole = h("div", {},
-    h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, pause.element, action("Delete the group…", () => remove(of)))), needs.element,
+    h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, pause.element, action("Delete the group…", () => remove(of), { refused: lacks("operate", of) }))), needs.element,
     h("h2", {}, "Where it stands"), picture, laneLegend(), seek,
     h("h2", {}, "Who works for it"), workers.element, keys.element,
     h("h2", {}, "How it goes"), lines.element, counts,

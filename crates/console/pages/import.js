@@ -4,6 +4,7 @@ import { wholeBinding } from "./bindings.js";
 import { action, confirmed, field, fill, h, named, scroll } from "./dom.js";
 import { bytes, many } from "./format.js";
 import { listed, queueLink, trouble } from "./forms.js";
+import { lacks } from "./rights.js";
 import { post } from "./server.js";
 import { settingChange } from "./settings.js";
 
@@ -98,7 +99,7 @@ export function importForm(namespace, done) {
       scroll("the plan", changeList(changes)),
       full.length > 0
         ? h("p", { class: "bad" }, "An import deletes no queue that has messages. Declare ", listed(full, (name) => queueLink(namespace, name)), " in the file, or delete the messages first.")
-        : h("p", {}, action(`Make ${many(changes.length, "change")}`, apply, { class: deleted ? "danger" : "primary" }), deleted ? null : h("small", {}, " Nothing is deleted.")),
+        : h("p", {}, action(`Make ${many(changes.length, "change")}`, apply, { class: deleted ? "danger" : "primary", refused: lacks("operate", { namespace, group: null }) && lacks("configure", { namespace }) }), deleted ? null : h("small", {}, " Nothing is deleted.")),
     ];
   }
 

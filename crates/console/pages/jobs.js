@@ -2,6 +2,7 @@
 
 import { action, h, named, refill } from "./dom.js";
 import { count, many } from "./format.js";
+import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 
 const JOBS_EVERY_MS = 1_000;
@@ -43,7 +44,7 @@ function jobItem(namespace, job, undone, again) {
   const change = (/** @type {string} */ verb, /** @type {string} */ word) => action(word, async () => {
     await post("job", { namespace, job: job.job, change: verb });
     await again();
-  });
+  }, { refused: lacks("operate", { namespace, queue: job.queue, group: job.group ?? undefined }) });
   const done = { redrive: "sent back", delete: "deleted", undo: "taken back" }[/** @type {"redrive"} */ (job.kind)] ?? "done";
   const state = job.waits_for_queue ? ["waits because ", named(job.waits_for_queue), " is full"] : job.state;
   const buttons = job.state === "running" ? [change("pause", "Pause"), change("cancel", "Cancel")]

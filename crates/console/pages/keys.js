@@ -5,6 +5,7 @@ import { failureWords } from "./failures.js";
 import { about, clock, count, many } from "./format.js";
 import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
+import { lacks } from "./rights.js";
 import { get, post } from "./server.js";
 
 /** @typedef {import("./message-list.js").QueueName} QueueName */
@@ -58,7 +59,7 @@ export function keysSection(of) {
   return {
     element,
     async show({ keys, waiting_for_key: waiting, held_keys: held }) {
-      element.hidden &&= keys === 0;
+      element.hidden &&= keys === 0 || lacks("peek", { namespace: of.namespace, queue: of.queue }) !== null;
       if (element.hidden) return;
       refill(summary, `${many(keys, "key")} here; ${many(waiting, "message")} behind an earlier one of the same key.`,
         held > 0 && h("b", {}, ` ${many(held, "key")} ${held === 1 ? "is" : "are"} held until somebody acts.`));
@@ -76,9 +77,10 @@ function keyRow(of, key, free) {
     const question = [of.group ? `Skip message ${head.message_id} in this group?` : `Delete message ${head.message_id} for good?`, " The key ", named(key.key), " goes on without it."];
     if (await confirmed(question, "Go on without it")) await free("letters/delete", key, of.group ? "is skipped" : "is deleted");
   };
+  const refused = lacks("operate", of);
   // The link leads to the stream's message, which does not change. A group's is corrected at a terminal.
-  const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place")),
-    !of.group && h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger" }));
+  const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place"), { refused }),
+    !of.group && h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger", refused }));
   return {
     element: h("tr", {}, h("td", {}, h("b", {}, named(key.key))), age, behind, h("td", {}, head && h("a", { href }, `message ${head.message_id}`), " ", state, ways)),
     /** @param {Key} now */

@@ -2,6 +2,7 @@
 
 import { action, field, form, h, named, refill } from "./dom.js";
 import { changed, folded, foreseen } from "./forms.js";
+import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
 /** Each label in a line of its own; nothing where there is none. @param {Record<string, string>} labels */
@@ -25,13 +26,15 @@ export function labelsEditor(of) {
   const list = h("ul", { class: "labels edited" });
   /** @type {Record<string, string> | null} */
   let known = null;
+  const isOfNamespace = !of.queue && !of.exchange && !of.binding;
+  const refused = lacks("operate", isOfNamespace ? { ...of, queue: "*" } : of);
 
   /** @param {Record<string, string>} labels */
   function show(labels) {
     if (JSON.stringify(labels) === JSON.stringify(known)) return;
     known = labels;
     refill(list, Object.entries(labels).map(([key, text]) => h("li", {}, h("span", {}, `${key}=${text}`),
-      action("Remove", () => change({ remove: [key] }), { "aria-label": `Remove the label ${key}` }))));
+      action("Remove", () => change({ remove: [key] }), { "aria-label": `Remove the label ${key}`, refused }))));
   }
 
   /** @param {{set?: Record<string, string>, remove?: string[]}} wanted */
@@ -48,7 +51,7 @@ export function labelsEditor(of) {
       [key.value, text.value] = ["", ""];
       changed(key);
     };
-    return form(null, controls, foreseen(controls, replaces).element, action("Set it", set, { class: "primary" }));
+    return form(null, controls, foreseen(controls, replaces).element, action("Set it", set, { class: "primary", refused }));
   }
 
   return { element: h("div", {}, list, folded("Set a label", labelForm)), show };

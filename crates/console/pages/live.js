@@ -1,6 +1,7 @@
 // What the cluster does now, as the console's server tells it: all at first, then what changes. Whoever shows something of it subscribes.
 
 import { Feed, merge } from "./feed.js";
+import { me } from "./rights.js";
 
 /**
  * @typedef {object} Queue
@@ -106,7 +107,8 @@ export function connect() {
     renew();
   };
   try {
-    const worker = new SharedWorker("/assets/feed-worker.js", { type: "module", name: "ticketrail" });
+    // A worker outlasts a logout, with what it knows. So each user has one.
+    const worker = new SharedWorker("/assets/feed-worker.js", { type: "module", name: me.state === "logged_in" ? `ticketrail ${me.user}` : "ticketrail" });
     worker.onerror = alone;
     port = worker.port;
     port.onmessage = ({ data }) => {
@@ -141,6 +143,7 @@ export function majority() {
 /** Why the figures are not those of now, in a sentence or two; null while they are. @returns {string | null} */
 export function outage() {
   if (live.lost?.reason === "NOT_ALLOWED") return `The console no longer knows this browser: ${live.lost.message}.`;
+  if (["NOT_LOGGED_IN", "TOO_MANY_LOOKS"].includes(live.lost?.reason ?? "")) return `The console shows no figures: ${live.lost?.message}.`;
   if (live.lost) return "The console does not answer: trying again.";
   const { nodes, leader, error } = live.cluster;
   const { voters, up, needed } = majority();

@@ -4,6 +4,7 @@ import { action, confirmed, field, fill, form, h, named, path } from "./dom.js";
 import { many, pairs } from "./format.js";
 import { live, queueOf } from "./live.js";
 import { queueLink } from "./message-list.js";
+import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
 /** @typedef {import("./message-list.js").QueueName} QueueName */
@@ -42,7 +43,7 @@ function endLease(placed, { client, messages }, done) {
     " then ready again, and this delivery does not count. The consumer may still be at work, so the work may be done twice."),
   h("p", { class: "note" }, "A message in flight cannot be corrected, moved or deleted. To keep it from the next consumer, pause ",
     queueLink(placed.namespace, placed.queue), " first."),
-  action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end));
+  action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end, { refused: lacks("operate", placed) }));
 }
 
 /** @param {Placed} placed @param {any} message @param {boolean} isLetter @param {Done} done */
@@ -76,7 +77,7 @@ function correct(placed, message, isLetter, done) {
     field("More headers", added), to && [field("To the queue", to.input, hint), to.list]),
   h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
     message.group_key && message.state === "parked" && " If this one holds its key and the queue stays the same, the corrected one is the next of that key."),
-  action(isLetter ? "Send it again" : "Replace it", send, { class: "primary" }));
+  action(isLetter ? "Send it again" : "Replace it", send, { class: "primary", refused: lacks("operate", placed) }));
 }
 
 /** @param {Placed} placed @param {Done} done */
@@ -95,7 +96,7 @@ function move(placed, done) {
     await post("message/move", { ...placed, to });
     done("It was moved to ", queueLink(placed.namespace, to), ".");
   };
-  return form(null, h("div", { class: "bar" }, field("Move to the queue", input), list), effect, action("Move it", send));
+  return form(null, h("div", { class: "bar" }, field("Move to the queue", input), list), effect, action("Move it", send, { refused: lacks("operate", placed) }));
 }
 
 /** @param {Placed} placed @param {Done} done */
@@ -105,7 +106,7 @@ function remove(placed, done) {
     await post("message/delete", placed);
     done("It was deleted.");
   };
-  return h("div", {}, h("p", {}, "It is removed from ", named(placed.queue), " for good. Its copies in other queues stay."), action("Delete it", send, { class: "danger" }));
+  return h("div", {}, h("p", {}, "It is removed from ", named(placed.queue), " for good. Its copies in other queues stay."), action("Delete it", send, { class: "danger", refused: lacks("operate", placed) }));
 }
 
 /**

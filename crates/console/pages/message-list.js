@@ -4,6 +4,7 @@ import { action, field, fill, form, h, named, path, remember, scroll } from "./d
 import { failureWords } from "./failures.js";
 import { bytes, clock, death, many } from "./format.js";
 import { readerName } from "./forms.js";
+import { lacks } from "./rights.js";
 import { get } from "./server.js";
 
 /** An id or an offset. It is text if a number would round it, so nothing is computed with it. @typedef {number | string} Exact */
@@ -47,6 +48,8 @@ export function messageList(of, params) {
     fill(more, page.next_page_token ? action("More", () => add(filter, page.next_page_token, listed + items.length)) : null);
   }
 
+  const refused = lacks("peek", { namespace: of.namespace, queue: of.queue });
+  if (refused) return h("p", { class: "note" }, `Looking at its messages ${refused}.`);
   again();
   return h("div", { class: "message-list" },
     form(null, h("div", { class: "bar" }, field("State", state), field("With", text),

@@ -7,6 +7,7 @@ import { groupPath } from "./forms.js";
 import { lettersLink } from "./letter-groups.js";
 import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
+import { lacks } from "./rights.js";
 
 /** @typedef {"cluster" | "full" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
 /** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
@@ -121,7 +122,9 @@ function line(need) {
   const [quiet, href, words] = [isAside(need), address(need), h("span", { class: "sentence" })];
   const link = href !== location.pathname && h("a", { href }, need.group === undefined ? KINDS[need.kind].link : KINDS[need.kind].link.replace("the queue", "the group"));
   const [verb, act] = quiet ? ["Take it back", () => takeBack(need)] : ["Put aside", () => putAside(need, sentence(need))];
-  const button = need.kind !== "cluster" && action(verb, act, { class: "link", "aria-label": `${verb}: ${need.group ?? need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
+  // The label is on the stream, and not on its group.
+  const refused = lacks("operate", { namespace: need.namespace ?? "", queue: need.queue, exchange: need.exchange });
+  const button = need.kind !== "cluster" && action(verb, act, { class: "link", refused, "aria-label": `${verb}: ${need.group ?? need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
   return {
     element: h("li", { class: quiet ? null : need.weight }, words, " ", h("span", { class: "ways" }, link, " ", button)),
     show(now) {

@@ -3,6 +3,7 @@
 import { action, field, fill, form, h, named, path } from "./dom.js";
 import { clock, many } from "./format.js";
 import { folded, given, headersEditor, listed, numberIn } from "./forms.js";
+import { lacks } from "./rights.js";
 import { foreseenWay } from "./route.js";
 import { post } from "./server.js";
 
@@ -49,7 +50,7 @@ function whole(of) {
       h("p", {}, h("button", { type: "button", onclick: another }, "Send another one like it")));
   }
 
-  const button = action("Publish", send, { class: "primary" });
+  const button = action("Publish", send, { class: "primary", refused: lacks("publish", of) });
   const element = form(null, content.body, routing, content.properties, way.element, button, went);
   // The bindings may have changed while the reader was elsewhere.
   element.addEventListener("pointerenter", way.again);

@@ -4,6 +4,7 @@ import { action, confirmed, fill, h, named } from "./dom.js";
 import { count, many } from "./format.js";
 import { listed } from "./forms.js";
 import { queueOf, sourcesOf } from "./live.js";
+import { lacks } from "./rights.js";
 import { get, post } from "./server.js";
 
 /** @typedef {{namespace: string, queue: string}} QueueName */
@@ -14,7 +15,9 @@ import { get, post } from "./server.js";
  */
 export function queueActions(of) {
   const { element, show } = pauseButton(of);
-  return { element: h("p", { class: "bar" }, element, action("Purge…", () => purge(of)), action("Delete the queue…", () => remove(of))), show };
+  const purging = action("Purge…", () => purge(of), { refused: lacks("operate", of) });
+  const deleting = action("Delete the queue…", () => remove(of), { refused: lacks("configure", of) });
+  return { element: h("p", { class: "bar" }, element, purging, deleting), show };
 }
 
 /**
@@ -33,7 +36,7 @@ export function pauseButton(of) {
     fill(pause, action(paused ? "Resume deliveries" : "Pause deliveries", async () => {
       await post(paused ? "queue/resume" : "queue/pause", of);
       show({ paused: !paused });
-    }));
+    }, { refused: lacks("operate", of) }));
   }
 
   return { element: pause, show };

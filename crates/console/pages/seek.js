@@ -4,6 +4,7 @@ import { action, confirmed, fill, form, h, remember } from "./dom.js";
 import { clock, count, many } from "./format.js";
 import { foreseen } from "./forms.js";
 import { positionControl } from "./position.js";
+import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
 /** @typedef {{offset: number, time: string | null, previous_offset: number, replayed: number, skipped: number}} Seek */
@@ -40,12 +41,12 @@ export function seekForm(of, params, ontarget) {
 
   /** @param {string} offset */
   function wayBack(offset) {
-    return h("p", {}, `Before its last move it stood at offset ${count(Number(offset))}. `, action("Move it back…", () => move({ offset })));
+    return h("p", {}, `Before its last move it stood at offset ${count(Number(offset))}. `, action("Move it back…", () => move({ offset }), { refused: lacks("operate", of) }));
   }
 
   const back = params.get("back") ?? "";
   if (/^\d+$/.test(back)) fill(went, wayBack(back));
-  return h("div", {}, form(null, controls, effect.element, h("p", {}, action("Move the group…", async () => move(position.read()), { class: "primary" }))), went);
+  return h("div", {}, form(null, controls, effect.element, h("p", {}, action("Move the group…", async () => move(position.read()), { class: "primary", refused: lacks("operate", of) }))), went);
 }
 
 /** @param {Seek} seek */

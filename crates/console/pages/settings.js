@@ -4,6 +4,7 @@ import { action, field, fill, form, h, named } from "./dom.js";
 import { about, bytes, count, many } from "./format.js";
 import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
 import { live, queueOf } from "./live.js";
+import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
 export { queueActions } from "./queue-actions.js";
@@ -136,7 +137,7 @@ export function settingsForm(of, owner = "queue") {
   fields.element.addEventListener("input", () => fill(plan));
   return {
     element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change what it keeps" : "See and change them"),
-      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary" }), plan)),
+      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(owner === "group" ? "operate" : "configure", of) }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {
       fields.catchUp();
@@ -159,7 +160,7 @@ export function newQueueForm(namespace, owner = "queue") {
     const created = await post("queue/create", { namespace, queue, stream: owner === "stream", settings: settings.read() });
     fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? " was there already, with these settings." : " is created.");
   };
-  return form(null, h("div", { class: "form" }, field(`Name of the ${owner}`, name)), settings.element, action(`Create the ${owner}`, create, { class: "primary" }), made);
+  return form(null, h("div", { class: "form" }, field(`Name of the ${owner}`, name)), settings.element, action(`Create the ${owner}`, create, { class: "primary", refused: lacks("configure", { namespace }) }), made);
 }
 
 /** The settings of something new. `read` gives those that somebody chose. @param {string} namespace @param {Owner} owner */
@@ -223,7 +224,7 @@ function missingTarget(namespace, target) {
     await post("queue/create", { namespace, queue });
     fill(element, "The queue ", queueLink(namespace, queue), " is created.");
   };
-  const element = h("p", {}, "There is no queue ", named(queue), ". Until there is, dead letters stay here, parked. ", action("Create it now", create));
+  const element = h("p", {}, "There is no queue ", named(queue), ". Until there is, dead letters stay here, parked. ", action("Create it now", create, { refused: lacks("configure", { namespace, queue }) }));
   return element;
 }
 

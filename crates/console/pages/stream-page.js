@@ -11,6 +11,7 @@ import { messageItem } from "./message-list.js";
 import { needList } from "./needs.js";
 import { positionControl } from "./position.js";
 import { publishForm } from "./publish.js";
+import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 import { newSettings, retention, settingsForm } from "./settings.js";
 
@@ -52,7 +53,8 @@ export function streamPage(namespace, name) {
     groups.show(its);
   }
 
-  const actions = h("p", { class: "bar" }, action("Purge…", () => purge(of)), action("Delete the stream…", () => remove(of)));
+  const actions = h("p", { class: "bar" }, action("Purge…", () => purge(of), { refused: lacks("operate", of) }),
+    action("Delete the stream…", () => remove(of), { refused: lacks("configure", of) }));
   const whole = h("div", {}, h("div", { class: "queue-head" }, state, actions), needs.element,
     h("h2", {}, "Its groups"), groups.element, folded("Create a group", () => newGroupForm(of)),
     h("h2", {}, "What it keeps"), keeps, counts, settings.element,
@@ -79,11 +81,13 @@ function newGroupForm(of) {
     fill(made, "The group ", h("a", { href: groupPath(of.namespace, of.queue, group.name) }, named(group.name)),
       existed ? " was there already, and was not moved." : ` is created, at offset ${count(group.next_offset)}.`);
   };
-  return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary" }), made);
+  return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary", refused: lacks("operate", { ...of, group: null }) }), made);
 }
 
 /** Its messages from any place on, in their order. @param {QueueName} of */
 function keptMessages(of) {
+  const refused = lacks("peek", of);
+  if (refused) return h("p", { class: "note" }, `Looking at its messages ${refused}.`);
   const from = positionControl("Show", "latest", { latest: "the newest", earliest: "the oldest", time: "from a time on", offset: "from an offset on" });
   const [list, more] = [h("ul", { class: "messages" }, h("li", {}, "…")), h("div")];
   /** Answers to earlier questions are dropped. */

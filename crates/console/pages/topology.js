@@ -3,7 +3,7 @@
 import { bindingsEditor } from "./bindings.js";
 import { action, copy, field, fill, go, h, refill, scroll } from "./dom.js";
 import { newExchangeForm } from "./exchange.js";
-import { count, many } from "./format.js";
+import { bytes, count, many } from "./format.js";
 import { exchangeLink, folded, trouble } from "./forms.js";
 import { importForm } from "./import.js";
 import { labelsEditor } from "./labels.js";
@@ -14,6 +14,8 @@ import { newQueueForm } from "./settings.js";
 const LOOK_EVERY_MS = 5_000;
 /** A browser may begin a download some time after the click. */
 const DOWNLOAD_KEPT_MS = 60_000;
+
+/** @typedef {Record<"queues" | "bytes" | "routes", {used: number, max: number}>} Quota a `max` of 0 is no limit */
 
 /** @param {URLSearchParams} params */
 export function topologyPage(params) {
@@ -31,8 +33,8 @@ export function topologyPage(params) {
   } };
 }
 
-/** @param {{namespace: string, namespaces: string[], labels: Record<string, string>}} found */
-function namespacePart({ namespace, namespaces, labels }) {
+/** @param {{namespace: string, namespaces: string[], labels: Record<string, string>, quota: Quota | null}} found */
+function namespacePart({ namespace, namespaces, labels, quota }) {
   const [exchanges, queues] = [h("div"), h("p")];
   const [bindings, labelled] = [bindingsEditor({ namespace }), labelsEditor({ namespace })];
   labelled.show(labels);
@@ -53,7 +55,7 @@ function namespacePart({ namespace, namespaces, labels }) {
 
   const chosen = h("select", { onchange: () => go(`/topology?${new URLSearchParams({ namespace: chosen.value })}`) },
     namespaces.map((name) => h("option", { value: name, selected: name === namespace }, name)));
-  const element = h("div", {}, namespaces.length > 1 && h("p", { class: "bar" }, field("Namespace", chosen)),
+  const element = h("div", {}, namespaces.length > 1 && h("p", { class: "bar" }, field("Namespace", chosen)), quota && quotaPart(quota),
     h("h2", {}, "Queues"), queues, folded("Create a queue", () => newQueueForm(namespace)), folded("Create a stream", () => newQueueForm(namespace, "stream")),
     h("h2", {}, "Exchanges"), exchanges, folded("Create an exchange", () => newExchangeForm(namespace, look)),
     h("h2", {}, "Bindings"), bindings.element,
@@ -61,6 +63,14 @@ function namespacePart({ namespace, namespaces, labels }) {
     h("h2", {}, "Labels of the namespace"), labelled.element);
   const ends = [poll(LOOK_EVERY_MS, look), watch(countQueues), bindings.close];
   return { element, close: () => ends.forEach((end) => end()) };
+}
+
+/** @param {Quota} quota */
+function quotaPart(quota) {
+  /** @type {[Quota["bytes"], string, (value: number) => string][]} */
+  const limits = [[quota.queues, "queues, streams and groups", count], [quota.bytes, "size of all messages", bytes], [quota.routes, "exchanges and bindings", count]];
+  return [h("h2", {}, "Quota"), h("dl", { class: "counts" }, limits.filter(([{ max }]) => max > 0).map(([{ used, max }, words, shown]) =>
+    h("div", {}, h("dt", {}, words), h("dd", { class: used >= max ? "bad" : null }, `${shown(used)} of ${shown(max)}`))))];
 }
 
 /** @param {string} namespace @param {{exchanges: import("./exchange.js").Exchange[], exchange_count: number}} found */

@@ -1,4 +1,4 @@
-//! Answers that pages share, so that ten open pages cost the cluster what one does.
+//! Answers that the pages of one login share, so that ten open pages cost the cluster what one does.
 //!
 //! Pages repeat their questions at the same moments (`poll` in `server.js`). The first one asks the cluster, and the others get its answer.
 
@@ -6,14 +6,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::extract::{Request, State};
-use axum::http::Method;
-use axum::middleware::Next;
-use axum::response::Response;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use crate::Shared;
 use crate::api::Answer;
 
 /// An answer is shared for so long after it came. A page that asks once a second gets a new one each time.
@@ -30,20 +25,6 @@ pub(crate) struct Cache {
     slots: Mutex<HashMap<String, Slot>>,
 }
 
-/// Forgets all answers after each change, so that whoever made it sees it.
-pub(crate) async fn forget(
-    State(shared): State<Arc<Shared>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let changes = request.method() == Method::POST;
-    let response = next.run(request).await;
-    if changes {
-        shared.cache.lock().clear();
-    }
-    response
-}
-
 impl Cache {
     /// If the page that fetches goes away, one of those that wait fetches instead.
     pub(crate) async fn answer(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
@@ -53,6 +34,11 @@ impl Cache {
             (Instant::now(), answer)
         });
         fetched.await.1.clone()
+    }
+
+    /// Forgets all answers after a change, so that whoever made it sees it.
+    pub(crate) fn forget(&self) {
+        self.lock().clear();
     }
 
     fn slot(&self, key: String) -> Slot {

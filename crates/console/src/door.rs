@@ -1,7 +1,7 @@
 //! HTTP and HTTPS on one port, told apart by the first byte. Each handshake has a task of its own, so a slow one holds up no other.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use axum::extract::connect_info::Connected;
@@ -28,7 +28,14 @@ pub(crate) struct Door {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Arrival {
     pub(crate) is_encrypted: bool,
-    pub(crate) is_from_loopback: bool,
+    pub(crate) from: IpAddr,
+}
+
+impl Arrival {
+    /// Whether nobody on the network could read it.
+    pub(crate) fn is_private(self) -> bool {
+        self.is_encrypted || self.from.is_loopback()
+    }
 }
 
 impl Door {
@@ -91,7 +98,7 @@ impl Connected<IncomingStream<'_, Door>> for Arrival {
     fn connect_info(stream: IncomingStream<'_, Door>) -> Self {
         Self {
             is_encrypted: stream.io().is_encrypted(),
-            is_from_loopback: stream.remote_addr().ip().to_canonical().is_loopback(),
+            from: stream.remote_addr().ip().to_canonical(),
         }
     }
 }
@@ -117,6 +124,7 @@ mod tests {
             for_clients: ca.issue("console", &["localhost"], valid).unwrap().pair(),
             for_nodes: None,
             ca: None,
+            client_ca: None,
             node_name: None,
         };
         let listener = Bounded::new(TcpListener::bind("127.0.0.1:0").await.unwrap(), || true);

@@ -1,4 +1,4 @@
-//! Who may ask: no other page in the same browser, and nobody on the network without the token.
+//! Who may ask: no other page in the same browser, and nobody on the network without the token or a login.
 //!
 //! A page of another site may send requests to whatever listens on this machine, and may have its own name lead here. So a request must
 //! name this machine as its host (or bring the token), come from our own pages where it is more than opening one, and say that it
@@ -6,6 +6,8 @@
 //!
 //! The token's cookie is `SameSite=Strict`, so no request that another site causes has it. A link from there still leads to its view: see
 //! [`pages::locked`].
+//!
+//! A request with a login needs no token, and in a closed cluster none does: there `login` lets nobody in without one.
 //!
 //! HTTP and HTTPS share a port. Whoever is on the network can forge a plain page, so by HTTPS such a page counts as another site's.
 
@@ -23,6 +25,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
 use crate::door::Arrival;
+use crate::login::Logins;
 use crate::{api, pages};
 
 /// Nothing from elsewhere, nothing inline: text that somebody made of markup stays text even where we forget to make it so.
@@ -30,14 +33,34 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
                       worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Begins the name of the cookie that HTTPS sets. With one name for both, a browser would not let a plain page set it afterwards.
-const SECURE_PREFIX: &str = "__Host-";
+pub(crate) const SECURE_PREFIX: &str = "__Host-";
 
 /// See the top of the file.
 pub(crate) struct Guard {
-    /// None where only this machine reaches the console.
+    /// None where only this machine reaches the console, and it lends no login.
     token: Option<String>,
     /// What the browser keeps it under. Cookies know no ports, and there may be two consoles on one host.
     cookie: String,
+}
+
+/// What [`check`] needs.
+pub(crate) struct Gate {
+    pub(crate) guard: Guard,
+    pub(crate) logins: Arc<Logins>,
+    /// The console has a login of its own. Then its token stays, whatever the cluster says.
+    pub(crate) lends_login: bool,
+}
+
+/// Whether a request that was let in may use the console's own client: it has the token, or there is none.
+#[derive(Clone, Copy)]
+pub(crate) struct HasToken(pub(crate) bool);
+
+/// What is known of a request besides its words.
+#[derive(Clone, Copy, Default)]
+struct Circumstances {
+    is_encrypted: bool,
+    /// A login stands in for the token.
+    is_excused: bool,
 }
 
 /// What becomes of a request.
@@ -55,11 +78,16 @@ pub(crate) fn fresh_token() -> String {
 }
 
 pub(crate) async fn check(
-    State(guard): State<Arc<Guard>>,
-    ConnectInfo(Arrival { is_encrypted, .. }): ConnectInfo<Arrival>,
-    request: Request,
+    State(gate): State<Arc<Gate>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    mut request: Request,
     next: Next,
 ) -> Response {
+    let (guard, is_encrypted) = (&gate.guard, arrival.is_encrypted);
+    let has_token = guard.has_token(request.headers());
+    request.extensions_mut().insert(HasToken(has_token));
+    let has_login = !has_token && gate.logins.is_brought(request.headers(), arrival);
+    let is_excused = has_login || (!gate.lends_login && gate.logins.is_closed().await);
     let is_api = api::is_one(request.uri().path());
     let accepted = request.headers().get(ACCEPT).map(HeaderValue::as_bytes);
     let wants_page = accepted.is_some_and(|kinds| kinds.starts_with(b"text/html"));
@@ -68,7 +96,10 @@ pub(crate) async fn check(
         request.uri().path(),
         request.uri().query().unwrap_or_default(),
         request.headers(),
-        is_encrypted,
+        Circumstances {
+            is_encrypted,
+            is_excused,
+        },
     );
     let mut response = match verdict {
         Verdict::Welcome => next.run(request).await,
@@ -115,14 +146,9 @@ impl Guard {
         path: &str,
         query: &str,
         headers: &HeaderMap,
-        is_encrypted: bool,
+        came: Circumstances,
     ) -> Verdict {
-        let text = |name: HeaderName| {
-            let value = headers.get(name);
-            value
-                .and_then(|value| value.to_str().ok())
-                .unwrap_or_default()
-        };
+        let text = |name| text(headers, name);
         let host = text(HOST);
         match &self.token {
             None if !is_this_machine(host) => {
@@ -132,12 +158,12 @@ impl Guard {
                 );
             }
             Some(token) => {
-                let is_known = self.is_known(token, &text);
+                let is_known = self.has_token(headers);
                 let is_given = given_token(query).is_some_and(|given| is_same(given, token));
                 if is_given && !(is_known && api::is_one(path)) {
                     return Verdict::Enter(without_token(path, query));
                 }
-                if !is_known {
+                if !is_known && !came.is_excused {
                     return Verdict::Refused(
                         StatusCode::UNAUTHORIZED,
                         "open the address that the console printed at its start: it has the token in it",
@@ -146,8 +172,7 @@ impl Guard {
             }
             None => {}
         }
-        let site = text(HeaderName::from_static("sec-fetch-site"));
-        let is_from_here = matches!(site, "" | "none" | "same-origin");
+        let is_from_here = is_from_here(headers);
         if method == Method::GET || method == Method::HEAD {
             return match is_from_here || !api::is_one(path) {
                 true => Verdict::Welcome,
@@ -159,7 +184,7 @@ impl Guard {
         let origin = text(ORIGIN);
         // A plain request may come from a page of ours with `https`, through a proxy.
         let is_own =
-            |(scheme, at): (&str, &str)| at == host && (scheme == "https" || !is_encrypted);
+            |(scheme, at): (&str, &str)| at == host && (scheme == "https" || !came.is_encrypted);
         let is_ours = origin.is_empty() || origin.split_once("://").is_some_and(is_own);
         if !is_from_here || !is_ours {
             return Verdict::Refused(StatusCode::FORBIDDEN, "another site's page asked for this");
@@ -171,14 +196,17 @@ impl Guard {
         Verdict::Welcome
     }
 
-    /// Whether a request brings the token, as browsers do, or as scripts would.
-    fn is_known<'a>(&self, token: &str, text: &impl Fn(HeaderName) -> &'a str) -> bool {
-        let cookies = text(COOKIE).split(';').filter_map(|cookie| {
+    /// Whether a request brings the token, as browsers do, or as scripts would; or needs none.
+    fn has_token(&self, headers: &HeaderMap) -> bool {
+        let Some(token) = &self.token else {
+            return true;
+        };
+        let cookies = text(headers, COOKIE).split(';').filter_map(|cookie| {
             let (name, value) = cookie.trim().split_once('=')?;
             let name = name.strip_prefix(SECURE_PREFIX).unwrap_or(name);
             (name == self.cookie).then_some(value)
         });
-        let bearer = text(AUTHORIZATION).strip_prefix("Bearer ");
+        let bearer = text(headers, AUTHORIZATION).strip_prefix("Bearer ");
         cookies.chain(bearer).any(|given| is_same(given, token))
     }
 
@@ -197,6 +225,17 @@ impl Guard {
         )
             .into_response()
     }
+}
+
+/// Whether no other site has caused a request, as far as the browser tells.
+pub(crate) fn is_from_here(headers: &HeaderMap) -> bool {
+    let site = text(headers, HeaderName::from_static("sec-fetch-site"));
+    matches!(site, "" | "none" | "same-origin")
+}
+
+fn text(headers: &HeaderMap, name: HeaderName) -> &str {
+    let value = headers.get(name).and_then(|value| value.to_str().ok());
+    value.unwrap_or_default()
 }
 
 fn given_token(query: &str) -> Option<&str> {
@@ -243,7 +282,7 @@ mod tests {
     }
 
     fn code(guard: &Guard, method: Method, path: &str, pairs: &[(&'static str, &str)]) -> u16 {
-        match guard.judge(&method, path, "", &headers(pairs), false) {
+        match guard.judge(&method, path, "", &headers(pairs), Circumstances::default()) {
             Verdict::Welcome => 200,
             Verdict::Enter(_) => 303,
             Verdict::Refused(code, _) => code.as_u16(),
@@ -304,7 +343,15 @@ mod tests {
         assert_eq!(get(&[host, ("cookie", "a=b; ticketrail-7700=5f0c")]), 200);
         assert_eq!(get(&[host, ("cookie", "ticketrail-7700=5f0d")]), 401);
         assert_eq!(get(&[host, ("authorization", "Bearer 5f0c")]), 200);
-        let enter = |query| guard.judge(&Method::GET, "/queues", query, &headers(&[host]), false);
+        let enter = |query| {
+            guard.judge(
+                &Method::GET,
+                "/queues",
+                query,
+                &headers(&[host]),
+                Circumstances::default(),
+            )
+        };
         assert_eq!(enter("token=5f0c"), Verdict::Enter("/queues".to_owned()));
         assert!(matches!(enter("token=5f0"), Verdict::Refused(..)));
         for elsewhere in ["//evil.example", "/\\evil.example"] {
@@ -326,7 +373,7 @@ mod tests {
                     "/search",
                     "q=a%26b&token=5f0c&in=shop",
                     &headers,
-                    false
+                    Circumstances::default()
                 ),
                 Verdict::Enter("/search?q=a%26b&in=shop".to_owned())
             );

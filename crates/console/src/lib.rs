@@ -4,9 +4,9 @@
 //! a program can see and do. `ticketrail console` runs it anywhere; `dev` starts one beside its nodes, and `serve` where it is
 //! configured. The pages are in `pages/`, embedded in the program: plain ES modules, no build step, nothing from the network.
 //!
-//! Start reading at [`Console::serve`]: `door` takes HTTP and HTTPS, `guard` says who may ask at all, `live` looks at the cluster once for
-//! all pages, `api` is what pages read and do, `playground` runs real producers and workers. [`json`] and [`letter`] are what the command
-//! line does alike.
+//! Start reading at [`Console::serve`]: `door` takes HTTP and HTTPS, `guard` says who may ask at all, `login` says as which user, `live`
+//! looks at the cluster once for all pages of a user, `api` is what pages read and do, `playground` runs real producers and workers.
+//! [`json`] and [`letter`] are what the command line does alike.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -20,10 +20,12 @@ pub mod letter;
 pub mod line_ends;
 mod listener;
 mod live;
+mod login;
 mod pages;
 pub mod plan;
 mod playground;
 mod redirect;
+mod shared;
 mod topology_file;
 
 use std::future::Future;
@@ -38,12 +40,13 @@ use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
-use cache::Cache;
 use door::{Arrival, Door};
-use guard::Guard;
+use guard::{Gate, Guard};
 use listener::Bounded;
-use live::Live;
+use live::Looks;
+use login::Logins;
 use playground::Playgrounds;
+use shared::{House, Shared};
 pub use topology_file::{Declaration, TopologyFile};
 
 /// How long playgrounds may take to clean up at the end.
@@ -52,7 +55,7 @@ const FAREWELL_MAX: Duration = Duration::from_secs(5);
 /// Where the console listens, and what it may do besides.
 #[derive(Debug)]
 pub struct Options {
-    /// With an address that others reach, whoever opens the pages needs the token of [`Console::address`].
+    /// With an address that others reach, whoever opens the pages needs the token of [`Console::address`], or a login.
     pub listen: SocketAddr,
     /// Who stops and starts nodes, where somebody can.
     pub nodes: Option<mpsc::Sender<NodeOrder>>,
@@ -76,32 +79,39 @@ pub struct Console {
     may_stay: fn() -> bool,
     listen: SocketAddr,
     token: Option<String>,
+    lends_login: bool,
     certificates: Option<Certificates>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
     topology_file: Option<&'static dyn TopologyFile>,
     client: Client,
 }
 
-/// What every request needs.
-struct Shared {
-    client: Client,
-    live: Live,
-    cache: Cache,
-    playgrounds: Playgrounds,
-    nodes: Option<mpsc::Sender<NodeOrder>>,
-    topology_file: Option<&'static dyn TopologyFile>,
-}
-
 impl Console {
     /// Begins to listen. The client says which cluster, and which namespace the pages begin with.
     ///
+    /// If the client has a login, a console on loopback acts as that user for whoever has its token. A console on another address never
+    /// uses that login.
+    ///
     /// # Errors
-    /// The address is taken, or none of this machine.
+    /// The address is taken, or none of this machine; or others reach it, and the client uses a node's admin socket.
     pub async fn bind(client: Client, options: Options) -> io::Result<Self> {
         let listener = TcpListener::bind(options.listen).await?;
         let listen = listener.local_addr()?;
+        let is_local = listen.ip().is_loopback();
+        let is_on_socket = client.endpoints().any(|one| one.starts_with("unix:"));
+        let client = match (is_local, is_on_socket) {
+            (true, _) => client,
+            (false, false) => client.with_login(None).map_err(io::Error::other)?,
+            (false, true) => {
+                return Err(io::Error::other(
+                    "a console on a node's admin socket would make everybody an administrator: let it listen on loopback, or give it the node's address",
+                ));
+            }
+        };
+        let lends_login = is_on_socket || client.has_login();
         Ok(Self {
-            token: (!listen.ip().is_loopback()).then(guard::fresh_token),
+            token: (!is_local || lends_login).then(guard::fresh_token),
+            lends_login,
             certificates: None,
             listener,
             listen,
@@ -179,26 +189,28 @@ impl Console {
     /// # Errors
     /// An endpoint of the client is none, or the listener broke.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
-        let playgrounds = Playgrounds::new(&self.client);
-        let guard = Guard::new(self.token, self.listen.port());
-        let live = Live::start(&self.client)?;
-        let requires_tls = live.requires_tls();
-        let shared = Arc::new(Shared {
-            live,
-            cache: Cache::default(),
+        let (playgrounds, port) = (Playgrounds::default(), self.listen.port());
+        let house = Arc::new(House {
+            looks: Looks::default(),
             playgrounds: playgrounds.clone(),
             nodes: self.nodes,
             topology_file: self.topology_file,
-            client: self.client,
+        });
+        let (logins, requires_tls) = Logins::new(self.client, house, port)?;
+        let logins = Arc::new(logins);
+        let gate = Arc::new(Gate {
+            guard: Guard::new(self.token, port),
+            logins: Arc::clone(&logins),
+            lends_login: self.lends_login,
         });
         let mut routes = api::routes()
+            .merge(login::routes(Arc::clone(&logins)))
             .merge(pages::routes())
-            .with_state(Arc::clone(&shared))
-            .layer(middleware::from_fn_with_state(shared, cache::forget))
             .layer(middleware::from_fn_with_state(
-                Arc::new(guard),
-                guard::check,
-            ));
+                Arc::clone(&logins),
+                login::admit,
+            ))
+            .layer(middleware::from_fn_with_state(gate, guard::check));
         if self.certificates.is_some() {
             // Before the guard, which would answer a token with a cookie.
             routes = routes.layer(middleware::from_fn_with_state(
@@ -215,6 +227,7 @@ impl Console {
         let result = tokio::select! {
             served = served => served.map_err(ServeError::from),
             () = stop => Ok(()),
+            never = logins.keep_sweeping() => match never {},
         };
         // Streams end with the server; what the playgrounds made in the cluster does not.
         let farewell = tokio::time::timeout(FAREWELL_MAX, playgrounds.end());

@@ -2,15 +2,14 @@
 
 use std::borrow::Cow;
 use std::path::Path;
-use std::sync::Arc;
 
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Router, extract};
 
-use crate::Shared;
+use crate::guard;
 
 macro_rules! files {
     ($($name:literal),* $(,)?) => {
@@ -23,6 +22,7 @@ const INDEX: &str = include_str!("../pages/index.html");
 const FILES: &[(&str, &str)] = files![
     "app.js",
     "aside.js",
+    "audit.js",
     "bindings.js",
     "body.js",
     "chart.js",
@@ -49,6 +49,7 @@ const FILES: &[(&str, &str)] = files![
     "labels.js",
     "letter-groups.js",
     "live.js",
+    "login.js",
     "map-layout.js",
     "map.js",
     "message-actions.js",
@@ -69,11 +70,13 @@ const FILES: &[(&str, &str)] = files![
     "queue-actions.js",
     "queue.js",
     "reader.js",
+    "rights.js",
     "route.js",
     "scene.js",
     "search.js",
     "seek.js",
     "server.js",
+    "session.js",
     "settings.js",
     "stage.js",
     "stream-page.js",
@@ -82,16 +85,22 @@ const FILES: &[(&str, &str)] = files![
     "style.css",
     "table.js",
     "topology.js",
+    "users.css",
+    "users.js",
 ];
 
-pub(crate) fn routes() -> Router<Arc<Shared>> {
+pub(crate) fn routes() -> Router {
     Router::new()
         .route("/assets/{name}", get(file))
         // Each view has an address of its own, which the page itself reads.
         .fallback(get(index))
 }
 
-async fn index() -> Response {
+async fn index(headers: HeaderMap) -> Response {
+    // The cookie of a session comes with a link from another site, too. The page must know that, and start nothing.
+    if !guard::is_from_here(&headers) {
+        return locked("");
+    }
     let page = newest("index.html", INDEX);
     ([(CONTENT_TYPE, HTML)], page).into_response()
 }

@@ -21,7 +21,8 @@ const POLICY_WAIT_MAX: Duration = Duration::from_secs(3);
 const WHY: &str =
     "the cluster requires TLS, or no node has answered yet: open the console with https://\n";
 
-/// Whether the cluster requires TLS of clients, as nodes last said. `None` until one has answered.
+/// Whether the cluster requires TLS of clients, as nodes last said. `None` until one has answered. A closed cluster
+/// counts as one that does: it tells no stranger, and no login travels in plain.
 pub(crate) type RequiresTls = watch::Receiver<Option<bool>>;
 
 pub(crate) async fn check(
@@ -30,7 +31,7 @@ pub(crate) async fn check(
     request: Request,
     next: Next,
 ) -> Response {
-    if arrival.is_encrypted || arrival.is_from_loopback {
+    if arrival.is_private() {
         return next.run(request).await;
     }
     let known = timeout(POLICY_WAIT_MAX, requires_tls.wait_for(Option::is_some));
@@ -66,6 +67,7 @@ fn to_https(request: &Request) -> Response {
 #[cfg(test)]
 mod tests {
     use std::convert::Infallible;
+    use std::net::{IpAddr, Ipv4Addr};
 
     use axum::response::sse::{Event, Sse};
     use axum::routing::get;
@@ -80,7 +82,7 @@ mod tests {
     const PAGE: &str = "GET /page?q=1 HTTP/1.0\r\nhost: broker.example:7490\r\n\r\n";
     const FROM_AFAR: Arrival = Arrival {
         is_encrypted: false,
-        is_from_loopback: false,
+        from: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
     };
 
     /// Sends a request to a server that takes it for one which came like this.
@@ -119,10 +121,11 @@ mod tests {
             (true, false, true, true),
             (false, true, true, true),
         ] {
-            let arrival = Arrival {
-                is_encrypted,
-                is_from_loopback,
+            let from = match is_from_loopback {
+                true => Ipv4Addr::LOCALHOST.into(),
+                false => FROM_AFAR.from,
             };
+            let arrival = Arrival { is_encrypted, from };
             let policy = watch::Sender::new(Some(is_required));
             let answer = answer(ask(PAGE, arrival, &policy).await).await;
             assert_eq!(

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Binding, BindingFilter, proto};
@@ -14,7 +14,7 @@ use super::{Answer, Refused, done};
 use crate::Shared;
 use crate::json::binding;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/bindings", get(list))
         .route("/api/binding/create", post(create))
@@ -77,7 +77,7 @@ struct Which {
     page_token: String,
 }
 
-async fn list(State(shared): State<Arc<Shared>>, Query(which): Query<Which>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(which): Query<Which>) -> Answer {
     let key = format!("bindings {which:?}");
     let client = shared.of(&which.namespace);
     let filter = which.queue.map(BindingFilter::Queue);
@@ -98,13 +98,13 @@ struct One {
     binding: Written,
 }
 
-async fn create(State(shared): State<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+async fn create(Extension(shared): Extension<Arc<Shared>>, Json(one): Json<One>) -> Answer {
     let client = shared.of(&one.namespace);
     let created = client.create_binding(one.binding.binding()?).await?;
     Ok(Json(json!({ "already_existed": created.already_existed })))
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(one): Json<One>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(one): Json<One>) -> Answer {
     let client = shared.of(&one.namespace);
     client.delete_binding(one.binding.binding()?).await?;
     done()

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::oneshot;
@@ -13,7 +12,7 @@ use tokio::sync::oneshot;
 use super::{Answer, Refused, done};
 use crate::{NodeOrder, Shared};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/console", get(console))
         .route("/api/leader", post(lead))
@@ -21,14 +20,14 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 }
 
 /// What this console can do, and where its pages begin.
-async fn console(State(shared): State<Arc<Shared>>) -> Answer {
+async fn console(Extension(shared): Extension<Arc<Shared>>) -> Answer {
     let namespace = match shared.client.namespace() {
         "" => "default",
         namespace => namespace,
     };
     Ok(Json(json!({
         "namespace": namespace,
-        "starts_nodes": shared.nodes.is_some(),
+        "starts_nodes": shared.house.nodes.is_some(),
         "version": env!("CARGO_PKG_VERSION"),
     })))
 }
@@ -38,7 +37,7 @@ struct NodeId {
     node: u64,
 }
 
-async fn lead(State(shared): State<Arc<Shared>>, Json(wanted): Json<NodeId>) -> Answer {
+async fn lead(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<NodeId>) -> Answer {
     let moved = shared.client.transfer_leadership(wanted.node).await?;
     Ok(Json(json!({ "leader": moved.leader_node_id })))
 }
@@ -50,13 +49,14 @@ struct Order {
     start: bool,
 }
 
-async fn order(State(shared): State<Arc<Shared>>, Json(wanted): Json<Order>) -> Answer {
+async fn order(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Order>) -> Answer {
     let cannot = |message: &str| Refused::new(StatusCode::CONFLICT, "NO_SUCH_POWER", message);
-    let Some(nodes) = &shared.nodes else {
+    let Some(nodes) = &shared.house.nodes else {
         return Err(cannot(
             "only the console of `ticketrail dev` stops and starts nodes",
         ));
     };
+    shared.require_admin("stop and start nodes")?;
     let (done_sender, outcome) = oneshot::channel();
     let order = NodeOrder {
         node_id: wanted.node,

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -18,13 +18,13 @@ use crate::json::{consumer, lease, time};
 /// So many consumers are on a page, and so many holders of leases.
 const SHOWN_MAX: u32 = 100;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/consumers", get(show))
         .route("/api/leases/end", post(end))
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let fetch = async {
         let (client, group) = (shared.of(&of.namespace), shared.group(&of));
         let (workers, mut leases) = try_join!(workers(&client, &of), group.lease_holders())?;
@@ -69,7 +69,7 @@ struct End {
     everybody: bool,
 }
 
-async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
     let group = shared.group(&wanted.of);
     let whose = match (&wanted.holder, wanted.everybody) {
         (None, true) => Some(LeasesOf::Everybody(true)),

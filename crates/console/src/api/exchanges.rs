@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::json;
@@ -22,7 +22,7 @@ use super::{Answer, DRAWN_MAX, Refused, done};
 use crate::json::{binding, change, exchange};
 use crate::{Shared, plan};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/exchange", get(show))
         .route("/api/exchange/neighbours", get(neighbours))
@@ -38,7 +38,7 @@ struct ExchangeName {
     exchange: String,
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
+async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("exchange {of:?}");
     shared.cached(key, look(&client, &of.exchange)).await
@@ -58,7 +58,10 @@ async fn look(client: &Client, name: &str) -> Answer {
 }
 
 /// The exchanges before and behind one. This lists all exchanges, so a page asks for it only after a change.
-async fn neighbours(State(shared): State<Arc<Shared>>, Query(of): Query<ExchangeName>) -> Answer {
+async fn neighbours(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(of): Query<ExchangeName>,
+) -> Answer {
     let (client, name) = (shared.of(&of.namespace), &of.exchange);
     let (own, to_it, all) = try_join!(
         client.list_bindings_page(Some(BindingFilter::Exchange(name.clone())), ""),
@@ -116,7 +119,7 @@ struct New {
     alternate_exchange: Option<String>,
 }
 
-async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
     let kind = ExchangeType::from_word(&new.r#type).ok_or_else(|| {
         let known: Vec<_> = ExchangeType::all().map(ExchangeType::word).collect();
         let text = format!("`type` must be one of {}", known.join(", "));
@@ -136,7 +139,10 @@ struct Alternate {
     alternate_exchange: Option<String>,
 }
 
-async fn set_alternate(State(shared): State<Arc<Shared>>, Json(wanted): Json<Alternate>) -> Answer {
+async fn set_alternate(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(wanted): Json<Alternate>,
+) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let changed = client.set_alternate_exchange(wanted.of.exchange, wanted.alternate_exchange);
     changed.await?;
@@ -155,7 +161,7 @@ struct Keep {
     preview: bool,
 }
 
-async fn keep(State(shared): State<Arc<Shared>>, Json(wanted): Json<Keep>) -> Answer {
+async fn keep(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Keep>) -> Answer {
     let client = shared.of(&wanted.of.namespace);
     let request = ApplyTopologyRequest {
         topology: Some(keeping(&client, &wanted.of.exchange, &wanted.name).await?),
@@ -230,7 +236,7 @@ struct Delete {
     with_bindings: bool,
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = client.delete_exchange(delete.of.exchange, delete.with_bindings);
     let bindings = deleted.await?.deleted_bindings;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{KeyOrder, ListKeysRequest, WaitingKey};
@@ -14,7 +14,7 @@ use super::{Answer, QueueName};
 use crate::Shared;
 use crate::json::key;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new().route("/api/keys", get(list))
 }
 
@@ -40,7 +40,7 @@ enum Show {
     Held,
 }
 
-async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
     let order = match look.show {
         Show::Wait | Show::Held => KeyOrder::LongestWait,
         Show::Count => KeyOrder::MostMessages,

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Labelled, Labels};
@@ -13,7 +12,7 @@ use super::bindings::Written;
 use super::{Answer, Refused};
 use crate::Shared;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new().route("/api/labels", post(change))
 }
 
@@ -31,7 +30,7 @@ struct Change {
     remove: Vec<String>,
 }
 
-async fn change(State(shared): State<Arc<Shared>>, Json(change): Json<Change>) -> Answer {
+async fn change(Extension(shared): Extension<Arc<Shared>>, Json(change): Json<Change>) -> Answer {
     let of = match (change.queue, change.exchange, change.binding) {
         (None, None, None) => Labelled::Namespace,
         (Some(queue), None, None) => Labelled::Queue(queue),

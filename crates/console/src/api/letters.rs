@@ -6,10 +6,10 @@ mod which;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{PeekRequest, RedriveDeadLettersRequest};
@@ -32,7 +32,7 @@ const PAGE_SIZE: u32 = 50;
 /// So many jobs are told, the newest ones.
 const JOBS_MAX: usize = 100;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/letters", get(list))
         .route("/api/letters/summary", get(summary::whole))
@@ -63,7 +63,7 @@ impl Look {
     }
 }
 
-async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
     let request = PeekRequest {
         filter: look.filter()?,
         queue: look.of.queue,
@@ -81,7 +81,7 @@ async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> An
 }
 
 /// Which headers the letters have, and how many have which value.
-async fn headers(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn headers(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
     let client = shared.of(&look.of.namespace);
     let filter = look.filter()?;
     let mut keys: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
@@ -137,7 +137,7 @@ struct Work {
     messages_per_second: Option<f64>,
 }
 
-async fn redrive(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
+async fn redrive(Extension(shared): Extension<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
     let request = RedriveDeadLettersRequest {
         queue: work.of.queue,
         group: work.of.group,
@@ -150,7 +150,7 @@ async fn redrive(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> A
     Ok(Json(job::json(&begun)))
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(work): Json<Work>) -> Answer {
     let filter = work.which.filter()?;
     let begun = shared.group(&work.of).delete_dead_letters(filter).await?;
     Ok(Json(job::json(&begun)))
@@ -165,7 +165,10 @@ struct Replacement {
     to: Option<String>,
 }
 
-async fn replace(State(shared): State<Arc<Shared>>, Json(new): Json<Replacement>) -> Answer {
+async fn replace(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(new): Json<Replacement>,
+) -> Answer {
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
@@ -179,7 +182,10 @@ async fn replace(State(shared): State<Arc<Shared>>, Json(new): Json<Replacement>
     Ok(Json(with_exact_ids(told)))
 }
 
-async fn jobs(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
+async fn jobs(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(of): Query<NamespaceName>,
+) -> Answer {
     let fetch = async {
         let jobs = shared.of(&of.namespace).jobs().await?;
         let jobs = jobs.iter().take(JOBS_MAX).map(job::json);
@@ -195,7 +201,10 @@ struct JobChange {
     change: String,
 }
 
-async fn change_job(State(shared): State<Arc<Shared>>, Json(wanted): Json<JobChange>) -> Answer {
+async fn change_job(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(wanted): Json<JobChange>,
+) -> Answer {
     let client = shared.of(&wanted.namespace);
     let changed = match wanted.change.as_str() {
         "pause" => client.pause_job(wanted.job).await?,

@@ -8,10 +8,10 @@ pub(super) mod past;
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -38,7 +38,7 @@ const FAILURES: [FailureKind; 4] = [
     FailureKind::ConsumerLost,
 ];
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/messages", get(list))
         .route("/api/message", get(show))
@@ -61,7 +61,7 @@ struct Look {
     page_token: Option<String>,
 }
 
-async fn list(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn list(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
     let state = match look.state.as_deref().unwrap_or_default() {
         "" => None,
         "ready" => Some(MessageState::Ready),
@@ -131,7 +131,7 @@ struct One {
     offset: Option<Exact>,
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(one): Query<One>) -> Answer {
+async fn show(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<One>) -> Answer {
     let (client, queue) = (shared.of(&one.of.namespace), &one.of.queue);
     let found = find(&client, queue, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());

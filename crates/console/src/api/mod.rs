@@ -17,18 +17,19 @@ mod search;
 mod settings;
 mod streams;
 mod topology;
+pub(crate) mod users;
 
 use std::sync::Arc;
 
-use axum::extract::{DefaultBodyLimit, Query, State};
+use axum::extract::{DefaultBodyLimit, Query};
 use axum::http::StatusCode;
 use axum::response::sse::{KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use ticketrail_client::{Client, Code, ConsumerGroup, Error};
+use ticketrail_client::{Code, Error};
 
 use crate::{Shared, playground};
 
@@ -48,7 +49,7 @@ pub(crate) fn is_one(path: &str) -> bool {
     path.starts_with("/api/")
 }
 
-pub(crate) fn routes() -> Router<Arc<Shared>> {
+pub(crate) fn routes() -> Router {
     Router::new()
         .route("/api/live", get(live))
         .route("/api/history", get(history))
@@ -67,6 +68,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .merge(needs::routes())
         .merge(consumers::routes())
         .merge(cluster::routes())
+        .merge(users::routes())
         .merge(playground::routes())
         .route("/api/{*rest}", get(unknown).post(unknown))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
@@ -88,25 +90,9 @@ pub(crate) struct NamespaceName {
     pub(crate) namespace: String,
 }
 
-impl Shared {
-    /// The client, in a namespace.
-    pub(crate) fn of(&self, namespace: &str) -> Client {
-        self.client.with_namespace(namespace)
-    }
-
-    /// The group that a page names, or else its work queue.
-    pub(crate) fn group(&self, of: &QueueName) -> ConsumerGroup {
-        self.of(&of.namespace).group(&of.queue, &of.group)
-    }
-
-    /// The answer of `fetch`, or the one that another page just got for the same key. The key names the path and all of its parameters.
-    pub(crate) async fn cached(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
-        self.cache.answer(key, fetch).await
-    }
-}
-
-async fn live(State(shared): State<Arc<Shared>>) -> impl IntoResponse {
-    Sse::new(shared.live.events()).keep_alive(KeepAlive::default())
+async fn live(Extension(shared): Extension<Arc<Shared>>) -> Result<Response, Refused> {
+    let events = Sse::new(shared.live()?.events()).keep_alive(KeepAlive::default());
+    Ok(events.into_response())
 }
 
 #[derive(Deserialize)]
@@ -117,9 +103,9 @@ struct HistoryOf {
     span_ms: Option<u64>,
 }
 
-async fn history(State(shared): State<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Json<Value> {
+async fn history(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Answer {
     let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
-    Json(shared.live.history(of.id, span_ms))
+    Ok(Json(shared.live()?.history(of.id, span_ms)))
 }
 
 async fn unknown() -> Refused {
@@ -149,12 +135,19 @@ impl Refused {
         refused.told["field"] = field.into();
         refused
     }
+
+    /// The login is wrong or missing.
+    pub(crate) fn is_about_the_login(&self) -> bool {
+        self.code == StatusCode::UNAUTHORIZED
+    }
 }
 
 impl From<Error> for Refused {
     fn from(error: Error) -> Self {
         let code = match error.code() {
             Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
+            Code::Unauthenticated => StatusCode::UNAUTHORIZED,
+            Code::PermissionDenied => StatusCode::FORBIDDEN,
             Code::NotFound => StatusCode::NOT_FOUND,
             Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => StatusCode::CONFLICT,
             Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
@@ -175,6 +168,11 @@ impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         (self.code, Json(self.told)).into_response()
     }
+}
+
+/// Whether the user lacks a right, where a page goes on without that part. `anonymous` is told to log in.
+fn lacks_right(error: &Error) -> bool {
+    error.code() == Code::PermissionDenied || error.metadata("login") == Some("missing")
 }
 
 /// An answer that says nothing but that it is done.

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use ticketrail_client::{Labelled, Labels};
 
@@ -12,7 +11,7 @@ use super::{Answer, Refused, done};
 use crate::Shared;
 use crate::live::{Aside, Kind};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/needs/aside", post(put_aside))
         .route("/api/needs/back", post(take_back))
@@ -35,16 +34,19 @@ struct PutAside {
     aside: Aside,
 }
 
-async fn put_aside(State(shared): State<Arc<Shared>>, Json(wanted): Json<PutAside>) -> Answer {
+async fn put_aside(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(wanted): Json<PutAside>,
+) -> Answer {
     let PutAside { line, aside } = wanted;
     let (owner, key) = line.label()?;
-    let text = aside.text(line.kind, shared.live.at());
+    let text = aside.text(line.kind, shared.live()?.at());
     let text = text.map_err(|(field, message)| Refused::field(field, &message))?;
     let set = Labels::from([(key, text)]);
     relabel(&shared, &line, owner, set, Vec::new()).await
 }
 
-async fn take_back(State(shared): State<Arc<Shared>>, Json(line): Json<Line>) -> Answer {
+async fn take_back(Extension(shared): Extension<Arc<Shared>>, Json(line): Json<Line>) -> Answer {
     let (owner, key) = line.label()?;
     relabel(&shared, &line, owner, Labels::new(), vec![key]).await
 }
@@ -58,8 +60,10 @@ async fn relabel(
 ) -> Answer {
     let client = shared.of(&line.namespace);
     client.update_labels(owner, set, remove).await?;
-    if line.exchange.is_some() {
-        shared.live.list_exchanges_again();
+    if line.exchange.is_some()
+        && let Ok(live) = shared.live()
+    {
+        live.list_exchanges_again();
     }
     done()
 }

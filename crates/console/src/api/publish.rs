@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::State;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::{Message, Publication};
@@ -16,7 +15,7 @@ use super::{Answer, Refused};
 use crate::Shared;
 use crate::json::route;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new().route("/api/publish", post(publish))
 }
 
@@ -51,7 +50,7 @@ struct Content {
     ttl_seconds: Option<f64>,
 }
 
-async fn publish(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn publish(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
     let (exchange, key) = (&new.exchange, &new.routing_key);
     let publication = Publication::to_exchange(exchange, key, new.content.message()?);
     let client = shared.of(&new.namespace);

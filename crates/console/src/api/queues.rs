@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures::try_join;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -19,7 +19,7 @@ use super::{Answer, DRAWN_MAX, QueueName, Refused, done, settings};
 use crate::json::{binding, change, lease, queue};
 use crate::{Shared, plan};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/queue", get(show))
         .route("/api/queue/create", post(create))
@@ -30,7 +30,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/api/queue/delete", post(delete))
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("queue {of:?}");
     shared.cached(key, look(&client, &of)).await
@@ -83,7 +83,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     if new.stream {
         wanted.set_kind(QueueKind::Stream);
@@ -95,7 +95,7 @@ async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answ
 }
 
 async fn change_settings(
-    State(shared): State<Arc<Shared>>,
+    Extension(shared): Extension<Arc<Shared>>,
     Json(mut wanted): Json<Change>,
 ) -> Answer {
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
@@ -169,12 +169,12 @@ async fn difference(
     }))
 }
 
-async fn pause(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn pause(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).pause().await?;
     done()
 }
 
-async fn resume(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn resume(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).resume().await?;
     done()
 }
@@ -187,7 +187,7 @@ struct Purge {
     include_delayed: bool,
 }
 
-async fn purge(State(shared): State<Arc<Shared>>, Json(purge): Json<Purge>) -> Answer {
+async fn purge(Extension(shared): Extension<Arc<Shared>>, Json(purge): Json<Purge>) -> Answer {
     let client = shared.of(&purge.of.namespace);
     let purged = client.purge_queue(purge.of.queue, purge.include_delayed);
     Ok(Json(json!({ "purged": purged.await?.purged })))
@@ -202,7 +202,7 @@ struct Delete {
     only_if_empty: bool,
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(delete): Json<Delete>) -> Answer {
     let client = shared.of(&delete.of.namespace);
     let deleted = match delete.only_if_empty {
         true => client.delete_empty_queue(delete.of.queue).await?,

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::{Message, Publication};
@@ -15,7 +14,7 @@ use crate::Shared;
 use crate::dead_end::{DeadEnd, Sent};
 use crate::json::{binding, route};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new().route("/api/route", post(explain))
 }
 
@@ -32,7 +31,10 @@ struct Thought {
     headers: Headers,
 }
 
-async fn explain(State(shared): State<Arc<Shared>>, Json(thought): Json<Thought>) -> Answer {
+async fn explain(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(thought): Json<Thought>,
+) -> Answer {
     let message = thought.headers.on(Message::default())?;
     let (exchange, key) = (&thought.exchange, &thought.routing_key);
     let client = shared.of(&thought.namespace);

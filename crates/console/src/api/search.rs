@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{MessageMatch, SearchMessagesRequest};
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::messages::exact::{Exact, with_exact_ids};
 use super::messages::past::event_json;
-use super::{Answer, Refused};
+use super::{Answer, Refused, lacks_right};
 use crate::Shared;
 use crate::json::{exchange, message};
 use crate::playground::is_played;
@@ -28,7 +28,7 @@ const EXCHANGES_MAX: usize = 20;
 /// How long the namespaces are asked, one after the other.
 const NAMESPACES_LOOK_MAX: Duration = Duration::from_secs(5);
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/search", get(messages))
         .route("/api/search/exchanges", get(exchanges))
@@ -55,7 +55,10 @@ impl Search {
 }
 
 /// One step of a search, of about a second. The page asks for each step, so a search ends with its page.
-async fn messages(State(shared): State<Arc<Shared>>, Query(search): Query<Search>) -> Answer {
+async fn messages(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(search): Query<Search>,
+) -> Answer {
     let request = SearchMessagesRequest {
         all_namespaces: true,
         text: search.text()?.to_owned(),
@@ -87,7 +90,10 @@ async fn outside_playgrounds(client: &Client, all: &[MessageMatch]) -> Result<Ve
 }
 
 /// The exchanges whose name contains the text, in any case.
-async fn exchanges(State(shared): State<Arc<Shared>>, Query(search): Query<Search>) -> Answer {
+async fn exchanges(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(search): Query<Search>,
+) -> Answer {
     let text = search.text()?.to_lowercase();
     let mut found = Vec::new();
     let look = async {
@@ -114,7 +120,7 @@ struct ById {
 }
 
 /// The namespace and the last event of the message with this id; null if the node remembers none.
-async fn last_event(State(shared): State<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
+async fn last_event(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
     let look = async {
         for client in namespaces(&shared).await? {
             let past = if_still_there(client.message_events(one.id.0).await)?;
@@ -140,10 +146,10 @@ async fn namespaces(shared: &Shared) -> Result<Vec<Client>, Error> {
     Ok(all.iter().map(|one| shared.of(&one.name)).collect())
 }
 
-/// A namespace may be deleted while it is searched.
+/// A namespace may be deleted while it is searched, or be one in which the user may not search.
 fn if_still_there<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     match answer {
-        Err(error) if error.is(Reason::NamespaceNotFound) => Ok(None),
+        Err(error) if error.is(Reason::NamespaceNotFound) || lacks_right(&error) => Ok(None),
         answer => answer.map(Some),
     }
 }

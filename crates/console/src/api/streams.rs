@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use prost_types::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -21,7 +21,7 @@ use crate::json::group;
 /// So many messages are on a page.
 const PAGE_SIZE: u32 = 50;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/stream/messages", get(messages))
         .route("/api/group", get(show))
@@ -65,7 +65,7 @@ struct Look {
     start: String,
 }
 
-async fn messages(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+async fn messages(Extension(shared): Extension<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
     let start: Position = serde_json::from_str(&look.start)
         .map_err(|error| Refused::field("start", &format!("`start`: {error}")))?;
     let (client, stream) = (shared.of(&look.of.namespace), &look.of.queue);
@@ -101,7 +101,7 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
     client.read_stream_page(request).await
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
+async fn show(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<QueueName>) -> Answer {
     let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
     shared.cached(format!("group {of:?}"), fetch).await
 }
@@ -116,7 +116,7 @@ struct New {
     settings: Map<String, Value>,
 }
 
-async fn create(State(shared): State<Arc<Shared>>, Json(new): Json<New>) -> Answer {
+async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>) -> Answer {
     let mut wanted = QueueSettings::default();
     settings::change(&mut wanted, &new.settings)?;
     let (client, start) = (shared.of(&new.of.namespace), new.start.read("start")?);
@@ -138,7 +138,7 @@ struct Seek {
     preview: bool,
 }
 
-async fn seek(State(shared): State<Arc<Shared>>, Json(wanted): Json<Seek>) -> Answer {
+async fn seek(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Seek>) -> Answer {
     let (named, to) = (shared.group(&wanted.of), wanted.to.read("to")?);
     let sought = match wanted.preview {
         true => named.preview_seek(to).await?,
@@ -147,7 +147,7 @@ async fn seek(State(shared): State<Arc<Shared>>, Json(wanted): Json<Seek>) -> An
     Ok(Json(group::seek_json(&sought)))
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<QueueName>) -> Answer {
     shared.group(&of).delete().await?;
     done()
 }

@@ -3,26 +3,26 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::binding::Destination;
-use ticketrail_client::proto::{ApplyTopologyRequest, Binding};
+use ticketrail_client::proto::{ApplyTopologyRequest, Binding, Namespace};
 use ticketrail_client::{Client, Error};
 
-use super::{Answer, DRAWN_MAX, NamespaceName, Refused};
+use super::{Answer, DRAWN_MAX, NamespaceName, Refused, lacks_right};
 use crate::json::{binding, change, exchange};
 use crate::{Declaration, Shared, TopologyFile, plan};
 
 /// So many pages of bindings are searched for those between exchanges.
 const BINDING_PAGES_MAX: usize = 4;
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/topology", get(show))
         .route("/api/topology/namespaces", get(namespaces))
@@ -30,7 +30,10 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/api/topology/import", post(import))
 }
 
-async fn show(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
+async fn show(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(of): Query<NamespaceName>,
+) -> Answer {
     let client = shared.of(&of.namespace);
     let key = format!("topology {of:?}");
     shared.cached(key, look(&client)).await
@@ -62,17 +65,35 @@ async fn look(client: &Client) -> Answer {
     })))
 }
 
-/// The names of all namespaces, and the one to show with its labels.
-async fn namespaces(State(shared): State<Arc<Shared>>, Query(shown): Query<Shown>) -> Answer {
+/// The names of all namespaces, and the one to show with its labels and its quota.
+async fn namespaces(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(shown): Query<Shown>,
+) -> Answer {
     let name = shown.namespace.as_deref();
-    let name = name.unwrap_or(shared.client.namespace());
-    let found = shared.client.get_namespace(name).await?;
     let all = shared.client.list_namespaces().await?;
+    let asked = (shared.client).get_namespace(name.unwrap_or(shared.client.namespace()));
+    let found = match (asked.await, name, all.first()) {
+        // The user may see nothing of the namespace that the console begins with.
+        (Err(error), None, Some(first)) if lacks_right(&error) => first.clone(),
+        (found, ..) => found?,
+    };
     Ok(Json(json!({
+        "quota": quota(&found),
         "namespace": found.name,
         "labels": found.labels,
         "namespaces": all.iter().map(|one| &one.name).collect::<Vec<_>>(),
     })))
+}
+
+/// Null without a quota. A `max` of 0 is no limit.
+fn quota(namespace: &Namespace) -> Option<Value> {
+    let (quota, used) = (namespace.quota?, namespace.quota_use.unwrap_or_default());
+    Some(json!({
+        "queues": { "used": used.queues, "max": quota.max_queues },
+        "bytes": { "used": used.bytes, "max": quota.max_bytes },
+        "routes": { "used": used.routes, "max": quota.max_routes },
+    }))
 }
 
 #[derive(Deserialize)]
@@ -81,7 +102,10 @@ struct Shown {
     namespace: Option<String>,
 }
 
-async fn export(State(shared): State<Arc<Shared>>, Query(of): Query<NamespaceName>) -> Answer {
+async fn export(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(of): Query<NamespaceName>,
+) -> Answer {
     let format = file_format(&shared)?;
     let topology = shared.of(&of.namespace).export_topology().await?;
     Ok(Json(json!({
@@ -104,7 +128,7 @@ struct Import {
     agreed: Option<String>,
 }
 
-async fn import(State(shared): State<Arc<Shared>>, Json(import): Json<Import>) -> Answer {
+async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Import>) -> Answer {
     let declared = read(file_format(&shared)?, &import.file).await?;
     let topology = declared.topology().clone();
     let objects = topology.queues.len() + topology.exchanges.len() + topology.bindings.len();
@@ -142,7 +166,7 @@ async fn import(State(shared): State<Arc<Shared>>, Json(import): Json<Import>) -
 fn file_format(shared: &Shared) -> Result<&'static dyn TopologyFile, Refused> {
     let text = "this console reads and writes no topology files: use `ticketrail topology`";
     let missing = || Refused::new(StatusCode::NOT_IMPLEMENTED, "NO_FILE_FORMAT", text);
-    shared.topology_file.ok_or_else(missing)
+    shared.house.topology_file.ok_or_else(missing)
 }
 
 async fn read(

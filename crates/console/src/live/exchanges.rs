@@ -22,7 +22,7 @@ const LOSING_MAX: usize = 2_000;
 /// Sends each whole round until nobody takes them. `again` ends a pause.
 pub(super) async fn keep_listing(
     client: &Client,
-    rounds: mpsc::Sender<Vec<Exchange>>,
+    rounds: &mpsc::Sender<Vec<Exchange>>,
     again: &Notify,
 ) {
     loop {

@@ -13,6 +13,7 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 /// Between two samples; longer where there are many queues, so that all hours together stay small.
 const INTERVAL_MS: u64 = 10_000;
 const QUEUES_PER_INTERVAL: u64 = 2_000;
+const SPARSE_QUEUES_PER_INTERVAL: u64 = QUEUES_PER_INTERVAL / 8;
 /// So many fine samples make a coarse one.
 const FINE_PER_COARSE: u32 = 24;
 /// So many events are kept.
@@ -31,6 +32,7 @@ pub(super) struct History {
     counted_at: u64,
     events: VecDeque<NodeEvent>,
     next_at: u64,
+    is_sparse: bool,
 }
 
 /// The samples of one queue.
@@ -44,6 +46,14 @@ struct Series {
 }
 
 impl History {
+    /// One of many: it keeps an eighth as many samples at most.
+    pub(super) fn sparse() -> Self {
+        Self {
+            is_sparse: true,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn note(&mut self, look: &Look) {
         self.events.extend(look.events.iter().cloned());
         let surplus = self.events.len().saturating_sub(EVENTS_MAX);
@@ -51,7 +61,11 @@ impl History {
         if look.at < self.next_at || look.cluster.nodes.is_empty() {
             return;
         }
-        let intervals = 1 + look.queues() as u64 / QUEUES_PER_INTERVAL;
+        let per_interval = match self.is_sparse {
+            true => SPARSE_QUEUES_PER_INTERVAL,
+            false => QUEUES_PER_INTERVAL,
+        };
+        let intervals = 1 + look.queues() as u64 / per_interval;
         self.next_at = look.at + INTERVAL_MS * intervals;
         let mut before = std::mem::take(&mut self.samples);
         let counted = std::mem::take(&mut self.counted);

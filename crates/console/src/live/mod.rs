@@ -1,8 +1,9 @@
-//! What the cluster does now, for all pages: one task looks, whoever watches gets what changed, and the last day is kept.
+//! What the cluster does now, for all pages of one user: one task looks, whoever watches gets what changed, and the last day is kept.
 
 mod exchanges;
 mod history;
 mod look;
+mod looks;
 mod needs;
 mod row;
 mod rows;
@@ -26,9 +27,11 @@ use ticketrail_client::{Client, Result};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
+use crate::login::Standing;
 use crate::redirect::RequiresTls;
 use history::History;
 use look::{Look, Table};
+pub(crate) use looks::Looks;
 pub(crate) use needs::{Aside, Kind};
 
 /// Between two looks, and how much longer for each queue: looks shall cost the cluster next to nothing, however many queues there are.
@@ -46,20 +49,38 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Looks from now on, for as long as this is there.
-    pub(crate) fn start(client: &Client) -> Result<Self> {
-        let watcher = Watcher::new(client, QUEUES_MAX)?.in_all_namespaces();
+    /// Looks from now on, for as long as this is there and the login lasts. It rests while the login is shut out.
+    pub(crate) fn start(client: &Client, standing: watch::Receiver<Standing>) -> Result<Self> {
+        Self::with(History::default(), client, standing)
+    }
+
+    fn with(
+        history: History,
+        client: &Client,
+        mut standing: watch::Receiver<Standing>,
+    ) -> Result<Self> {
         let (looks, seen) = watch::channel(Arc::default());
-        let history = Arc::new(Mutex::new(History::default()));
+        let history = Arc::new(Mutex::new(history));
         let list_again = Arc::new(Notify::new());
         let (rounds, losing) = mpsc::channel(1);
         let (policy, requires_tls) = watch::channel(None);
-        let looking = keep_looking(watcher, losing, looks, policy, Arc::clone(&history));
+        let mut looker = Looker {
+            watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
+            table: Table::default(),
+            losing,
+            looks,
+            requires_tls: policy,
+            history: Arc::clone(&history),
+        };
         let (client, again) = (client.clone(), Arc::clone(&list_again));
         tokio::spawn(async move {
-            tokio::select! {
-                () = looking => {}
-                () = exchanges::keep_listing(&client, rounds, &again) => {}
+            // Each look of a login that is shut out would be a refusal at a node.
+            while looker.is_let_in(&mut standing).await {
+                tokio::select! {
+                    () = looker.keep_looking() => return,
+                    () = exchanges::keep_listing(&client, &rounds, &again) => return,
+                    _ = Standing::until_shut(&mut standing, true) => {}
+                }
             }
         });
         Ok(Self {
@@ -68,6 +89,10 @@ impl Live {
             list_again,
             requires_tls,
         })
+    }
+
+    fn has_ended(&self) -> bool {
+        self.looks.has_changed().is_err()
     }
 
     /// Follows the cluster's policy. It stays as it was while no node answers.
@@ -85,17 +110,20 @@ impl Live {
         self.list_again.notify_one();
     }
 
-    /// All that is known now, and then what changes.
+    /// All that is known now, and then what changes. The stream holds the look, so that it is not given up for another user's.
     pub(crate) fn events(
-        &self,
+        self: Arc<Self>,
     ) -> impl Stream<Item = std::result::Result<Event, Infallible>> + use<> {
         let mut looks = self.looks.clone();
         looks.mark_changed();
-        stream::unfold((looks, None), async |(mut looks, told)| {
+        stream::unfold((self, looks, None), async |(live, mut looks, told)| {
             looks.changed().await.ok()?;
             let look = Arc::clone(&looks.borrow_and_update());
             let text = look.since(told);
-            Some((Ok(Event::default().data(text)), (looks, Some(look.version))))
+            Some((
+                Ok(Event::default().data(text)),
+                (live, looks, Some(look.version)),
+            ))
         })
     }
 
@@ -117,34 +145,52 @@ fn epoch_ms(time: &Timestamp) -> u64 {
     u64::try_from(ms.saturating_add(i64::from(time.nanos / 1_000_000))).unwrap_or_default()
 }
 
-/// Ends when nobody wants to know any more.
-async fn keep_looking(
-    mut watcher: Watcher,
-    mut losing: mpsc::Receiver<Vec<Exchange>>,
+/// The task that looks.
+struct Looker {
+    watcher: Watcher,
+    table: Table,
+    losing: mpsc::Receiver<Vec<Exchange>>,
     looks: watch::Sender<Arc<Look>>,
     requires_tls: watch::Sender<Option<bool>>,
     history: Arc<Mutex<History>>,
-) {
-    let mut table = Table::default();
-    loop {
-        let began = Instant::now();
-        let seen = tokio::select! {
-            seen = watcher.look() => seen,
-            () = looks.closed() => return,
-        };
-        if let Some(is_required) = tls::is_required(&seen) {
-            requires_tls.send_replace(Some(is_required));
+}
+
+impl Looker {
+    /// Waits until the login is let in. False if it ends first, or nobody wants to know any more.
+    async fn is_let_in(&self, standing: &mut watch::Receiver<Standing>) -> bool {
+        // If the login has ended, the next wait says so.
+        let _ = standing.wait_for(|now| now.is_asked).await;
+        if standing.borrow().is_shut {
+            self.requires_tls.send_replace(Some(true));
         }
-        if let Ok(exchanges) = losing.try_recv() {
-            table.note_losing(exchanges);
+        tokio::select! {
+            is_let_in = Standing::until_shut(standing, false) => is_let_in,
+            () = self.looks.closed() => false,
         }
-        let look = table.note(seen);
-        lock(&history).note(&look);
-        let queues = u32::try_from(look.queues()).unwrap_or(u32::MAX);
-        if looks.send(Arc::new(look)).is_err() {
-            return;
+    }
+
+    /// Ends when nobody wants to know any more.
+    async fn keep_looking(&mut self) {
+        loop {
+            let began = Instant::now();
+            let seen = tokio::select! {
+                seen = self.watcher.look() => seen,
+                () = self.looks.closed() => return,
+            };
+            if let Some(is_required) = tls::is_required(&seen) {
+                self.requires_tls.send_replace(Some(is_required));
+            }
+            if let Ok(exchanges) = self.losing.try_recv() {
+                self.table.note_losing(exchanges);
+            }
+            let look = self.table.note(seen);
+            lock(&self.history).note(&look);
+            let queues = u32::try_from(look.queues()).unwrap_or(u32::MAX);
+            if self.looks.send(Arc::new(look)).is_err() {
+                return;
+            }
+            let pause = LOOK_EVERY + LOOK_LATER_PER_QUEUE * queues;
+            tokio::time::sleep_until(began + pause).await;
         }
-        let pause = LOOK_EVERY + LOOK_LATER_PER_QUEUE * queues;
-        tokio::time::sleep_until(began + pause).await;
     }
 }

@@ -39,6 +39,7 @@ pub(super) async fn send(play: Play, wishes: Arc<Mutex<mpsc::Receiver<()>>>) -> 
         .timeout(CALL_TIMEOUT)
         .namespace(play.client.namespace())
         .tls_of(&play.client)
+        .login_of(&play.client)
         .connect_lazy(play.client.endpoints())?;
     let mut wishes = wishes.lock().await;
     let mut ticks = interval(SEND_EVERY);

@@ -117,6 +117,7 @@ mod tests {
             name: namespace_of(id),
             created_at: Some(prost_types::Timestamp { seconds, nanos: 0 }),
             labels,
+            ..Namespace::default()
         }
     }
 

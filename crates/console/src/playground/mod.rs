@@ -14,18 +14,18 @@ mod tally;
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use futures::stream;
 use serde::Deserialize;
 use serde_json::json;
-use ticketrail_client::{Client, StreamPosition};
+use ticketrail_client::StreamPosition;
 
 use crate::Shared;
 use crate::api::{Answer, Refused};
@@ -38,35 +38,29 @@ const SESSIONS_MAX: usize = 8;
 /// A message that is sent by hand has so many bytes of key and headers at most: they are drawn on it.
 const LABEL_BYTES_MAX: usize = 100;
 
-/// All sessions.
-#[derive(Clone)]
+/// All sessions, each with the login whose page began it. No other finds it.
+#[derive(Clone, Default)]
 pub(crate) struct Playgrounds {
-    client: Client,
-    sessions: Arc<Mutex<HashMap<u64, Arc<Session>>>>,
+    sessions: Arc<Mutex<HashMap<u64, Owned>>>,
 }
 
-impl Playgrounds {
-    pub(crate) fn new(client: &Client) -> Self {
-        Self {
-            client: client.clone(),
-            sessions: Arc::default(),
-        }
-    }
+type Owned = (Weak<Shared>, Arc<Session>);
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<Session>>> {
+impl Playgrounds {
+    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Owned>> {
         // What it guards is changed by single calls that do not panic halfway.
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn begin(&self, settings: Settings) -> Option<Playing> {
+    fn begin(&self, owner: &Arc<Shared>, settings: Settings) -> Option<Playing> {
         let mut sessions = self.lock();
         if sessions.len() >= SESSIONS_MAX {
             return None;
         }
         // Numbers that JavaScript can hold.
         let id = rand::random_range(1..=u64::from(u32::MAX));
-        let session = Arc::new(Session::start(&self.client, id, settings));
-        sessions.insert(id, Arc::clone(&session));
+        let session = Arc::new(Session::start(&owner.client, id, settings));
+        sessions.insert(id, (Arc::downgrade(owner), Arc::clone(&session)));
         Some(Playing {
             all: self.clone(),
             id,
@@ -74,15 +68,13 @@ impl Playgrounds {
         })
     }
 
-    fn of(&self, id: u64) -> Result<Arc<Session>, Refused> {
-        let found = self.lock().get(&id).cloned();
-        let gone = "this playground has ended: load the page again";
-        found.ok_or_else(|| Refused::new(StatusCode::NOT_FOUND, "PLAYGROUND_ENDED", gone))
-    }
-
     /// Ends all of them, and waits until what they made is gone.
     pub(crate) async fn end(&self) {
-        let sessions: Vec<_> = self.lock().drain().map(|(_, session)| session).collect();
+        let sessions: Vec<_> = self
+            .lock()
+            .drain()
+            .map(|(_, (_, session))| session)
+            .collect();
         for session in &sessions {
             session.end();
         }
@@ -90,6 +82,14 @@ impl Playgrounds {
             session.ended().await;
         }
     }
+}
+
+fn session_of(shared: &Arc<Shared>, id: u64) -> Result<Arc<Session>, Refused> {
+    let found = shared.house.playgrounds.lock().get(&id).cloned();
+    let own = found.filter(|(owner, _)| owner.ptr_eq(&Arc::downgrade(shared)));
+    let gone = "this playground has ended: load the page again";
+    let gone = || Refused::new(StatusCode::NOT_FOUND, "PLAYGROUND_ENDED", gone);
+    own.map(|(_, session)| session).ok_or_else(gone)
 }
 
 /// A session while its page reads.
@@ -106,7 +106,7 @@ impl Drop for Playing {
     }
 }
 
-pub(crate) fn routes() -> Router<Arc<Shared>> {
+pub(crate) fn routes() -> Router {
     Router::new()
         .route("/api/playground", get(play))
         .route("/api/playground/settings", post(turn))
@@ -132,10 +132,11 @@ impl Wanted {
 }
 
 async fn play(
-    State(shared): State<Arc<Shared>>,
+    Extension(shared): Extension<Arc<Shared>>,
     Query(wanted): Query<Wanted>,
 ) -> Result<Response, Refused> {
-    let Some(playing) = shared.playgrounds.begin(wanted.read()?) else {
+    shared.require_admin("create the namespace of a playground")?;
+    let Some(playing) = shared.house.playgrounds.begin(&shared, wanted.read()?) else {
         let message =
             format!("{SESSIONS_MAX} pages play on this console already: close one of them");
         let code = StatusCode::TOO_MANY_REQUESTS;
@@ -156,9 +157,9 @@ struct Turned {
     settings: Settings,
 }
 
-async fn turn(State(shared): State<Arc<Shared>>, Json(turned): Json<Turned>) -> Answer {
+async fn turn(Extension(shared): Extension<Arc<Shared>>, Json(turned): Json<Turned>) -> Answer {
     turned.settings.check()?;
-    shared.playgrounds.of(turned.id)?.turn(turned.settings);
+    session_of(&shared, turned.id)?.turn(turned.settings);
     Ok(Json(json!({})))
 }
 
@@ -167,14 +168,17 @@ struct SessionId {
     id: u64,
 }
 
-async fn send_urgent(State(shared): State<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
-    shared.playgrounds.of(of.id)?.send_urgent();
+async fn send_urgent(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(of): Json<SessionId>,
+) -> Answer {
+    session_of(&shared, of.id)?.send_urgent();
     Ok(Json(json!({})))
 }
 
 /// Moves the first group of the playground's stream back to the start.
-async fn replay(State(shared): State<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
-    let play = shared.playgrounds.of(of.id)?.play();
+async fn replay(Extension(shared): Extension<Arc<Shared>>, Json(of): Json<SessionId>) -> Answer {
+    let play = session_of(&shared, of.id)?.play();
     let group = play.and_then(|play| {
         let stream = play.plan.stream.as_ref()?;
         Some(play.client.group(stream.name, *stream.groups.first()?))
@@ -197,7 +201,7 @@ struct Own {
 }
 
 /// Sends one message through the playground's exchange, and tells the places of the queues that it reached.
-async fn send_own(State(shared): State<Arc<Shared>>, Json(own): Json<Own>) -> Answer {
+async fn send_own(Extension(shared): Extension<Arc<Shared>>, Json(own): Json<Own>) -> Answer {
     let headers = own.headers.iter();
     let headers = Vec::from_iter(headers.map(|(key, value)| (key.as_str(), value.as_str())));
     if plan::label(&own.key, &headers).len() > LABEL_BYTES_MAX {
@@ -205,7 +209,7 @@ async fn send_own(State(shared): State<Arc<Shared>>, Json(own): Json<Own>) -> An
         let message = format!("`{field}` must be {LABEL_BYTES_MAX} bytes at most");
         return Err(Refused::field(field, &message));
     }
-    let play = shared.playgrounds.of(own.id)?.play();
+    let play = session_of(&shared, own.id)?.play();
     let Some(play) = play.filter(|play| play.plan.exchange.is_some()) else {
         let message = "this playground has no exchange yet: choose a type of exchange first";
         return Err(Refused::new(StatusCode::CONFLICT, "NO_EXCHANGE", message));
@@ -214,7 +218,10 @@ async fn send_own(State(shared): State<Arc<Shared>>, Json(own): Json<Own>) -> An
     Ok(Json(json!({ "queues": queues })))
 }
 
-async fn show_code(State(shared): State<Arc<Shared>>, Query(wanted): Query<Wanted>) -> Answer {
+async fn show_code(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(wanted): Query<Wanted>,
+) -> Answer {
     let settings = wanted.read()?;
     let top = code::how_to_connect(&shared.client);
     Ok(Json(json!({

@@ -138,6 +138,7 @@ async fn play(
         .timeout(Duration::from_secs(5))
         .namespace(namespace)
         .tls_of(client)
+        .login_of(client)
         .connect_lazy(client.endpoints())?;
     let Some(own) = claim(&client).await? else {
         tally.trouble(&format!(

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
+use axum::{Extension, Json};
 use serde_json::{Value, json};
 use ticketrail_client::DeadLetterSummary;
 use ticketrail_client::proto::{DeadLetterGroup, FailureKind};
@@ -21,7 +21,10 @@ const GROUPS_MAX: usize = 50;
 const SOURCES_MAX: usize = 100;
 
 /// The groups, and the sums over all of them.
-pub(super) async fn whole(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+pub(super) async fn whole(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(look): Query<Look>,
+) -> Answer {
     let summary = summarize(&shared, &look).await?;
     let all = &summary.groups;
     let groups = all.iter().take(GROUPS_MAX).map(|one| group_json(one, all));
@@ -38,7 +41,10 @@ pub(super) async fn whole(State(shared): State<Arc<Shared>>, Query(look): Query<
 }
 
 /// The number of letters and their largest group, for pages that ask again and again.
-pub(super) async fn brief(State(shared): State<Arc<Shared>>, Query(look): Query<Look>) -> Answer {
+pub(super) async fn brief(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(look): Query<Look>,
+) -> Answer {
     let asked = (&look.of, &look.which);
     let key = format!("letters/brief {asked:?}");
     let fetch = async {

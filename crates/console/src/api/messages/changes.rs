@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use ticketrail_client::proto::{
@@ -18,7 +17,7 @@ use super::exact::{Exact, with_exact_ids};
 use crate::Shared;
 use crate::api::{Answer, QueueName, Refused, done};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/message/replace", post(replace))
         .route("/api/message/move", post(move_to))
@@ -72,7 +71,10 @@ impl Placed {
     }
 }
 
-async fn replace(State(shared): State<Arc<Shared>>, Json(wanted): Json<Correction>) -> Answer {
+async fn replace(
+    Extension(shared): Extension<Arc<Shared>>,
+    Json(wanted): Json<Correction>,
+) -> Answer {
     let of = wanted.of.clone();
     let client = shared.of(&of.namespace);
     let (old, new) = wanted.old_and_new(&client).await?;
@@ -98,7 +100,7 @@ struct Move {
     to: String,
 }
 
-async fn move_to(State(shared): State<Arc<Shared>>, Json(wanted): Json<Move>) -> Answer {
+async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<Move>) -> Answer {
     let Move { message, to } = wanted;
     let request = MoveMessagesRequest {
         queue: message.of.queue.clone(),
@@ -111,7 +113,7 @@ async fn move_to(State(shared): State<Arc<Shared>>, Json(wanted): Json<Move>) ->
     message.answer(moved.outcomes().next())
 }
 
-async fn delete(State(shared): State<Arc<Shared>>, Json(message): Json<Placed>) -> Answer {
+async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(message): Json<Placed>) -> Answer {
     let request = DeleteMessagesRequest {
         queue: message.of.queue.clone(),
         messages: vec![message.reference()],

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::post;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{LeaseHolder, MessageEventKind, PeekedMessage};
@@ -16,7 +15,7 @@ use super::find;
 use crate::Shared;
 use crate::api::{Answer, Refused};
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))
 }
 
@@ -95,7 +94,7 @@ struct End {
     client: Option<String>,
 }
 
-async fn end(State(shared): State<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
+async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
     let Placed { of, id, offset } = wanted.message;
     let client = shared.of(&of.namespace);
     let found = find(&client, &of.queue, id.0, Some(offset.0)).await?;

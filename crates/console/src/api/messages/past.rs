@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::routing::get;
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::MessageEvent;
@@ -21,7 +21,7 @@ use crate::json::{message, time};
 /// How long the queues of a namespace are looked through for an id.
 const LOOK_MAX: Duration = Duration::from_secs(5);
 
-pub(super) fn routes() -> Router<Arc<Shared>> {
+pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/message/events", get(events))
         .route("/api/message/places", get(places))
@@ -33,7 +33,7 @@ struct ById {
     id: Exact,
 }
 
-async fn events(State(shared): State<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
+async fn events(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
     let past = shared.of(&one.namespace).message_events(one.id.0).await?;
     Ok(Json(json!({
         "events": past.events.iter().map(event_json).collect::<Vec<_>>(),
@@ -48,7 +48,7 @@ pub(in crate::api) fn event_json(event: &MessageEvent) -> Value {
 }
 
 /// The copies of the message in all queues. Events cannot tell them, since a publish leaves none.
-async fn places(State(shared): State<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
+async fn places(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<ById>) -> Answer {
     let (client, mut copies) = (shared.of(&one.namespace), Vec::new());
     let looked = timeout(LOOK_MAX, look_everywhere(&client, one.id.0, &mut copies)).await;
     let is_all = looked.unwrap_or(Ok(false))?;
@@ -57,11 +57,16 @@ async fn places(State(shared): State<Arc<Shared>>, Query(one): Query<ById>) -> A
 
 /// Adds the copies as it finds them, in small queues first. Says whether it looked into all queues.
 async fn look_everywhere(client: &Client, id: u64, copies: &mut Vec<Value>) -> Result<bool, Error> {
+    let mut is_all = true;
     for (_, queue) in queues_by_size(client).await? {
         let mut request = by_id(&queue, id, None);
         loop {
             let page = match client.peek(request.clone()).await {
                 Err(error) if error.is(Reason::QueueNotFound) => break,
+                Err(error) if crate::api::lacks_right(&error) => {
+                    is_all = false;
+                    break;
+                }
                 page => page?,
             };
             for found in &page.messages {
@@ -76,7 +81,7 @@ async fn look_everywhere(client: &Client, id: u64, copies: &mut Vec<Value>) -> R
             request.page_token = page.next_page_token;
         }
     }
-    Ok(true)
+    Ok(is_all)
 }
 
 /// The queues that contain messages, with their number.

@@ -1,6 +1,7 @@
 //! The troubles of the cluster and its nodes.
 
 use ticketrail_client::overview::{NodeRow, NodeState, Overview};
+use ticketrail_client::proto::{Openness, Right};
 
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
@@ -18,9 +19,26 @@ pub(in crate::live) fn of_nodes(seen: &Overview) -> Vec<Need> {
     });
     let nodes = seen.nodes.iter().filter_map(of_node);
     let sentences = no_leader.into_iter().chain(refused).chain(nodes);
-    sentences
-        .map(|sentence| Need::new(Kind::Cluster, Weight::Grave, Subject::Cluster {}, sentence))
+    let grave = sentences.map(|sentence| (Weight::Grave, sentence));
+    let open = seen.openness.as_ref().and_then(of_openness);
+    (grave.chain(open.map(|sentence| (Weight::Notable, sentence))))
+        .map(|(weight, sentence)| Need::new(Kind::Cluster, weight, Subject::Cluster {}, sentence))
         .collect()
+}
+
+fn of_openness(openness: &Openness) -> Option<Sentence> {
+    let rights = &openness.anonymous_rights;
+    if rights.is_empty() || !openness.reachable_by_others {
+        return None;
+    }
+    let what = match rights.iter().any(|right| right == Right::Admin.word()) {
+        true => "do everything".to_owned(),
+        false => rights.join(", "),
+    };
+    Some(Sentence::about("The cluster").says(format!(
+        " is open: whoever reaches it may {what} without a login. \
+         Give each program a user, then close it: ticketrail user delete anonymous"
+    )))
 }
 
 fn of_node(node: &NodeRow) -> Option<Sentence> {
@@ -31,4 +49,25 @@ fn of_node(node: &NodeRow) -> Option<Sentence> {
         _ => " does not answer".to_owned(),
     };
     Some(Sentence::about(&format!("node {}", node.node_id)).says(words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_open_cluster_is_told_only_if_others_reach_it() {
+        let told = |rights: &[&str], reachable_by_others| {
+            let openness = Openness {
+                anonymous_rights: rights.iter().map(ToString::to_string).collect(),
+                reachable_by_others,
+            };
+            of_openness(&openness).map(|sentence| sentence.text())
+        };
+        assert_eq!((told(&["admin"], false), told(&[], true)), (None, None));
+        let all = told(&["watch", "admin"], true).unwrap();
+        assert!(all.contains("may do everything without a login"), "{all}");
+        let some = told(&["watch", "publish"], true).unwrap();
+        assert!(some.contains("may watch, publish without"), "{some}");
+    }
 }

@@ -1,0 +1,215 @@
+//! For administrators: the users, what they changed, and what the nodes refused. The cluster refuses all others.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::Query;
+use axum::routing::get;
+use axum::{Extension, Json, Router};
+use futures::try_join;
+use prost_types::Timestamp;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use ticketrail_client::proto::{
+    AccessCount, AuditEntry, GetLoginActivityResponse, ListAuditEntriesRequest, Permission, Secret,
+    SecretKind, SecretUse, User,
+};
+use tokio::time::Instant;
+
+use super::{Answer, Refused};
+use crate::Shared;
+use crate::json::{text, time};
+
+/// So many users are on a page, and so many refusals.
+const SHOWN_MAX: usize = 200;
+const AUDIT_PAGE_SIZE: u32 = 50;
+/// A page of the audit log may be empty although more follow. The console reads on for so long.
+const AUDIT_LOOK_MAX: Duration = Duration::from_secs(3);
+
+pub(super) fn routes() -> Router {
+    Router::new()
+        .route("/api/users", get(users))
+        .route("/api/audit", get(audit))
+        .route("/api/refusals", get(refusals))
+}
+
+pub(crate) fn permission(one: &Permission) -> Value {
+    json!({
+        "right": one.right().word(),
+        "namespace": one.namespace,
+        "name": one.name,
+        "group": text(&one.group),
+    })
+}
+
+#[derive(Debug, Deserialize)]
+struct Named {
+    /// For the users a part of a name, and for the refusals a whole one.
+    #[serde(default)]
+    user: String,
+}
+
+async fn users(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<Named>) -> Answer {
+    let client = &shared.client;
+    let fetch = async {
+        let (mut all, activity) = try_join!(client.users(), client.login_activity(""))?;
+        let part = of.user.to_lowercase();
+        all.retain(|one| one.name.to_lowercase().contains(&part));
+        let mut uses = Vec::from_iter(activity.nodes.iter().flat_map(|node| &node.secret_uses));
+        uses.sort_by_key(|one| order(one.last_at));
+        // Of two for one secret, the later one stays.
+        let uses = uses.into_iter().map(|one| (one.secret_id.as_str(), one));
+        let uses = BTreeMap::from_iter(uses);
+        let shown = all.iter().take(SHOWN_MAX).map(|one| user(one, &uses));
+        Ok(Json(json!({
+            "users": Vec::from_iter(shown),
+            "user_count": all.len(),
+            "anonymous_uses": added_up(activity.nodes.iter().flat_map(|node| &node.anonymous_uses)),
+            "known_since": known_since(&activity.nodes),
+            "silent_node_ids": activity.silent,
+        })))
+    };
+    shared.cached(format!("users {of:?}"), fetch).await
+}
+
+fn user(user: &User, uses: &BTreeMap<&str, &SecretUse>) -> Value {
+    let secrets = user.secrets.iter();
+    let secrets = secrets.map(|one| secret(one, uses.get(one.id.as_str()).copied()));
+    json!({
+        "name": user.name,
+        "description": user.description,
+        "disabled": user.disabled,
+        "max_connections": user.max_connections,
+        "permissions": Vec::from_iter(user.permissions.iter().map(permission)),
+        "secrets": Vec::from_iter(secrets),
+    })
+}
+
+fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
+    let kind = match secret.kind() {
+        SecretKind::Unspecified => "secret",
+        SecretKind::Token => "token",
+        SecretKind::Password => "password",
+        SecretKind::Certificate => "certificate",
+    };
+    json!({
+        "id": secret.id,
+        "kind": kind,
+        "certificate_name": text(&secret.certificate_name),
+        "ends_at": time(secret.ends_at.as_ref()),
+        "last_used_at": used.and_then(|used| time(used.last_at.as_ref())),
+        "last_host": used.map(|used| &used.host),
+    })
+}
+
+async fn refusals(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<Named>) -> Answer {
+    let fetch = async {
+        let activity = shared.client.login_activity(&of.user).await?;
+        Ok(Json(json!({
+            "refusals": added_up(activity.nodes.iter().flat_map(|node| &node.refusals)),
+            "known_since": known_since(&activity.nodes),
+            "silent_node_ids": activity.silent,
+        })))
+    };
+    shared.cached(format!("refusals {of:?}"), fetch).await
+}
+
+/// One line for what several nodes counted alike, the newest first.
+fn added_up<'a>(counts: impl Iterator<Item = &'a AccessCount>) -> Vec<Value> {
+    let mut sums = BTreeMap::<String, (Value, u64, Option<Timestamp>)>::new();
+    for one in counts {
+        let line = json!({
+            "user": text(&one.user),
+            "host": one.host,
+            "program": one.program,
+            "wanted": one.wanted.as_ref().map(permission),
+            "login_failure": text(&one.login_failure),
+        });
+        let (_, count, last) = sums.entry(line.to_string()).or_insert((line, 0, None));
+        *count += one.count;
+        *last = std::cmp::max_by_key(*last, one.last_at, |at| order(*at));
+    }
+    let mut sums = Vec::from_iter(sums.into_values());
+    sums.sort_by_key(|(_, _, last)| Reverse(order(*last)));
+    let lines = sums.into_iter().map(|(mut line, count, last)| {
+        (line["count"], line["last_at"]) = (count.into(), time(last.as_ref()).into());
+        line
+    });
+    lines.take(SHOWN_MAX).collect()
+}
+
+/// From the latest start of a node on, no node has forgotten anything.
+fn known_since(nodes: &[GetLoginActivityResponse]) -> Option<String> {
+    let starts = nodes.iter().map(|node| node.since);
+    time(starts.max_by_key(|at| order(*at))?.as_ref())
+}
+
+fn order(at: Option<Timestamp>) -> Option<(i64, i32)> {
+    at.map(|at| (at.seconds, at.nanos))
+}
+
+/// As in `ListAuditEntriesRequest`, with times as in RFC 3339.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Filter {
+    user: String,
+    namespace: String,
+    name: String,
+    action: String,
+    since: Option<String>,
+    until: Option<String>,
+    page_token: String,
+}
+
+async fn audit(Extension(shared): Extension<Arc<Shared>>, Query(filter): Query<Filter>) -> Answer {
+    let mut request = ListAuditEntriesRequest {
+        user: filter.user,
+        namespace: filter.namespace,
+        name: filter.name,
+        action: filter.action,
+        since: timestamp("since", filter.since)?,
+        until: timestamp("until", filter.until)?,
+        page_size: Some(AUDIT_PAGE_SIZE),
+        page_token: filter.page_token,
+        ..ListAuditEntriesRequest::default()
+    };
+    let began = Instant::now();
+    loop {
+        let page = shared.client.audit_page(request.clone()).await?;
+        let reads_on = page.entries.is_empty() && !page.next_page_token.is_empty();
+        if reads_on && began.elapsed() < AUDIT_LOOK_MAX {
+            request.page_token = page.next_page_token;
+            continue;
+        }
+        return Ok(Json(json!({
+            "entries": Vec::from_iter(page.entries.iter().map(entry)),
+            "next_page_token": page.next_page_token,
+            "kept_since": time(page.kept_since.as_ref()),
+        })));
+    }
+}
+
+fn timestamp(field: &str, text: Option<String>) -> Result<Option<Timestamp>, Refused> {
+    let read = text.map(|text| text.parse()).transpose();
+    read.map_err(|_| {
+        let message = format!("`{field}` must be a time, such as 2026-01-31T06:00:00Z");
+        Refused::field(field, &message)
+    })
+}
+
+fn entry(entry: &AuditEntry) -> Value {
+    json!({
+        "number": entry.number,
+        "time": time(entry.time.as_ref()),
+        "user": entry.user,
+        "address": entry.address,
+        "node_id": entry.node_id,
+        "action": entry.action,
+        "namespace": text(&entry.namespace),
+        "name": text(&entry.name),
+        "group": text(&entry.group),
+        "detail": entry.detail,
+    })
+}

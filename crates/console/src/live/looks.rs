@@ -1,0 +1,96 @@
+//! The looks of the users who are logged in: one for each, however many pages and browsers the user has.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::http::StatusCode;
+use ticketrail_client::Client;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::history::History;
+use super::{Live, epoch_ms};
+use crate::api::Refused;
+use crate::login::{Standing, session_over};
+
+/// So many users have a look at a time.
+const LOOKS_MAX: usize = 32;
+
+/// A user's name, and when it was created: a new user of an old name gets nothing of the old one's.
+type Owner = (String, Option<u64>);
+
+/// See the top of the file.
+#[derive(Default)]
+pub(crate) struct Looks {
+    /// Each with the time at which it was last asked for.
+    all: Mutex<HashMap<Owner, (Arc<Live>, Instant)>>,
+}
+
+impl Looks {
+    /// The look of this login's user. A new one uses this login, and ends with it.
+    pub(crate) fn of(
+        &self,
+        client: &Client,
+        standing: &watch::Receiver<Standing>,
+    ) -> Result<Arc<Live>, Refused> {
+        let user = standing.borrow().user.clone().ok_or_else(session_over)?;
+        let owner = (user.name, user.created_at.as_ref().map(epoch_ms));
+        // What it guards is changed by single calls that do not panic halfway.
+        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, (live, _)| !live.has_ended());
+        if let Some((live, asked)) = all.get_mut(&owner) {
+            *asked = Instant::now();
+            return Ok(Arc::clone(live));
+        }
+        if all.len() >= LOOKS_MAX {
+            // A page that reads a look holds it.
+            let unread = (all.iter()).filter(|(_, (live, _))| Arc::strong_count(live) == 1);
+            let oldest = unread.min_by_key(|(_, (_, asked))| *asked);
+            let oldest = oldest.map(|(owner, _)| owner.clone());
+            all.remove(&oldest.ok_or_else(too_many)?);
+        }
+        let live = Arc::new(Live::with(History::sparse(), client, standing.clone())?);
+        all.insert(owner, (Arc::clone(&live), Instant::now()));
+        Ok(live)
+    }
+}
+
+fn too_many() -> Refused {
+    let message = format!(
+        "{LOOKS_MAX} other users have pages of this console in sight: wait until one leaves, or use another console"
+    );
+    Refused::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_LOOKS", &message)
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_client::proto::User;
+
+    use super::*;
+
+    /// Its look waits for an answer that never comes, so it connects to nobody.
+    fn login(name: &str) -> watch::Sender<Standing> {
+        let user = User {
+            name: name.to_owned(),
+            ..User::default()
+        };
+        watch::Sender::new(Standing {
+            user: Some(user),
+            ..Standing::default()
+        })
+    }
+
+    #[tokio::test]
+    async fn a_user_has_one_look_and_a_look_that_nobody_reads_makes_room() {
+        let (looks, client) = (Looks::default(), Client::connect_lazy("localhost").unwrap());
+        let of = |login: &watch::Sender<Standing>| looks.of(&client, &login.subscribe());
+        let logins = Vec::from_iter((0..LOOKS_MAX).map(|number| login(&number.to_string())));
+        let mut read = Vec::from_iter(logins.iter().map(|login| of(login).unwrap()));
+        assert!(Arc::ptr_eq(&of(&login("0")).unwrap(), &read[0]));
+        assert!(!Arc::ptr_eq(&read[0], &read[1]));
+        let late = login("late");
+        assert!(of(&late).is_err());
+        read.pop();
+        assert!(of(&late).is_ok());
+    }
+}

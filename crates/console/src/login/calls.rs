@@ -1,0 +1,117 @@
+//! Logging in and out, and who is logged in. These calls need no login.
+
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
+use axum::http::HeaderMap;
+use axum::http::header::SET_COOKIE;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
+use serde::Deserialize;
+use serde_json::json;
+use ticketrail_client::Login;
+use tokio::time::Instant;
+
+use super::sessions::Key;
+use super::{Logins, Visitor, lock, require_privacy};
+use crate::api::Refused;
+use crate::api::users::permission;
+use crate::door::Arrival;
+use crate::guard::fresh_token;
+
+pub(super) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
+/// The longest name and password fit, also with each byte escaped.
+const BODY_BYTES_MAX: usize = 8 << 10;
+const NAME_BYTES_MAX: usize = 128;
+
+pub(crate) fn routes(logins: Arc<Logins>) -> Router {
+    let [session, login, logout] = PATHS;
+    Router::new()
+        .route(session, get(show))
+        .route(login, post(log_in))
+        .route(logout, post(log_out))
+        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .with_state(logins)
+}
+
+/// It asks no node, so pages may call it often.
+async fn show(
+    State(logins): State<Arc<Logins>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    Extension(visitor): Extension<Visitor>,
+) -> Response {
+    let (state, shared) = match &visitor {
+        Visitor::User(visit) => ("logged_in", Some(&visit.shared)),
+        Visitor::Own => ("without_login", Some(&logins.own)),
+        Visitor::Stranger => ("needs_login", None),
+        Visitor::Former => ("over", None),
+    };
+    let user = shared.and_then(|shared| shared.standing.borrow().user.clone());
+    let permissions = |all: &[_]| Vec::from_iter(all.iter().map(permission));
+    let told = json!({
+        "state": state,
+        "user": user.as_ref().map(|user| &user.name),
+        "permissions": user.as_ref().map(|user| permissions(&user.permissions)),
+        "takes_secrets": arrival.is_private(),
+    });
+    let is_over = matches!(visitor, Visitor::Former);
+    let removal = is_over.then(|| (SET_COOKIE, logins.cookie.remove(arrival)));
+    (AppendHeaders(removal), Json(told)).into_response()
+}
+
+/// It has secrets, so it has no `Debug`.
+#[derive(Deserialize, Default)]
+#[serde(default, deny_unknown_fields)]
+struct Given {
+    user: String,
+    password: String,
+    token: String,
+}
+
+async fn log_in(
+    State(logins): State<Arc<Logins>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    headers: HeaderMap,
+    Json(given): Json<Given>,
+) -> Result<Response, Refused> {
+    require_privacy(arrival)?;
+    let (from, name, token) = (arrival.from, given.user.as_str(), given.token.trim());
+    if name.len() > NAME_BYTES_MAX {
+        let message =
+            format!("`user` has more than {NAME_BYTES_MAX} bytes, and no user's name has");
+        return Err(Refused::field("user", &message));
+    }
+    let seat = match (name.is_empty(), given.password.is_empty(), token.is_empty()) {
+        (false, false, true) => logins.seat_by_password(from, name, given.password).await?,
+        (true, true, false) => logins.seat(Login::Token(token.to_owned())).await?,
+        _ => {
+            let message = "give a user and a password, or else a token alone";
+            return Err(Refused::field("user", message));
+        }
+    };
+    // Always a new id: one that the browser brings may be known to somebody else.
+    let (id, user) = (fresh_token(), seat.user.clone());
+    lock(&logins.sessions).begin(Key::Cookie(id.clone()), seat, Instant::now())?;
+    end_session(&logins, &headers, arrival);
+    // The audit log has the console's address. This line has the browser's.
+    tracing::info!(?user, %from, "a user logged in to the console");
+    let cookie = [(SET_COOKIE, logins.cookie.set(&id, arrival))];
+    Ok((cookie, Json(json!({ "user": user }))).into_response())
+}
+
+async fn log_out(
+    State(logins): State<Arc<Logins>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    headers: HeaderMap,
+) -> Response {
+    end_session(&logins, &headers, arrival);
+    let removal = [(SET_COOKIE, logins.cookie.remove(arrival))];
+    (removal, Json(json!({}))).into_response()
+}
+
+fn end_session(logins: &Logins, headers: &HeaderMap, arrival: Arrival) {
+    if let Some(key) = logins.key(headers, arrival) {
+        lock(&logins.sessions).end(&key);
+    }
+}

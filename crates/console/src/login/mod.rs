@@ -1,0 +1,325 @@
+//! As whom a request reaches the cluster. The console judges no secret and no right: it asks the cluster with the user's own.
+//!
+//! [`admit`] gives each request its [`Shared`]: that of its session, of its bearer token, or else the console's own. `calls` logs in and
+//! out, `sessions` remembers who did, `standing` follows what the cluster says of each, and `pauses` slows down guessing.
+
+mod calls;
+mod cookie;
+mod pauses;
+mod sessions;
+mod standing;
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures::StreamExt;
+use ticketrail_client::{CancellationToken, Client, Error, Login, Reason};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::cache::Cache;
+use crate::door::Arrival;
+use crate::guard::HasToken;
+use crate::live::Live;
+use crate::redirect::RequiresTls;
+use crate::shared::House;
+use crate::{Shared, api, api::Refused};
+pub(crate) use calls::routes;
+use cookie::Cookie;
+use pauses::Pauses;
+use sessions::{Key, Seat, Sessions, Visit};
+pub(crate) use standing::Standing;
+
+/// Begins each token of a user. Any other `Bearer` is the console's token, or a proxy's business.
+const TOKEN_PREFIX: &str = "trk1_";
+/// So many secrets are tried at a time, each on a connection of its own. Others wait for so long.
+const TRIES_AT_ONCE_MAX: usize = 8;
+const TURN_WAIT_MAX: Duration = Duration::from_secs(10);
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+
+/// See the top of the file.
+pub(crate) struct Logins {
+    /// For those who do not log in: `anonymous`, or the login that the console lends.
+    own: Arc<Shared>,
+    own_ended: CancellationToken,
+    cookie: Cookie,
+    sessions: Mutex<Sessions>,
+    pauses: Mutex<Pauses>,
+    turns: Semaphore,
+}
+
+/// Whom a request comes from.
+#[derive(Clone)]
+enum Visitor {
+    User(Visit),
+    Own,
+    /// It must log in first.
+    Stranger,
+    /// Its session is over. It does not become `anonymous` unawares.
+    Former,
+}
+
+impl Logins {
+    /// Also tells the cluster's policy of TLS, as far as the console's own client can see it.
+    pub(crate) fn new(
+        client: Client,
+        house: Arc<House>,
+        port: u16,
+    ) -> Result<(Self, RequiresTls), Error> {
+        let own_ended = CancellationToken::new();
+        let standing = Standing::of_own(&client, own_ended.clone());
+        let live = Live::start(&client, standing.clone()).inspect_err(|_| own_ended.cancel())?;
+        let requires_tls = live.requires_tls();
+        let own = Shared {
+            client,
+            standing,
+            own_look: Some(Arc::new(live)),
+            cache: Cache::default(),
+            house,
+        };
+        let logins = Self {
+            own: Arc::new(own),
+            own_ended,
+            cookie: Cookie::new(port),
+            sessions: Mutex::default(),
+            pauses: Mutex::default(),
+            turns: Semaphore::new(TRIES_AT_ONCE_MAX),
+        };
+        Ok((logins, requires_tls))
+    }
+
+    /// Ends sessions on time, also those that make no request.
+    pub(crate) async fn keep_sweeping(&self) -> Infallible {
+        loop {
+            sleep(SWEEP_EVERY).await;
+            lock(&self.sessions).sweep(Instant::now());
+        }
+    }
+
+    /// Whether nobody gets anything without a login. Until a node has said so, the answer is no.
+    pub(crate) async fn is_closed(&self) -> bool {
+        let mut standing = self.own.standing.clone();
+        let asked = standing.wait_for(|standing| standing.is_asked).await;
+        asked.is_ok_and(|standing| standing.is_shut)
+    }
+
+    /// Whether a request is in a session, or has a user's token that [`admit`] will try.
+    pub(crate) fn is_brought(&self, headers: &HeaderMap, arrival: Arrival) -> bool {
+        let key = self.key(headers, arrival);
+        key.is_some_and(|key| matches!(key, Key::Token(_)) || self.visit(&key).is_some())
+    }
+
+    fn key(&self, headers: &HeaderMap, arrival: Arrival) -> Option<Key> {
+        let given = headers.get(AUTHORIZATION).and_then(|one| one.to_str().ok());
+        match given.and_then(|given| given.strip_prefix("Bearer ")) {
+            Some(token) if token.starts_with(TOKEN_PREFIX) => Some(Key::Token(token.to_owned())),
+            _ => Some(Key::Cookie(self.cookie.id(headers, arrival)?.to_owned())),
+        }
+    }
+
+    fn visit(&self, key: &Key) -> Option<Visit> {
+        lock(&self.sessions).visit(key, Instant::now())
+    }
+
+    async fn visitor(
+        &self,
+        key: Option<Key>,
+        arrival: Arrival,
+        has_token: bool,
+    ) -> Result<Visitor, Refused> {
+        let Some(key) = key else {
+            return Ok(match has_token && !self.is_closed().await {
+                true => Visitor::Own,
+                false => Visitor::Stranger,
+            });
+        };
+        let Key::Token(token) = &key else {
+            return Ok(self.visit(&key).map_or(Visitor::Former, Visitor::User));
+        };
+        require_privacy(arrival)?;
+        if let Some(visit) = self.visit(&key) {
+            return Ok(Visitor::User(visit));
+        }
+        let seat = self.seat(Login::Token(token.clone())).await?;
+        let visit = lock(&self.sessions).begin(key, seat, Instant::now())?;
+        Ok(Visitor::User(visit))
+    }
+
+    /// Lets the cluster judge a password, unless that address has to wait.
+    async fn seat_by_password(
+        &self,
+        from: IpAddr,
+        user: &str,
+        password: String,
+    ) -> Result<Seat, Refused> {
+        let admitted = lock(&self.pauses).admit(from, user, Instant::now());
+        admitted.map_err(|pause| {
+            let seconds = pause.as_millis().div_ceil(1_000);
+            let message = format!("too many wrong passwords from {from}: try again in {seconds} s");
+            Refused::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_LOGINS", &message)
+        })?;
+        let login = Login::Password {
+            user: user.to_owned(),
+            password,
+        };
+        let seat = self.seat(login).await;
+        if seat.as_ref().is_err_and(Refused::is_about_the_login) {
+            // Without the name: people type their password there.
+            tracing::info!(%from, "a wrong password came to the console");
+            return seat;
+        }
+        let mut pauses = lock(&self.pauses);
+        pauses.take_back(from, user, Instant::now());
+        if seat.is_ok() {
+            pauses.forgive(from, user);
+        }
+        seat
+    }
+
+    /// Lets the cluster judge a secret.
+    async fn seat(&self, login: Login) -> Result<Seat, Refused> {
+        let Ok(Ok(_turn)) = timeout(TURN_WAIT_MAX, self.turns.acquire()).await else {
+            let message = "too many others log in to this console now: try again";
+            let code = StatusCode::TOO_MANY_REQUESTS;
+            return Err(Refused::new(code, "TOO_MANY_LOGINS", message));
+        };
+        let client = self.own.client.with_login(Some(login))?;
+        let told = client.who_am_i().await?;
+        // A node's admin socket takes anybody for an administrator, whatever the secret.
+        let Some(user) = told.user.filter(|_| !told.secret_id.is_empty()) else {
+            return Err(not_logged_in(
+                "the node of this console does not check logins: open the address that the console printed",
+            ));
+        };
+        let (name, ended) = (user.name.clone(), CancellationToken::new());
+        let shared = Shared {
+            standing: Standing::of_user(&client, user, ended.clone()),
+            client,
+            own_look: None,
+            cache: Cache::default(),
+            house: Arc::clone(&self.own.house),
+        };
+        Ok(Seat {
+            user: name,
+            secret_id: told.secret_id,
+            shared: Arc::new(shared),
+            ended,
+        })
+    }
+}
+
+impl Drop for Logins {
+    fn drop(&mut self) {
+        self.own_ended.cancel();
+    }
+}
+
+/// See the top of the file. It stands behind the guard.
+pub(crate) async fn admit(
+    State(logins): State<Arc<Logins>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    Extension(HasToken(has_token)): Extension<HasToken>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let key = logins.key(request.headers(), arrival);
+    let visitor = match logins.visitor(key, arrival, has_token).await {
+        Ok(visitor) => visitor,
+        Err(refused) => return refused.into_response(),
+    };
+    request.extensions_mut().insert(visitor.clone());
+    let path = request.uri().path();
+    // The pages themselves contain nothing of the cluster.
+    let is_for_all = !api::is_one(path) || calls::PATHS.contains(&path);
+    let (shared, visit) = match visitor {
+        _ if is_for_all => return next.run(request).await,
+        Visitor::User(visit) => (Arc::clone(&visit.shared), Some(visit)),
+        Visitor::Own => (Arc::clone(&logins.own), None),
+        Visitor::Former => return session_over().into_response(),
+        Visitor::Stranger => {
+            let message = "this cluster needs a login: log in on any page, or send a user's token as `authorization: Bearer TOKEN`";
+            return not_logged_in(message).into_response();
+        }
+    };
+    let changes = request.method() == Method::POST;
+    request.extensions_mut().insert(Arc::clone(&shared));
+    let response = next.run(request).await;
+    if changes {
+        shared.cache.forget();
+    }
+    ending_with_the_login(response, &shared, visit)
+}
+
+/// A page may read a stream for days.
+fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visit>) -> Response {
+    let kind = response.headers().get(CONTENT_TYPE);
+    if kind.is_none_or(|kind| kind != "text/event-stream") {
+        return response;
+    }
+    let session = visit.as_ref().map(|visit| visit.ended.clone());
+    let mut standing = shared.standing.clone();
+    let over = async move {
+        match session {
+            Some(ended) => ended.cancelled().await,
+            None => _ = Standing::until_shut(&mut standing, true).await,
+        }
+    };
+    response.map(|body| {
+        let events = body.into_data_stream().inspect(move |_| {
+            if let Some(visit) = &visit {
+                visit.touch(Instant::now());
+            }
+        });
+        Body::from_stream(events.take_until(over))
+    })
+}
+
+pub(crate) fn session_over() -> Refused {
+    not_logged_in("this session is over: log in again")
+}
+
+fn not_logged_in(message: &str) -> Refused {
+    let reason = Reason::NotLoggedIn.as_str();
+    Refused::new(StatusCode::UNAUTHORIZED, reason, message)
+}
+
+fn require_privacy(arrival: Arrival) -> Result<(), Refused> {
+    match arrival.is_private() {
+        true => Ok(()),
+        false => Err(not_logged_in(
+            "the console takes a password or a token only by HTTPS or on loopback. Others may have read this one: change it now",
+        )),
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // What they guard is changed by single calls that do not panic halfway.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_in_plain_is_taken_only_from_this_machine() {
+        for (is_encrypted, from, is_taken) in [
+            (false, "192.0.2.1", false),
+            (true, "192.0.2.1", true),
+            (false, "::1", true),
+        ] {
+            let from = from.parse().unwrap();
+            let judged = require_privacy(Arrival { is_encrypted, from });
+            assert_eq!(judged.is_ok(), is_taken, "{from}");
+        }
+    }
+}

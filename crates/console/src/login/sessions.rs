@@ -1,0 +1,220 @@
+//! Who is logged in, in memory alone. A session is one browser, or one script's token. Sessions with the same secret share a seat.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use ticketrail_client::CancellationToken;
+use tokio::time::Instant;
+
+use crate::Shared;
+use crate::api::Refused;
+
+const AGE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+/// A page in sight is in use: it reads a look.
+const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
+const SESSIONS_MAX: usize = 256;
+/// A further session of a user ends the one that was idle the longest, so that one user cannot take all the room.
+const SESSIONS_PER_USER_MAX: usize = 16;
+
+/// What a request shows to be in a session. It is a secret, so it has no `Debug`.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Key {
+    Cookie(String),
+    Token(String),
+}
+
+/// See the top of the file.
+#[derive(Default)]
+pub(super) struct Sessions {
+    all: HashMap<Key, Session>,
+}
+
+/// The cluster, as one secret reaches it. It ends with the secret, or with its last session.
+pub(super) struct Seat {
+    pub(super) user: String,
+    pub(super) secret_id: String,
+    pub(super) shared: Arc<Shared>,
+    pub(super) ended: CancellationToken,
+}
+
+struct Session {
+    seat: Arc<Seat>,
+    began: Instant,
+    visit: Visit,
+}
+
+/// What a request holds of its session.
+#[derive(Clone)]
+pub(super) struct Visit {
+    pub(super) shared: Arc<Shared>,
+    pub(super) ended: CancellationToken,
+    used: Arc<Mutex<Instant>>,
+}
+
+impl Sessions {
+    /// The session of a key, which is in use now.
+    pub(super) fn visit(&self, key: &Key, now: Instant) -> Option<Visit> {
+        let session = self.all.get(key).filter(|one| !one.is_over(now))?;
+        session.visit.touch(now);
+        Some(session.visit.clone())
+    }
+
+    /// `new` is dropped if its secret has a seat already.
+    pub(super) fn begin(&mut self, key: Key, new: Seat, now: Instant) -> Result<Visit, Refused> {
+        self.sweep(now);
+        // A script may send its first requests side by side.
+        if let Some(visit) = self.visit(&key, now) {
+            return Ok(visit);
+        }
+        let mut seats = self.all.values().map(|session| &session.seat);
+        let known = seats.find(|seat| seat.secret_id == new.secret_id).cloned();
+        let seat = known.unwrap_or_else(|| Arc::new(new));
+        self.make_room(&seat.user)?;
+        let visit = Visit {
+            shared: Arc::clone(&seat.shared),
+            ended: seat.ended.child_token(),
+            used: Arc::new(Mutex::new(now)),
+        };
+        let session = Session {
+            seat,
+            began: now,
+            visit: visit.clone(),
+        };
+        self.all.insert(key, session);
+        Ok(visit)
+    }
+
+    pub(super) fn end(&mut self, key: &Key) {
+        self.all.remove(key);
+    }
+
+    /// Forgets the sessions that are over, with their secrets.
+    pub(super) fn sweep(&mut self, now: Instant) {
+        self.all.retain(|_, session| !session.is_over(now));
+    }
+
+    fn make_room(&mut self, user: &str) -> Result<(), Refused> {
+        let own = self.all.values().filter(|one| one.seat.user == user);
+        let has_too_many = own.count() >= SESSIONS_PER_USER_MAX;
+        if !has_too_many && self.all.len() < SESSIONS_MAX {
+            return Ok(());
+        }
+        // A script begins a new session with its next request.
+        let may_go = self.all.iter().filter(|(key, one)| {
+            one.seat.user == user || (!has_too_many && matches!(key, Key::Token(_)))
+        });
+        let idlest = may_go.min_by_key(|(_, one)| *one.visit.used());
+        let Some(idlest) = idlest.map(|(key, _)| key.clone()) else {
+            let message = format!(
+                "{SESSIONS_MAX} browsers are logged in to this console: wait until one logs out, or use another console"
+            );
+            let code = StatusCode::TOO_MANY_REQUESTS;
+            return Err(Refused::new(code, "TOO_MANY_SESSIONS", &message));
+        };
+        self.end(&idlest);
+        Ok(())
+    }
+}
+
+impl Session {
+    fn is_over(&self, now: Instant) -> bool {
+        self.visit.ended.is_cancelled()
+            || now - self.began >= AGE_MAX
+            || now - *self.visit.used() >= IDLE_MAX
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.visit.ended.cancel();
+    }
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        self.ended.cancel();
+    }
+}
+
+impl Visit {
+    pub(super) fn touch(&self, now: Instant) {
+        *self.used() = now;
+    }
+
+    fn used(&self) -> MutexGuard<'_, Instant> {
+        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_client::Client;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::shared::House;
+
+    /// It connects to nobody.
+    fn seat(user: &str, secret_id: &str) -> Seat {
+        let house = House {
+            looks: Default::default(),
+            playgrounds: Default::default(),
+            nodes: None,
+            topology_file: None,
+        };
+        let shared = Shared {
+            client: Client::connect_lazy("localhost").unwrap(),
+            standing: watch::channel(Default::default()).1,
+            own_look: None,
+            cache: Default::default(),
+            house: Arc::new(house),
+        };
+        Seat {
+            user: user.to_owned(),
+            secret_id: secret_id.to_owned(),
+            shared: Arc::new(shared),
+            ended: CancellationToken::new(),
+        }
+    }
+
+    fn key(number: usize) -> Key {
+        Key::Cookie(number.to_string())
+    }
+
+    #[tokio::test]
+    async fn a_session_is_over_after_an_idle_hour_or_twelve_busy_ones() {
+        let (mut sessions, began) = (Sessions::default(), Instant::now());
+        let first = seat("alice", "a");
+        let seat_ended = first.ended.clone();
+        let idle = sessions.begin(key(1), first, began).unwrap();
+        let busy = sessions.begin(key(2), seat("alice", "a"), began).unwrap();
+        assert!(Arc::ptr_eq(&idle.shared, &busy.shared));
+        for halves in 1..24 {
+            let now = began + IDLE_MAX / 2 * halves;
+            sessions.sweep(now);
+            assert_eq!(idle.ended.is_cancelled(), halves >= 2);
+            assert!(sessions.visit(&key(2), now).is_some());
+        }
+        assert!(sessions.visit(&key(2), began + AGE_MAX).is_none());
+        assert!(!seat_ended.is_cancelled());
+        sessions.sweep(began + AGE_MAX);
+        assert!(busy.ended.is_cancelled() && seat_ended.is_cancelled());
+    }
+
+    #[tokio::test]
+    async fn nobody_ends_the_browser_session_of_another_user() {
+        let (mut sessions, now) = (Sessions::default(), Instant::now());
+        let mut begin = |number, user: &str| sessions.begin(key(number), seat(user, user), now);
+        let alice = begin(0, "alice").unwrap();
+        for number in 1..=SESSIONS_MAX {
+            begin(number, "mallory").unwrap();
+        }
+        for number in 1..SESSIONS_MAX - SESSIONS_PER_USER_MAX {
+            begin(SESSIONS_MAX + number, &number.to_string()).unwrap();
+        }
+        assert!(begin(2 * SESSIONS_MAX, "late").is_err());
+        assert!(!alice.ended.is_cancelled());
+    }
+}

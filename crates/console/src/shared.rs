@@ -1,0 +1,73 @@
+//! What the pages of one login share, and nobody else sees. Each request gets one from `login`, and has no other way to the cluster.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use ticketrail_client::proto::Right;
+use ticketrail_client::{Client, ConsumerGroup, Reason};
+use tokio::sync::{mpsc, watch};
+
+use crate::api::{Answer, QueueName, Refused};
+use crate::cache::Cache;
+use crate::live::{Live, Looks};
+use crate::login::Standing;
+use crate::playground::Playgrounds;
+use crate::{NodeOrder, TopologyFile};
+
+/// See the top of the file.
+pub(crate) struct Shared {
+    pub(crate) client: Client,
+    pub(crate) standing: watch::Receiver<Standing>,
+    /// The look of those who do not log in. It begins with the console; a user's begins when a page asks for it.
+    pub(crate) own_look: Option<Arc<Live>>,
+    pub(crate) cache: Cache,
+    pub(crate) house: Arc<House>,
+}
+
+/// What the console has once, for all users.
+pub(crate) struct House {
+    pub(crate) looks: Looks,
+    pub(crate) playgrounds: Playgrounds,
+    pub(crate) nodes: Option<mpsc::Sender<NodeOrder>>,
+    pub(crate) topology_file: Option<&'static dyn TopologyFile>,
+}
+
+impl Shared {
+    /// The client, in a namespace.
+    pub(crate) fn of(&self, namespace: &str) -> Client {
+        self.client.with_namespace(namespace)
+    }
+
+    /// The group that a page names, or else its work queue.
+    pub(crate) fn group(&self, of: &QueueName) -> ConsumerGroup {
+        self.of(&of.namespace).group(&of.queue, &of.group)
+    }
+
+    /// The answer of `fetch`, or the one that another page just got for the same key. The key names the path and all of its parameters.
+    pub(crate) async fn cached(&self, key: String, fetch: impl Future<Output = Answer>) -> Answer {
+        self.cache.answer(key, fetch).await
+    }
+
+    /// The user's look at the cluster.
+    pub(crate) fn live(&self) -> Result<Arc<Live>, Refused> {
+        match &self.own_look {
+            Some(own) => Ok(Arc::clone(own)),
+            None => self.house.looks.of(&self.client, &self.standing),
+        }
+    }
+
+    /// For what the console does by itself, where no node is asked first. A cluster that has never named a user has none.
+    pub(crate) fn require_admin(&self, what: &str) -> Result<(), Refused> {
+        let standing = self.standing.borrow();
+        let Some(user) = &standing.user else {
+            return Ok(());
+        };
+        if (user.permissions.iter()).any(|one| one.right() == Right::Admin) {
+            return Ok(());
+        }
+        let name = &user.name;
+        let message = format!("user `{name}` may not {what}: that needs the right `admin`");
+        let reason = Reason::NotAllowed.as_str();
+        Err(Refused::new(StatusCode::FORBIDDEN, reason, &message))
+    }
+}
