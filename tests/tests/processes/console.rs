@@ -7,6 +7,7 @@ mod browser;
 mod cluster;
 mod dead_letters;
 mod editing;
+mod login;
 mod message_stories;
 mod needs_and_workers;
 mod playground;
@@ -59,6 +60,7 @@ async fn people_see_and_do_in_a_browser_what_the_cluster_does() {
     story("playground", playground::all(&browser, &client, &dev)).await;
     story("tabs", tabs::all(&browser, &dev)).await;
     story("reaching", reaching::all(&kit, &dev)).await;
+    story("login", login::all(&kit)).await;
     let thousands = reading::thousands_of_queues_stay_quick(&browser, &client);
     story("thousands", thousands).await;
     browser.close().await;

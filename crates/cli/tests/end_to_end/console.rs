@@ -4,6 +4,7 @@
 mod access;
 mod http;
 mod letters;
+mod login;
 mod needs;
 mod queues;
 mod streams;

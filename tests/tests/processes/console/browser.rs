@@ -228,7 +228,12 @@ impl Browser {
     /// Waits until the page says this.
     pub(super) async fn says(&self, words: &str) {
         patiently(&format!("the page says `{words}`"), async || {
-            let text = self.text().await;
+            // A page that loads itself anew has no text for a moment.
+            let text = self
+                .client
+                .execute("return document.body.innerText", Vec::new());
+            let text = text.await.map_err(|error| error.to_string())?;
+            let text = text.as_str().unwrap_or_default().to_owned();
             if text.contains(words) {
                 Ok(())
             } else {

@@ -1,7 +1,7 @@
 //! A console in this process, and as much HTTP as it takes to ask it: 1.0, whose answers end with their connections.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::net::{Ipv4Addr, TcpStream};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,8 +11,10 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::Value;
 use ticketrail_client::{CancellationToken, Client};
 use ticketrail_console::{Console, NodeOrder, Options};
+use tokio::net::TcpSocket;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, block_in_place};
 
 use super::PATIENCE;
 
@@ -23,6 +25,8 @@ pub(super) struct Served {
     port: u16,
     /// Empty where it needs none.
     pub(super) token: String,
+    /// Another loopback address, from which requests come as if from another browser.
+    pub(super) from: Option<Ipv4Addr>,
     /// With it requests go by HTTPS.
     tls: Option<Arc<ClientConfig>>,
     stop: CancellationToken,
@@ -57,6 +61,7 @@ impl Served {
         Self {
             port: address.rsplit(':').next().unwrap().parse().unwrap(),
             token: token.to_owned(),
+            from: None,
             tls: None,
             stop,
             task: tokio::spawn(async { serving.await.unwrap() }),
@@ -71,6 +76,7 @@ impl Served {
         Self {
             port: address.rsplit(':').next().unwrap().parse().unwrap(),
             token: token.to_owned(),
+            from: None,
             tls: None,
             stop,
             task: tokio::spawn(async move {
@@ -108,7 +114,17 @@ impl Served {
     }
 
     fn connect(&self) -> TcpStream {
-        let stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
+        let to = (Ipv4Addr::LOCALHOST, self.port);
+        let stream = match self.from {
+            None => TcpStream::connect(to).unwrap(),
+            Some(from) => {
+                let socket = TcpSocket::new_v4().unwrap();
+                socket.bind((from, 0).into()).unwrap();
+                let made = block_in_place(|| Handle::current().block_on(socket.connect(to.into())));
+                made.unwrap().into_std().unwrap()
+            }
+        };
+        stream.set_nonblocking(false).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream
     }
@@ -179,6 +195,15 @@ impl Answer {
         self.body.read_to_string(&mut text).unwrap();
         assert_eq!(self.code, code, "{}: {text}", self.asked);
         serde_json::from_str(&text).unwrap()
+    }
+
+    /// Reads a stream until the console ends it.
+    #[track_caller]
+    pub(super) fn ends(mut self) {
+        let deadline = Instant::now() + PATIENCE;
+        while self.body.read_line(&mut String::new()).unwrap() > 0 {
+            assert!(Instant::now() < deadline, "{} goes on", self.asked);
+        }
     }
 
     /// Reads events until something is found in one.
