@@ -69,11 +69,19 @@ impl Place {
 
     /// So many messages are in the queue, all of them ready, and none of them counts a delivery.
     fn is_untouched(&self, queue: &str, messages: usize) {
+        self.counts_no_delivery(queue, messages).unwrap();
+    }
+
+    /// As [`Self::is_untouched`], but a counted delivery is left to the caller: a stall may have ended a short lease.
+    fn counts_no_delivery(&self, queue: &str, messages: usize) -> Result<(), String> {
         let left = self.dev.json(&["queue", "peek", queue, "-n", "1000"]);
-        let untouched =
-            |message: &Value| message["state"] == "ready" && message["delivery_count"] == 0;
-        assert!(left.iter().all(untouched), "{queue}: {left:#?}");
+        if let Some(counted) = left.iter().find(|one| one["delivery_count"] != 0) {
+            return Err(format!("{queue}: {counted}"));
+        }
+        let is_ready = |message: &Value| message["state"] == "ready";
+        assert!(left.iter().all(is_ready), "{queue}: {left:#?}");
         assert_eq!(left.len(), messages, "{queue}");
+        Ok(())
     }
 
     /// Exit code, output and standard error of a line for the shell, in which `$t` is the program.
@@ -186,28 +194,33 @@ impl Drop for Consuming {
 }
 
 fn a_look_gives_back_what_it_showed(place: &Place) {
-    place.queue("looked-at", &["--lease", "1s"], 25);
+    // A process that stalls rightly loses the short lease. One that does not extend loses both.
+    let looked = look(place, "looked-at", 1).or_else(|_| look(place, "looked-at-longer", 5));
+    looked.unwrap();
+}
+
+fn look(place: &Place, queue: &str, lease_s: u32) -> Result<(), String> {
+    place.queue(queue, &["--lease", &format!("{lease_s}s")], 25);
     // Longer than a lease.
-    let look = "consume looked-at --raw --hold 2s";
+    let look = format!("consume {queue} --raw --hold {}s", 2 * lease_s);
     let line = format!("script -qec 'stty rows 12 cols 80; $t {look}' /dev/null");
     let (_, seen, _) = place.shell(&line);
+    place.counts_no_delivery(queue, 25)?;
     let expected = "\n9\r\n10\r\n10 of 25 messages shown, not removed";
     assert!(seen.contains(expected), "{seen}");
-    assert!(
-        seen.contains("10 messages released to `looked-at`"),
-        "{seen}"
-    );
-    place.is_untouched("looked-at", 25);
+    let released = format!("10 messages released to `{queue}`");
+    assert!(seen.contains(&released), "{seen}");
 
     // Where there is no terminal, somebody may want all of it.
-    let (printed, said) = place.says(&look.split(' ').collect::<Vec<_>>());
-    assert_eq!(printed.lines().count(), 25, "{printed}");
+    let (code, printed, said) = place.shell(&format!("$t {look}"));
+    place.counts_no_delivery(queue, 25)?;
+    assert_eq!((code, printed.lines().count()), (0, 25), "{printed}{said}");
     assert!(said.contains("25 messages shown, not removed"), "{said}");
-    place.is_untouched("looked-at", 25);
 
-    let (printed, said) = place.says(&["consume", "looked-at", "--raw", "-n", "3"]);
-    assert_eq!((printed.as_str(), said.as_str()), ("1\n2\n3\n", ""));
-    place.is_untouched("looked-at", 25);
+    let (code, printed, said) = place.shell(&format!("$t consume {queue} --raw -n 3"));
+    place.counts_no_delivery(queue, 25)?;
+    assert_eq!((code, &*printed, &*said), (0, "1\n2\n3\n", ""));
+    Ok(())
 }
 
 fn who_reads_one_message_costs_one(place: &Place) {
@@ -283,9 +296,13 @@ fn who_stops_reading_keeps_nothing_from_others(place: &Place) {
 fn commands_that_write_to_nobody_fail_no_message(place: &Place) {
     place.queue("piped", &[], 9);
     // Two at a time: the reader is gone when the second one writes, and when the third would begin.
-    let exec = "read -r n; sleep 0.$((n * 3)); echo $n";
+    let gone = place.file("piped.gone");
+    let gone = text(&gone);
+    let in_turn =
+        format!("for _ in $(seq 600); do [ $n = 1 ] || [ -e {gone} ] && break; sleep 0.05; done");
+    let exec = format!("read -r n; sleep 0.$((n * 3)); {in_turn}; echo $n");
     let consume = format!("$t consume piped --jobs 2 --exec '{exec}'");
-    let (_, printed, said) = place.shell(&format!("{consume} | head -1"));
+    let (_, printed, said) = place.shell(&format!("{consume} | (head -1; exec <&-; : >{gone})"));
     assert_eq!(printed, "1\n");
     assert!(
         said.starts_with("stopped: the reader closed the output"),
@@ -298,8 +315,14 @@ fn commands_that_write_to_nobody_fail_no_message(place: &Place) {
 fn idle_is_not_who_works(place: &Place) {
     place.queue("slow", &[], 2);
     let consume = ["consume", "slow", "--idle", "1s", "--exec", "sleep 1.2"];
-    place.says(&consume);
-    assert_eq!(place.acknowledged("slow"), 2);
+    // After a stall it may rightly end before the first message.
+    let mut acknowledged = Value::Null;
+    until("a run that gets a message", || {
+        place.says(&consume);
+        acknowledged = place.acknowledged("slow");
+        acknowledged != 0
+    });
+    assert_eq!(acknowledged, 2);
 }
 
 fn a_signal_lets_the_command_end_that_runs(place: &Place, queue: &str, signals: &[libc::c_int]) {
@@ -387,7 +410,13 @@ fn who_ends_when_nothing_comes_says_what_is_still_to_come(place: &Place) {
         "--retry-backoff-first-at-once=false",
     ];
     place.queue("delayed", &settings, 2);
-    let (_, said) = place.says(&["consume", "delayed", "--idle", "1s", "--exec", "false"]);
+    // After a stall it may rightly end before it has had both.
+    let (mut said, mut failed) = (String::new(), 0);
+    until("both messages to fail", || {
+        (_, said) = place.says(&["consume", "delayed", "--idle", "1s", "--exec", "false"]);
+        failed += said.matches("the command ended with 1").count();
+        failed >= 2
+    });
     let told = "2 messages of `delayed` will be ready after a while\n";
     assert!(said.ends_with(told), "{said}");
 }

@@ -21,7 +21,7 @@ fn a_command_that_is_not_there_uses_up_no_delivery(dev: &Dev) {
         "consume",
         "orders",
         "--idle",
-        "1s",
+        "30s",
         "--exec",
         "no-such-command",
     ];

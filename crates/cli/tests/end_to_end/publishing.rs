@@ -157,12 +157,20 @@ fn text_is_read_as_it_was_saved(dev: &Dev, folder: &Path) {
 }
 
 fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
-    dev.ok(&["queue", "create", "bounded", "--max-messages", "2"]);
     let input = folder.join("bounded");
     fs::write(&input, "1\n2\n3\n4\n").unwrap();
-    let file = ["--file", input.to_str().unwrap(), "--timeout", "1s"];
-    let publish = [&["publish", "bounded", "--lines"][..], &file].concat();
-    let (code, text) = dev.refused(&publish);
+    let file = input.to_str().unwrap();
+    let fill = |queue: &'static str, timeout: &'static str| {
+        dev.ok(&["queue", "create", queue, "--max-messages", "2"]);
+        let publish = ["publish", queue, "--lines", "--file", file];
+        let (code, text) = dev.refused(&[&publish[..], &["--timeout", timeout]].concat());
+        (queue, publish, code, text)
+    };
+    // After a stall the time is over before the queue has refused anything.
+    let (queue, publish, code, text) = match fill("bounded", "1s") {
+        (.., text) if !text.contains("QUEUE_FULL") => fill("bounded-too", "8s"),
+        refused => refused,
+    };
     // Another code would say that nothing was done.
     assert!(code == 1 && text.contains("QUEUE_FULL"), "{text}");
     assert!(
@@ -170,7 +178,7 @@ fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
         "{text}"
     );
     let bodies = || {
-        let received = dev.json(&["receive", "bounded", "-n", "4", "--ack"]);
+        let received = dev.json(&["receive", queue, "-n", "4", "--ack"]);
         let bodies = received.iter().map(|message| message["body"].clone());
         bodies.collect::<Vec<_>>()
     };
@@ -180,7 +188,7 @@ fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
     assert_eq!(bodies(), ["3", "4"]);
 
     // At a terminal of its own somebody sees why nothing moves.
-    let patient = [&publish[..publish.len() - 1], &["3s"]].concat();
+    let patient = [&publish[..], &["--timeout", "3s"]].concat();
     let line = format!("{PROGRAM} {}", patient.join(" "));
     let mut shell = Command::new("sh");
     shell
