@@ -127,7 +127,11 @@ async fn outlive_the_leader(project: &Project) {
     let settings = QueueSettings::default();
     first.create_queue(KEPT, settings).await.unwrap();
     let mut expected = publish(&first, 0..MESSAGES).await;
-    let leader = first.cluster().await.unwrap().leader_node_id;
+    let leader = until("a leader", secs(30), async || {
+        let leader = first.cluster().await.unwrap().leader_node_id;
+        (leader != 0).then_some(leader).ok_or("an election")
+    })
+    .await;
     let ids = project.ids();
     let other = ids.into_iter().rfind(|id| *id != leader && *id != 1);
     let other = other.expect("three nodes");

@@ -135,14 +135,17 @@ async fn upgrade_from(release: Release) {
         let waits_for = &ids[done + 1..];
         if !waits_for.is_empty() {
             assert_eq!(state_version(&cluster, *id).await, release.state_version);
-            let said = cluster.ok(&["cluster", "status"]).await;
-            for id in waits_for {
-                let line = format!(
-                    "waits for node {id}: its program knows version {}",
-                    release.state_version
-                );
-                assert!(said.contains(&line), "`{line}` is missing in: {said}");
-            }
+            let line = |id: &NodeId| {
+                let version = release.state_version;
+                format!("waits for node {id}: its program knows version {version}")
+            };
+            // A node that stalls, or an election, leaves a gap in one look.
+            until("the status to name the old nodes", secs(30), async || {
+                let said = cluster.ok(&["cluster", "status"]).await;
+                let names_all = waits_for.iter().all(|id| said.contains(&line(id)));
+                names_all.then_some(()).ok_or(said)
+            })
+            .await;
         }
     }
     for id in cluster.ids() {

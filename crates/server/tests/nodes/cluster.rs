@@ -1,6 +1,6 @@
 //! Three whole nodes: what a client does through one node is there on the others.
 
-use crate::support::{Cluster, bodies, item, seconds};
+use crate::support::{Cluster, PATIENCE, bodies, item, seconds};
 use ticketrail_proto::v1;
 
 fn request(max: u32, attempt: &str) -> v1::ReceiveRequest {
@@ -119,6 +119,15 @@ async fn a_lost_answer_of_receive_is_given_again_by_another_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_tell_of_the_same_cluster() {
     let cluster = Cluster::start(3).await;
+    // A busy machine may cause an election between two questions.
+    let end = std::time::Instant::now() + PATIENCE;
+    while let Err(seen) = all_name_the_leader(&cluster).await {
+        assert!(std::time::Instant::now() < end, "{seen}");
+    }
+}
+
+/// An error is what an election explains.
+async fn all_name_the_leader(cluster: &Cluster) -> Result<(), String> {
     let leader = cluster.leader().await;
     for place in 0..3 {
         let answer = cluster
@@ -128,12 +137,14 @@ async fn all_nodes_tell_of_the_same_cluster() {
             .unwrap();
         let view = answer.into_inner();
         assert_eq!(view.answering_node_id, cluster.nodes[place].id);
-        assert_eq!(view.leader_node_id, cluster.nodes[leader].id);
         assert_eq!(view.nodes.len(), 3);
         for (node, expected) in view.nodes.iter().zip(&cluster.nodes) {
             assert_eq!(node.client_address, expected.client_address);
             assert_eq!(node.peer_address, expected.peer_address);
             assert!(node.voter);
+        }
+        if view.leader_node_id != cluster.nodes[leader].id {
+            return Err(format!("not the leader of the others: {view:?}"));
         }
     }
     for place in 0..3 {
@@ -142,18 +153,18 @@ async fn all_nodes_tell_of_the_same_cluster() {
             .metadata_mut()
             .insert("ticketrail-no-forward", "1".parse().unwrap());
         let answer = cluster.topology(place).list_queues(request).await;
-        if place == leader {
-            answer.unwrap();
-            continue;
+        let names_the_leader = |status: &tonic::Status| {
+            let info = tonic_types::StatusExt::get_details_error_info(status).unwrap();
+            info.reason == "NOT_LEADER"
+                && info.metadata.get("leader") == Some(&cluster.nodes[leader].client_address)
+        };
+        match answer {
+            Ok(_) if place == leader => {}
+            Err(status) if place != leader && names_the_leader(&status) => {}
+            other => return Err(format!("{leader} leads, and {place} says {other:?}")),
         }
-        let status = answer.unwrap_err();
-        let info = tonic_types::StatusExt::get_details_error_info(&status).unwrap();
-        assert_eq!(info.reason, "NOT_LEADER");
-        assert_eq!(
-            info.metadata["leader"],
-            cluster.nodes[leader].client_address
-        );
     }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

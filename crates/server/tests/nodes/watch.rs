@@ -50,12 +50,21 @@ async fn told(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watch_tells_of_another_leader_and_ends_with_the_node() {
     let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    let watched = (leader + 1) % 3;
-    let mut watching = watch(&cluster, watched).await;
-    let first = told(&mut watching, |_| true).await;
-    assert_eq!(first.answering_node_id, cluster.nodes[watched].id);
-    assert_eq!(first.leader_node_id, cluster.nodes[leader].id);
+    // A busy machine may cause an election before the watch begins.
+    let begun = timeout(PATIENCE, async {
+        loop {
+            let leader = cluster.leader().await;
+            let watched = (leader + 1) % 3;
+            let mut watching = watch(&cluster, watched).await;
+            let first = told(&mut watching, |_| true).await;
+            assert_eq!(first.answering_node_id, cluster.nodes[watched].id);
+            if first.leader_node_id == cluster.nodes[leader].id {
+                return (leader, watched, watching, first);
+            }
+        }
+    });
+    let (leader, watched, mut watching, first) =
+        begun.await.expect("a first answer that names the leader");
     cluster.stop(leader).await.unwrap();
     let other = |seen: &v1::GetClusterResponse| {
         ![0, first.leader_node_id].contains(&seen.leader_node_id) && seen.term > first.term

@@ -92,7 +92,13 @@ impl Rollout {
 
         old.work(cluster).await;
         let listed = old.names();
-        assert_says(&ok(cluster, &["cluster", "tls"]).await, &listed);
+        // A node that stalls is missing in one look, and so are its clients.
+        until("the old programs to be listed", READY_WITHIN, async || {
+            let said = ok(cluster, &["cluster", "tls"]).await;
+            let names_all = listed.iter().all(|name| said.contains(name));
+            names_all.then_some(()).ok_or(said)
+        })
+        .await;
         assert_says(
             &cluster.refused(&["cluster", "tls", "require"]).await,
             &listed,

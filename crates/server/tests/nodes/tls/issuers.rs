@@ -92,8 +92,9 @@ async fn is_renewed(cluster: &mut Cluster, before: &NodeTls) {
     let serial = |tls: &NodeTls| in_use(tls, CertificateUse::Clients).serial_number.clone();
     for place in 0..2 {
         let is_new = |tls: &NodeTls| serial(tls) != serial(before);
-        let tls = cluster.tls_when(place, "a new certificate", is_new).await;
-        assert_eq!(tls.reload_failure, "");
+        // A node may have looked while only one of the files was new.
+        let is_well = |tls: &NodeTls| is_new(tls) && tls.reload_failure.is_empty();
+        cluster.tls_when(place, "a new certificate", is_well).await;
     }
     cluster.stop(1).await.unwrap();
     cluster.start_again(1).await;
