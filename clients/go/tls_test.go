@@ -70,7 +70,8 @@ func TestARefusedNodeIsToldAndLeftOut(t *testing.T) {
 		short, end := context.WithTimeout(f.ctx, 300*time.Millisecond)
 		defer end()
 		_, err = cluster.Stats(short, "orders")
-		return err != nil
+		// After a stall the time is over before the nodes were tried.
+		return err != nil && (!errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "TLS with"))
 	})
 	f.fails(err, context.DeadlineExceeded, "no node answers. TLS with "+expired.address)
 	f.equal(errors.Is(err, ticketrail.ErrTLSFailed), false)
