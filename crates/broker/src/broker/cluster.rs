@@ -9,6 +9,7 @@ use ticketrail_raft::Status;
 use tokio::time::Instant;
 
 use super::Broker;
+use super::on_behalf::OnBehalf;
 use crate::cluster::health::{Health, Unwell};
 use crate::cluster::members::{MembersAnswer, MembersRequest, Standing};
 use crate::cluster::view::ClusterView;
@@ -89,18 +90,6 @@ impl Broker {
         self.parts.cluster.admit(node, disk, deadline).await
     }
 
-    /// Gives this cluster a TLS policy, and says whether it had another one or none. The caller has checked that all nodes can enforce it.
-    ///
-    /// # Errors
-    /// `NOT_YET` while the cluster is being upgraded; no leader in time.
-    pub async fn set_tls_policy(
-        &self,
-        policy: TlsPolicy,
-        deadline: Instant,
-    ) -> Result<bool, Problem> {
-        self.parts.cluster.set_tls_policy(policy, deadline).await
-    }
-
     /// The TLS policy that this cluster was given last, as far as this node has applied the log. Asks nobody. None if it was given
     /// none; a restored cluster does not take that of its backup.
     #[must_use]
@@ -128,5 +117,29 @@ impl Broker {
     /// [`LinkError::NotTaken`] when this node does not lead in that term or its queue is full.
     pub fn accept_forward(&self, forward: Forward) -> Result<(), LinkError> {
         self.log().accept_forward(forward)
+    }
+}
+
+impl OnBehalf {
+    /// Gives this cluster a TLS policy, and says whether it had another one or none. The server has checked that all nodes can enforce it.
+    ///
+    /// # Errors
+    /// The caller is no administrator; `NOT_YET` while the cluster is being upgraded; no leader in time.
+    pub async fn set_tls_policy(
+        &self,
+        policy: TlsPolicy,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        self.caller().require_admin().await?;
+        let detail = match policy {
+            TlsPolicy::AllowPlain => "allow plain connections",
+            TlsPolicy::RequireForClients => "require TLS for clients",
+            TlsPolicy::Require => "require TLS for clients and nodes",
+        };
+        let act = self
+            .caller()
+            .act_in_cluster("SetTlsPolicy", "", detail.to_owned());
+        let cluster = &self.broker().parts.cluster;
+        cluster.set_tls_policy(&act, policy, deadline).await
     }
 }

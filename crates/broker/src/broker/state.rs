@@ -1,18 +1,20 @@
 //! Reading the replicated state and changing it by one command: what most calls are made of.
+//!
+//! For a caller, a right is checked before anything is looked up. So the answer about a name that he may not see is the same whether
+//! it exists or not.
 
-use std::time::Duration;
-
-use ticketrail_core::{Command, Outcome, Position};
-use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_raft::Source;
-use tokio::time::{Instant, timeout_at};
+use bytes::Bytes;
+use ticketrail_core::{Act, Command, Outcome, Position, QueueView, Rejection, Right, State};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
 
 use super::Broker;
+use super::on_behalf::OnBehalf;
+use crate::access::on::On;
 use crate::input::namespace::namespace_or_default;
+use crate::log::route::Urgency;
+use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
-
-/// Who asks for a copy and gets none asks again after so long.
-const EXPORT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// What a mutation answers: where it stands, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,13 +33,13 @@ impl Broker {
     pub async fn read<T>(
         &self,
         deadline: Instant,
-        read: impl FnOnce(&ticketrail_core::State) -> T,
+        read: impl FnOnce(&State) -> T,
     ) -> Result<T, Problem> {
         self.log().read_barrier(deadline).await?;
         Ok(self.replica().with_state(read))
     }
 
-    /// A linearizable read of one queue.
+    /// A linearizable read of one queue, for the node itself. A client's call takes [`OnBehalf::read_queue_as`].
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time.
@@ -46,7 +48,7 @@ impl Broker {
         namespace: &str,
         queue: &str,
         deadline: Instant,
-        read: impl FnOnce(&ticketrail_core::State, ticketrail_core::view::QueueView<'_>) -> T,
+        read: impl FnOnce(&State, QueueView<'_>) -> T,
     ) -> Result<T, Problem> {
         let named = namespace_or_default(namespace);
         let found = self
@@ -54,23 +56,9 @@ impl Broker {
                 state.queue(named, queue).map(|view| read(state, view))
             })
             .await?;
-        found.ok_or_else(|| self.log().not_found(namespace, queue))
-    }
-
-    /// A consistent copy of this node's state and bodies, to be read in pieces, with everything in it that
-    /// was confirmed before this call.
-    ///
-    /// # Errors
-    /// No leader in time; too many copies are made already, or this one was not made in time.
-    pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
-        self.log().read_barrier(deadline).await?;
-        let export = timeout_at(deadline, self.replica().export()).await;
-        let export = export.unwrap_or_else(|_| Err("it was not ready in time".to_owned()));
-        export.map_err(|why| {
-            let message = format!(
-                "this node cannot make a backup now: {why}; try again, or ask another node"
-            );
-            Problem::new(Reason::Overloaded, message).retry_after(EXPORT_AGAIN_AFTER)
+        found.ok_or_else(|| {
+            let sight = self.replica().with_state(Sight::of_anonymous);
+            self.log().not_found_for(&sight, namespace, queue)
         })
     }
 
@@ -87,6 +75,161 @@ impl Broker {
             position: Some(position),
             value,
         })
+    }
+}
+
+impl OnBehalf {
+    /// What the caller may see now.
+    #[must_use]
+    pub fn sight(&self) -> Sight {
+        Sight::of(self.caller().row())
+    }
+
+    /// A linearizable read of a queue, or of a group by its joined name, on which the caller needs a right. To watch the exclusive
+    /// queue of one of his own consumers he needs none: no permission can name it.
+    ///
+    /// # Errors
+    /// The caller lacks the right; no such namespace or queue; no leader in time.
+    pub async fn read_queue_as<T>(
+        &self,
+        right: Right,
+        namespace: &str,
+        queue: &str,
+        deadline: Instant,
+        read: impl FnOnce(&State, QueueView<'_>) -> T,
+    ) -> Result<T, Problem> {
+        let named = namespace_or_default(namespace);
+        let mut is_own = false;
+        if right == Right::Watch && !self.caller().may(right, On::queue(named, queue)) {
+            // Its consumer may have been opened on another node a moment ago.
+            self.log().read_barrier(deadline).await?;
+            is_own = self.owns_queue(named, queue);
+        }
+        if !is_own {
+            self.require(right, namespace, queue).await?;
+        }
+        let look = |state: &State| state.queue(named, queue).map(|view| read(state, view));
+        let found = self.read(deadline, look).await?;
+        found.ok_or_else(|| self.not_found(namespace, queue))
+    }
+
+    /// A linearizable read of a namespace in which the caller has any right. `read` filters by what the caller sees.
+    ///
+    /// # Errors
+    /// The caller has no right there; no such namespace; no leader in time.
+    pub async fn read_namespace<T>(
+        &self,
+        namespace: &str,
+        deadline: Instant,
+        read: impl FnOnce(&State, &Sight) -> T,
+    ) -> Result<T, Problem> {
+        let namespace = namespace_or_default(namespace);
+        let caller = self.caller();
+        caller.require_somewhere(Right::Watch, namespace).await?;
+        let look = |state: &State, sight: &Sight| {
+            state.has_namespace(namespace).then(|| read(state, sight))
+        };
+        let found = self.read_seen(deadline, look).await?;
+        found.ok_or_else(|| Problem::namespace_not_found(namespace))
+    }
+
+    /// A linearizable read that needs no right. `read` filters by what the caller sees.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn read_seen<T>(
+        &self,
+        deadline: Instant,
+        read: impl FnOnce(&State, &Sight) -> T,
+    ) -> Result<T, Problem> {
+        self.log().read_barrier(deadline).await?;
+        let sight = self.sight();
+        Ok(self.replica().with_state(|state| read(state, &sight)))
+    }
+
+    /// Why a command was refused, without the names that the caller may not watch. Where the namespace is known,
+    /// [`Self::problem_in`] can name more.
+    #[must_use]
+    pub fn problem_for(&self, rejection: &Rejection) -> Problem {
+        self.log().problem_for(&self.sight(), rejection)
+    }
+
+    /// The same for a command of this namespace.
+    #[must_use]
+    pub fn problem_in(&self, namespace: &str, rejection: &Rejection) -> Problem {
+        self.log().problem_in(&self.sight(), namespace, rejection)
+    }
+
+    /// The same for an item of a publish.
+    #[must_use]
+    pub fn refusal_for(&self, namespace: &str, rejection: &Rejection) -> Problem {
+        self.log().refusal_for(&self.sight(), namespace, rejection)
+    }
+
+    /// What is missing: the group, its stream or the queue, or their namespace already. The caller's right is checked before.
+    #[must_use]
+    pub fn not_found(&self, namespace: &str, queue: &str) -> Problem {
+        self.log().not_found_for(&self.sight(), namespace, queue)
+    }
+
+    /// Refuses a caller who lacks a right on a queue, an exchange, or a group by its joined name.
+    pub(crate) async fn require(
+        &self,
+        right: Right,
+        namespace: &str,
+        name: &str,
+    ) -> Result<(), Problem> {
+        let on = On::queue(namespace, name);
+        self.caller().require(right, on).await
+    }
+
+    /// Checks the rights that a command needs, and submits it with its entry of the audit log. `take` finds the result in its outcome.
+    pub(crate) async fn perform<T>(
+        &self,
+        namespace: &str,
+        command: &Command,
+        deadline: Instant,
+        take: impl FnOnce(&Outcome) -> Option<T>,
+    ) -> Result<Written<T>, Problem> {
+        self.require_all(&self.wants_of(command)).await?;
+        let act = self.act_of(command);
+        self.write_checked(namespace, act, command, deadline, take)
+            .await
+    }
+
+    /// Submits a command whose rights are checked.
+    pub(crate) async fn write_checked<T>(
+        &self,
+        namespace: &str,
+        act: Option<Act>,
+        command: &Command,
+        deadline: Instant,
+        take: impl FnOnce(&Outcome) -> Option<T>,
+    ) -> Result<Written<T>, Problem> {
+        let submitted = self.submit_checked(namespace, act, command, &[], deadline);
+        let (position, outcome) = submitted.await?;
+        let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
+        Ok(Written {
+            position: Some(position),
+            value,
+        })
+    }
+
+    /// The same with the bytes of messages, and the whole outcome.
+    pub(crate) async fn submit_checked(
+        &self,
+        namespace: &str,
+        act: Option<Act>,
+        command: &Command,
+        messages: &[Bytes],
+        deadline: Instant,
+    ) -> Result<(Position, Outcome), Problem> {
+        let log = self.log();
+        let applied = log.applied_audited(act.as_ref(), command, messages, Urgency::Now, deadline);
+        match applied.await? {
+            (_, Outcome::Rejected(rejection)) => Err(self.problem_in(namespace, &rejection)),
+            applied => Ok(applied),
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The TLS policy of this cluster, as the log has it. The server enforces it.
 
 use ticketrail_core::command::SetTlsPolicy;
-use ticketrail_core::{Command, Outcome, State, TlsPolicy, TlsRule};
+use ticketrail_core::{Act, Command, Outcome, State, TlsPolicy, TlsRule};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
@@ -12,12 +12,17 @@ impl Cluster {
     /// Whether that changed the rule.
     pub(crate) async fn set_tls_policy(
         &self,
+        act: &Act,
         policy: TlsPolicy,
         deadline: Instant,
     ) -> Result<bool, Problem> {
         let cluster_id = self.cluster_id;
         let command = Command::SetTlsPolicy(SetTlsPolicy { cluster_id, policy });
-        match self.log.submit(&command, &[], deadline).await? {
+        match self
+            .log
+            .submit_audited(Some(act), &command, &[], deadline)
+            .await?
+        {
             (_, Outcome::TlsPolicySet { changed }) => Ok(changed),
             (_, other) => Err(unexpected(&other)),
         }

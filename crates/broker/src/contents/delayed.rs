@@ -1,23 +1,88 @@
 //! Messages that wait for their time, and are not wanted any more.
+//!
+//! To cancel is the work of publishers, as often as they like. So it needs `publish`, and has no entry in the audit log.
+
+use std::collections::BTreeSet;
 
 use ticketrail_core::command::CancelDelayed;
-use ticketrail_core::limits::CANCELLED_ANYWHERE_MAX;
-use ticketrail_core::{Command, MessageId, Outcome};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::limits::{CANCEL_QUEUES_MAX, CANCELLED_ANYWHERE_MAX};
+use ticketrail_core::{Command, MessageId, Outcome, Right, State};
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 
-impl Broker {
+impl OnBehalf {
     /// Removes messages that were published with a delay and still wait for their time, from one queue or from all that got them; those
     /// that do not wait, or not any more. Without a queue many take several commands; the position is that of the last.
+    /// Only queues that the caller may publish to are looked into: ids are easy to guess.
     ///
     /// # Errors
     /// No such namespace or queue; none or too many messages; without a queue, delayed messages in too many queues; no leader in time.
     /// Whatever the error, a part may be removed.
     pub async fn cancel_delayed(
+        &self,
+        namespace: &str,
+        queue: Option<String>,
+        messages: Vec<MessageId>,
+        deadline: Instant,
+    ) -> Result<Written<Vec<MessageId>>, Problem> {
+        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        match &queue {
+            Some(queue) => self.require(Right::Publish, namespace, queue).await?,
+            None => caller.require_somewhere(Right::Publish, namespace).await?,
+        }
+        if queue.is_none() && !caller.may_everywhere(Right::Publish, namespace) {
+            return self
+                .cancel_in_own_queues(namespace, messages, deadline)
+                .await;
+        }
+        self.cancel_in(namespace, queue, messages, deadline).await
+    }
+
+    /// One command for each queue that has delayed messages and that the caller may publish to.
+    async fn cancel_in_own_queues(
+        &self,
+        namespace: &str,
+        mut messages: Vec<MessageId>,
+        deadline: Instant,
+    ) -> Result<Written<Vec<MessageId>>, Problem> {
+        let look = |state: &State, sight: &Sight| -> Vec<String> {
+            let queues = sight.queues(state, namespace, None);
+            let queues = queues.filter(|view| view.delayed > 0);
+            let own = queues.filter(|view| sight.may(Right::Publish, namespace, view.name));
+            let names = own.map(|view| view.name.to_owned());
+            names.take(CANCEL_QUEUES_MAX + 1).collect()
+        };
+        let queues = self.read_namespace(namespace, deadline, look).await?;
+        if queues.len() > CANCEL_QUEUES_MAX {
+            let must =
+                format!("given where more than {CANCEL_QUEUES_MAX} queues have delayed messages");
+            return Err(Problem::invalid_field("queue", must));
+        }
+        let mut missing: BTreeSet<MessageId> = messages.iter().copied().collect();
+        let mut position = None;
+        for queue in queues {
+            let cancelled = self.cancel_in(namespace, Some(queue), messages.clone(), deadline);
+            match cancelled.await {
+                Ok(written) => {
+                    position = written.position;
+                    missing = &missing & &written.value.into_iter().collect();
+                }
+                // Deleted meanwhile, with its messages.
+                Err(problem) if problem.reason() == Reason::QueueNotFound => {}
+                Err(problem) => return Err(problem),
+            }
+        }
+        messages.retain(|message| missing.contains(message));
+        let value = messages;
+        Ok(Written { position, value })
+    }
+
+    async fn cancel_in(
         &self,
         namespace: &str,
         queue: Option<String>,
@@ -32,14 +97,21 @@ impl Broker {
         loop {
             let rest = messages.split_off(messages.len().min(most));
             let command = Command::CancelDelayed(CancelDelayed {
-                namespace: namespace_or_default(namespace).to_owned(),
+                namespace: namespace.to_owned(),
                 queue: queue.clone(),
                 messages,
             });
-            let written = self.write(command, deadline, |outcome| match outcome {
-                Outcome::Cancelled { missing } => Some(missing.clone()),
-                _ => None,
-            });
+            let written =
+                self.write_checked(
+                    namespace,
+                    None,
+                    &command,
+                    deadline,
+                    |outcome| match outcome {
+                        Outcome::Cancelled { missing } => Some(missing.clone()),
+                        _ => None,
+                    },
+                );
             let Written { position, value } = written.await?;
             missing.extend(value);
             if rest.is_empty() {

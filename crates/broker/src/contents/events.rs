@@ -8,15 +8,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ticketrail_core::{DeathReason, FailureKind, MessageId, Offset, QueueId, State, WallTime};
+use ticketrail_core::{
+    DeathReason, FailureKind, MessageId, Offset, QueueId, Right, State, WallTime,
+};
 use ticketrail_proto::error::Problem;
 use tokio::task::{consume_budget, yield_now};
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::hub::event_ring::{Block, Event, What};
 use crate::input::limits::LISTED_EVENTS_MAX;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 
 /// The past of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +45,7 @@ pub struct MessageEvent {
     pub kind: MessageEventKind,
 }
 
-/// [`ticketrail_core::Happened`], with texts. The name of a target queue is empty if that was deleted since.
+/// [`ticketrail_core::Happened`], with texts. The name of a target queue is empty if that was deleted since, or is hidden.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageEventKind {
     /// A consumer got it.
@@ -82,8 +85,9 @@ struct Places {
     offsets: Option<(Offset, Offset)>,
 }
 
-impl Broker {
-    /// The events of all copies of a message, in the queues of a namespace that still exist.
+impl OnBehalf {
+    /// The events of all copies of a message, in the queues of a namespace that still exist and that the caller may watch.
+    /// The reason of a failure may quote the message, so it needs `peek`.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
@@ -94,12 +98,12 @@ impl Broker {
         deadline: Instant,
     ) -> Result<MessageEvents, Problem> {
         let namespace = namespace_or_default(namespace);
-        let is_there = |state: &State| state.has_namespace(namespace);
-        if !self.read(deadline, is_there).await? {
-            return Err(Problem::namespace_not_found(namespace));
-        }
+        let seen = |_: &State, sight: &Sight| sight.clone();
+        let sight = self.read_namespace(namespace, deadline, seen).await?;
         let remembered = self.log().hub.events().remembered();
-        let places = self.places(&remembered.blocks, namespace, message).await;
+        let places = self
+            .places(&sight, &remembered.blocks, namespace, message)
+            .await;
         let (mut last, mut omitted) = (VecDeque::new(), 0);
         // The places at which another message was seen last.
         let mut taken = BTreeSet::new();
@@ -123,14 +127,21 @@ impl Broker {
             }
             yield_now().await;
         }
-        let events = last
-            .into_iter()
-            .map(|(block, event, (queue, offset))| MessageEvent {
+        let events = last.into_iter().map(|(block, event, (queue, offset))| {
+            let queue = places.names.get(&queue).cloned().unwrap_or_default();
+            let mut kind = self.event_kind(&sight, block, event.what);
+            if let MessageEventKind::Failed(_, reason) = &mut kind
+                && !sight.may(Right::Peek, namespace, &queue)
+            {
+                reason.clear();
+            }
+            MessageEvent {
                 time: block.time_of(event),
-                queue: places.names.get(&queue).cloned().unwrap_or_default(),
+                queue,
                 offset,
-                kind: self.event_kind(block, event.what),
-            });
+                kind,
+            }
+        });
         let events = events.collect();
         let now = || WallTime(self.wall_now_ms());
         Ok(MessageEvents {
@@ -140,7 +151,13 @@ impl Broker {
         })
     }
 
-    async fn places(&self, blocks: &[Arc<Block>], namespace: &str, message: MessageId) -> Places {
+    async fn places(
+        &self,
+        sight: &Sight,
+        blocks: &[Arc<Block>],
+        namespace: &str,
+        message: MessageId,
+    ) -> Places {
         let mut places = Places::default();
         for block in blocks {
             for event in block.events() {
@@ -149,7 +166,8 @@ impl Broker {
                 };
                 let name = |state: &State| {
                     let view = state.queue_by_id(event.queue)?;
-                    (view.namespace == namespace).then(|| view.name.to_owned())
+                    (view.namespace == namespace && sight.sees(namespace, view.name))
+                        .then(|| view.name.to_owned())
                 };
                 if let Some(name) = self.replica().with_state(name) {
                     places.add(event.queue, name, offset);
@@ -162,9 +180,14 @@ impl Broker {
         places
     }
 
-    fn event_kind(&self, block: &Block, what: What) -> MessageEventKind {
+    fn event_kind(&self, sight: &Sight, block: &Block, what: What) -> MessageEventKind {
         let name = |queue| {
-            let name = |state: &State| Some(state.queue_by_id(queue)?.name.to_owned());
+            let name = |state: &State| {
+                let view = state.queue_by_id(queue)?;
+                sight
+                    .sees(view.namespace, view.name)
+                    .then(|| view.name.to_owned())
+            };
             self.replica().with_state(name).unwrap_or_default()
         };
         let note = |id| block.note(id).unwrap_or_default();

@@ -15,6 +15,7 @@ use ticketrail_proto::{public, v1};
 use crate::input::check::{at_most, name, wall_time};
 use crate::input::limits::{HEADER_KEY_BYTES_MAX, HEADERS_BYTES_MAX};
 use crate::input::message::check_headers;
+use crate::log::sight::NOT_SHOWN;
 
 /// Ids that one filter names, and offsets.
 const IDS_MAX: usize = 1_000;
@@ -138,6 +139,32 @@ impl MessageFilter {
     #[must_use]
     pub fn into_proto(self) -> Option<v1::MessageFilter> {
         (!self.fits_all()).then_some(self.given)
+    }
+
+    /// Whether it asks what messages contain. The reason of a failure may quote them.
+    pub(crate) fn needs_peek(&self) -> bool {
+        let given = &self.given;
+        self.asks_for_content()
+            || !given.failure_reason().is_empty()
+            || !given.failure_pattern().is_empty()
+    }
+
+    /// For somebody who may not read messages: he sees that there are texts, and not which.
+    pub(crate) fn without_content(mut self) -> Self {
+        let given = &mut self.given;
+        given.headers.truncate(1);
+        for header in &mut given.headers {
+            header.value = None;
+        }
+        let keys = given.headers.iter_mut().map(|header| &mut header.key);
+        let texts = keys
+            .chain([&mut given.body_text])
+            .chain(&mut given.failure_reason)
+            .chain(&mut given.failure_pattern);
+        for text in texts.filter(|text| !text.is_empty()) {
+            NOT_SHOWN.clone_into(text);
+        }
+        self
     }
 
     /// Whether there is nothing to compare.

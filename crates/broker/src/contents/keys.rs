@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use ticketrail_core::view::{KeyView, Peeked};
-use ticketrail_core::{KeyHash, Offset, QueueId, State, WallTime};
+use ticketrail_core::{KeyHash, Offset, QueueId, Right, State, WallTime};
 use ticketrail_proto::error::Problem;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::hashes::key_hash;
 
 /// Keys that are looked at while the state is held: apply waits meanwhile.
@@ -51,7 +51,7 @@ pub struct ListedKeys {
 /// One key of a list.
 #[derive(Clone, Debug)]
 pub struct ListedKey {
-    /// The message that it waits for. [`Broker::peeked_message`] reads it.
+    /// The message that it waits for. [`crate::Broker::peeked_message`] reads it.
     pub head: Peeked,
     /// Messages behind that one.
     pub waiting: u64,
@@ -59,7 +59,7 @@ pub struct ListedKey {
     pub since: Option<WallTime>,
 }
 
-impl Broker {
+impl OnBehalf {
     /// Lists the keys that wait in a queue, or in a group by its joined name.
     ///
     /// # Errors
@@ -71,11 +71,14 @@ impl Broker {
         query: KeyQuery<'_>,
         deadline: Instant,
     ) -> Result<ListedKeys, Problem> {
-        let id = self.read_queue(namespace, queue, deadline, |_, view| {
+        let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| {
             view.stream.is_none().then_some(view.id)
         });
         let id = id.await?;
-        let id = id.ok_or_else(|| self.log().no_deliveries(namespace, queue))?;
+        let id = id.ok_or_else(|| {
+            self.log()
+                .no_deliveries_for(&self.sight(), namespace, queue)
+        })?;
         let mut first = First::new(query);
         match key_hash(query.key) {
             Some(key) => first.add(self.replica().with_state(|state| state.key(id, key))),

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use ticketrail_core::command::{EndLeases, Holder};
-use ticketrail_core::{Command, HolderCount, HolderView, LeaseTime, Outcome, State};
+use ticketrail_core::{Command, HolderCount, HolderView, LeaseTime, Outcome, Right, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
 
@@ -24,7 +24,7 @@ pub struct LeaseHolders {
     pub holders: Vec<HolderView>,
 }
 
-impl Broker {
+impl OnBehalf {
     /// Tells who holds messages of a queue. Many leases are counted in parts, between which entries are applied.
     ///
     /// # Errors
@@ -35,7 +35,7 @@ impl Broker {
         queue: &str,
         deadline: Instant,
     ) -> Result<LeaseHolders, Problem> {
-        let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let mut count = HolderCount::new(id.await?);
         while !self.replica().with_state(|state| count.go_on(state)) {
             tokio::time::sleep(BETWEEN_PARTS).await;
@@ -59,19 +59,22 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
         // What is granted again meanwhile is not meant.
-        let held = self.read_queue(namespace, queue, deadline, |_, view| view.in_flight);
+        let held = self.read_queue_as(Right::Operate, namespace, queue, deadline, |_, view| {
+            view.in_flight
+        });
         let held = held.await?;
-        let mut ended = 0;
+        let command = Command::EndLeases(EndLeases {
+            namespace: namespace_or_default(namespace).to_owned(),
+            queue: queue.to_owned(),
+            holder,
+        });
+        let (mut ended, mut act) = (0, self.act_of(&command));
         loop {
-            let command = Command::EndLeases(EndLeases {
-                namespace: namespace_or_default(namespace).to_owned(),
-                queue: queue.to_owned(),
-                holder: holder.clone(),
-            });
-            let written = self.write(command, deadline, |outcome| match *outcome {
+            let take = |outcome: &Outcome| match *outcome {
                 Outcome::LeasesEnded { messages, more } => Some((messages, more)),
                 _ => None,
-            });
+            };
+            let written = self.write_checked(namespace, act.take(), &command, deadline, take);
             let Written { position, value } = written.await?;
             let (messages, more) = value;
             ended += messages;

@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use ticketrail_core::view::Peeked;
-use ticketrail_core::{Offset, QueueId};
+use ticketrail_core::{Offset, QueueId, Right};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::runtime::half_way;
 
 /// Messages of a queue that were looked at together.
@@ -46,7 +47,7 @@ impl PeekedMessage {
     }
 }
 
-impl Broker {
+impl OnBehalf {
     /// Looks at messages of a queue from an offset on, without changing anything: for up to `limit` that fit, and at a bounded number
     /// of others. What is in them is read one by one, by [`Broker::peeked_message`].
     ///
@@ -61,7 +62,7 @@ impl Broker {
         limit: usize,
         deadline: Instant,
     ) -> Result<PeekedPart, Problem> {
-        let queue = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let queue = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let queue = queue.await?;
         let reader = Reader::new(
             self.replica(),
@@ -88,8 +89,10 @@ impl Broker {
             next,
         })
     }
+}
 
-    /// A message that was looked at, with its bytes; `None`: it is gone since.
+impl Broker {
+    /// A message that was looked at, with its bytes; `None`: it is gone since. The call that found it has checked the right.
     ///
     /// # Errors
     /// Bytes that cannot be read here, or not in time.

@@ -5,11 +5,11 @@ use ticketrail_core::{Command, Outcome, Removal};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
 
-impl Broker {
+impl OnBehalf {
     /// Moves messages that are not leased to the end of `to_queue`, or deletes them if there is none; what became of each.
     ///
     /// # Errors
@@ -28,7 +28,7 @@ impl Broker {
             messages,
             to_queue,
         });
-        self.write(command, deadline, |outcome| match outcome {
+        self.perform(namespace, &command, deadline, |outcome| match outcome {
             Outcome::Removed { outcomes } => Some(outcomes.clone()),
             _ => None,
         })

@@ -1,21 +1,21 @@
 //! A message that is replaced by a corrected one: the new one is published and the old one deleted, in one command.
 
 use ticketrail_core::command::{MessageAt, MessageRef, Taken, Timing};
-use ticketrail_core::{MessageId, Outcome, Rejection, State};
+use ticketrail_core::{Act, MessageId, Outcome, Rejection, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::store::StoredCorrection;
 use ticketrail_proto::stored::encode_corrected;
 use tokio::time::Instant;
 
 use super::peek::PeekedMessage;
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::hashes::key_hash;
 use crate::input::message::{NewMessage, read_message};
 use crate::log::submit::unexpected;
 use crate::publishing::publish::{Publishing, command};
 
-impl Broker {
+impl OnBehalf {
     /// Publishes a message to the end of a queue, in the place of one that is not leased; the new id. The exchange and the key of
     /// `message` do not matter: consumers see those of the old one. With `keep_times` they also see its time to live and its delay.
     ///
@@ -30,10 +30,11 @@ impl Broker {
         keep_times: bool,
         deadline: Instant,
     ) -> Result<Written<MessageId>, Problem> {
+        self.require(Right::Operate, namespace, queue).await?;
         self.check_replacement(&message, keep_times)?;
-        let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
-        let not_found = || self.log().problem(&Rejection::MessageNotFound);
+        let not_found = || self.problem_for(&Rejection::MessageNotFound);
         let look = |state: &State| state.peek(id, None, old.offset, 1).pop();
         let found = self.replica().with_state(look);
         let found = found.filter(|at| (at.offset, at.message_id) == (old.offset, old.message));
@@ -50,7 +51,9 @@ impl Broker {
             offset: old.offset,
             message: old.message,
         });
-        let written = self.publish_in_place(namespace, takes, message, deadline);
+        let detail = format!("message {}", old.message);
+        let act = self.act("ReplaceMessage", namespace, queue, detail);
+        let written = self.publish_in_place(namespace, act, takes, message, deadline);
         let Written { position, value } = written.await?;
         let (value, _queues) = value;
         Ok(Written { position, value })
@@ -73,6 +76,7 @@ impl Broker {
     pub(crate) async fn publish_in_place(
         &self,
         namespace: &str,
+        act: Act,
         takes: Taken,
         message: NewMessage,
         deadline: Instant,
@@ -84,7 +88,8 @@ impl Broker {
             state_version: self.log().state_version(),
         };
         let (command, bodies) = command(namespace, publishing, vec![message]);
-        let (position, outcome) = self.log().submit(&command, &bodies, deadline).await?;
+        let submitted = self.submit_checked(namespace, Some(act), &command, &bodies, deadline);
+        let (position, outcome) = submitted.await?;
         let Outcome::Published { accepted, refused } = &outcome else {
             return Err(unexpected(&outcome));
         };
@@ -93,7 +98,7 @@ impl Broker {
                 position: Some(position),
                 value: (stored.first_message_id, stored.queues),
             }),
-            (None, Some(refused)) => Err(self.refusal(namespace, &refused.rejection)),
+            (None, Some(refused)) => Err(self.refusal_for(namespace, &refused.rejection)),
             (None, None) => Err(unexpected(&outcome)),
         }
     }

@@ -1,17 +1,23 @@
 //! Jobs as somebody starts, watches and stops them.
+//!
+//! A job belongs to its queue: who may not watch that is told that there is no such job.
 
 use ticketrail_core::command::{ChangeJob, JobChange, StartJob};
-use ticketrail_core::{Command, JobId, JobRow, JobTask, Outcome, Rate, Rejection, State};
+use ticketrail_core::{
+    Command, DeadLetter, JobId, JobRow, JobTask, Outcome, Rate, Rejection, Right, State,
+};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
+use crate::broker::wants::target_name;
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::{NOT_SHOWN, Sight};
 
-impl Broker {
+impl OnBehalf {
     /// Begins work on the dead letters of a queue that fit.
     ///
     /// # Errors
@@ -33,10 +39,22 @@ impl Broker {
             filter: filter.encode(),
             rate,
         });
-        self.write(command, deadline, |outcome| match *outcome {
-            Outcome::Job { id } => Some(id),
-            _ => None,
-        })
+        self.require_all(&self.wants_of(&command)).await?;
+        // The count of a job would tell what the letters contain.
+        if filter.needs_peek() {
+            self.require(Right::Peek, namespace, queue).await?;
+        }
+        let act = self.act_of(&command);
+        self.write_checked(
+            namespace,
+            act,
+            &command,
+            deadline,
+            |outcome| match *outcome {
+                Outcome::Job { id } => Some(id),
+                _ => None,
+            },
+        )
         .await
     }
 
@@ -67,12 +85,21 @@ impl Broker {
         change: JobChange,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
+        let queue = self.job(namespace, job, deadline).await?.queue_name;
+        self.require(Right::Operate, namespace, &queue).await?;
+        let action = match change {
+            JobChange::Pause => "PauseJob",
+            JobChange::Resume => "ResumeJob",
+            JobChange::Cancel => "CancelJob",
+        };
+        let act = self.act(action, namespace, &queue, format!("job {job}"));
         let command = Command::ChangeJob(ChangeJob {
             namespace: namespace_or_default(namespace).to_owned(),
             job,
             change,
         });
-        self.write(command, deadline, done).await
+        self.write_checked(namespace, Some(act), &command, deadline, done)
+            .await
     }
 
     /// A job as it is.
@@ -86,13 +113,22 @@ impl Broker {
         deadline: Instant,
     ) -> Result<JobRow, Problem> {
         let namespace = namespace_or_default(namespace);
-        let found = self.read(deadline, |state| {
-            let row = state.job(job).filter(|row| row.namespace == namespace);
-            row.cloned()
-        });
-        let not_found = Rejection::JobNotFound { job };
-        let found = found.await?;
-        found.ok_or_else(|| self.log().problem(&not_found))
+        let caller = self.caller();
+        caller.require_somewhere(Right::Watch, namespace).await?;
+        self.log().read_barrier(deadline).await?;
+        self.known_job(namespace, job)
+    }
+
+    /// A job as this node has it now: at least as new as what was just answered here.
+    ///
+    /// # Errors
+    /// No such job.
+    pub fn known_job(&self, namespace: &str, job: JobId) -> Result<JobRow, Problem> {
+        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
+        let row = self.replica().with_state(|state| state.job(job).cloned());
+        let row = row.filter(|row| is_listed(&sight, namespace, row));
+        let row = row.ok_or_else(|| Problem::from(&Rejection::JobNotFound { job }))?;
+        Ok(shown(&sight, row))
     }
 
     /// Up to `limit` jobs of a namespace that are older than one of them, the newest first. The filter of each may have 64 KiB: there are no
@@ -108,20 +144,15 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Vec<(JobId, JobRow)>, Problem> {
         let namespace = namespace_or_default(namespace);
-        let look = |state: &State| {
+        let look = |state: &State, sight: &Sight| -> Vec<JobId> {
             let is_older = |id: JobId| before.is_none_or(|before| id < before);
             let jobs = state.jobs();
-            let jobs = jobs.filter(|(id, job)| job.namespace == namespace && is_older(*id));
-            let ids: Vec<JobId> = jobs.map(|(id, _)| id).collect();
-            state.has_namespace(namespace).then_some(ids)
+            let jobs = jobs.filter(|(id, job)| is_older(*id) && is_listed(sight, namespace, job));
+            jobs.map(|(id, _)| id).collect()
         };
-        let ids = self.read(deadline, look).await?;
-        let ids = ids.ok_or_else(|| Problem::namespace_not_found(namespace))?;
+        let ids = self.read_namespace(namespace, deadline, look).await?;
         // One by one, as apply waits while they are copied.
-        let copy = |id: JobId| {
-            let row = self.replica().with_state(|state| state.job(id).cloned());
-            row.map(|row| (id, row))
-        };
+        let copy = |id: JobId| self.known_job(namespace, id).ok().map(|row| (id, row));
         let found = ids.into_iter().rev().filter_map(copy).take(limit);
         let mut bytes_left = ANSWER_BYTES_MAX;
         let fits = |(_, row): &(JobId, JobRow)| {
@@ -131,4 +162,29 @@ impl Broker {
         };
         Ok(found.take_while(fits).collect())
     }
+}
+
+fn is_listed(sight: &Sight, namespace: &str, job: &JobRow) -> bool {
+    job.namespace == namespace && sight.sees(namespace, &job.queue_name)
+}
+
+/// A job without the texts and the names that somebody may not see.
+fn shown(sight: &Sight, mut job: JobRow) -> JobRow {
+    let namespace = job.namespace.as_str();
+    if !sight.may(Right::Peek, namespace, &job.queue_name) {
+        let filter = MessageFilter::decode(&job.filter).unwrap_or_default();
+        job.filter = filter.without_content().encode();
+    }
+    if let JobTask::Redrive { to: Some(to) } = &mut job.task
+        && !sight.sees(namespace, target_name(to))
+    {
+        *to = DeadLetter {
+            exchange: String::new(),
+            routing_key: Some(NOT_SHOWN.to_owned()),
+        };
+    }
+    if let Some(queue) = &mut job.waits_for {
+        *queue = sight.shown(namespace, queue);
+    }
+    job
 }

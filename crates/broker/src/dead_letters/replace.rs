@@ -1,12 +1,13 @@
 //! A dead letter that is sent again with another body, other headers or another key.
 
 use ticketrail_core::command::{MessageAt, Taken};
-use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection, split_group};
+use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection, Right, split_group};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
+use crate::broker::wants::Wants;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::contents::replace::in_place_of;
@@ -37,9 +38,10 @@ impl From<MessageId> for Replacing {
     }
 }
 
-impl Broker {
+impl OnBehalf {
     /// Publishes a message in the place of a dead letter, which is gone then, in one command; its id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
+    /// The caller needs `operate` and `peek`, and `publish` on a destination that he names.
     ///
     /// # Errors
     /// No such namespace or queue; the letter is not there any more, or somebody holds it; several letters fit; what a publish may be
@@ -52,10 +54,16 @@ impl Broker {
         mut message: NewMessage,
         deadline: Instant,
     ) -> Result<Written<(MessageId, u32)>, Problem> {
+        let wants = Wants::on(Right::Operate, namespace, queue).and(Right::Peek, queue);
+        let wants = match (message.exchange.as_str(), message.routing_key.as_str()) {
+            ("", "") => wants,
+            ("", to) | (to, _) => wants.and(Right::Publish, to),
+        };
+        self.require_all(&wants).await?;
         self.check_replacement(&message, replacing.keep_times)?;
-        let id = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let id = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| view.id);
         let id = id.await?;
-        let not_found = || self.log().problem(&Rejection::DeadLetterNotFound);
+        let not_found = || self.problem_for(&Rejection::DeadLetterNotFound);
         let mut found = self.find_letters(id, replacing, deadline).await?;
         if found.len() > 1 {
             return Err(ambiguous(&found));
@@ -76,7 +84,9 @@ impl Broker {
             message.routing_key = source_queue(&last.queue, queue)?.to_owned();
         }
         let message = in_place_of(letter, queue, message, replacing.keep_times)?;
-        self.publish_in_place(namespace, Taken::Letter(takes), message, deadline)
+        let detail = format!("message {}", takes.message);
+        let act = self.act("ReplaceDeadLetter", namespace, queue, detail);
+        self.publish_in_place(namespace, act, Taken::Letter(takes), message, deadline)
             .await
     }
 

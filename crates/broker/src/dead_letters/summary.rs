@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use ticketrail_core::{
-    Death, DeathReason, FailureKind, Failures, MessageState, Offset, QueueId, WallTime,
+    Death, DeathReason, FailureKind, Failures, MessageState, Offset, QueueId, Right, WallTime,
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::failure::pattern;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::contents::filter::MessageFilter;
 use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::runtime::half_way;
@@ -63,7 +63,7 @@ pub struct DeadLetterSummary {
 /// Groups by their queue and reason, and by the kind and pattern of their failures.
 type Groups = BTreeMap<(String, DeathReason, Option<(FailureKind, String)>), DeadLetterGroup>;
 
-impl Broker {
+impl OnBehalf {
     /// Counts the dead letters that fit, from a place on, among a bounded number of messages. Where the queue was created anew since, nothing
     /// is left.
     ///
@@ -106,7 +106,7 @@ impl Broker {
         from: Option<(QueueId, Offset)>,
         deadline: Instant,
     ) -> Result<DeadLetterSummary, Problem> {
-        let queue = self.read_queue(namespace, queue, deadline, |_, view| view.id);
+        let queue = self.read_queue_as(Right::Peek, namespace, queue, deadline, |_, view| view.id);
         let queue = queue.await?;
         let (of, from) = from.unwrap_or((queue, Offset(0)));
         let mut summary = DeadLetterSummary::default();

@@ -1,13 +1,16 @@
 //! The words for a queue, an exchange or a consumer group that does not exist: the one that may have been meant is named.
+//!
+//! An error names nothing that its reader may not watch. Where the reader is not known, it is taken for `anonymous`.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ticketrail_core::{Rejection, State, join_group, split_group};
+use ticketrail_core::{Rejection, State, UserId, join_group, split_group};
 use ticketrail_proto::error::{GROUPS_NAMED_MAX, Problem, nearest_name};
 use tokio::time::Instant;
 
 use super::Log;
+use super::sight::Sight;
 use crate::input::namespace::namespace_or_default;
 
 /// Names that are compared for one look, twice: the first ones of the namespace, and those from the same letter on.
@@ -38,6 +41,8 @@ struct Round {
 
 #[derive(Debug)]
 struct Found {
+    /// Who looked; none for all from whom the namespace hides nothing.
+    viewer: Option<UserId>,
     what: Named,
     namespace: String,
     wanted: String,
@@ -48,6 +53,7 @@ impl Suggestions {
     /// The name that may have been meant. `look` finds it where that was not done a moment ago.
     fn nearest(
         &self,
+        viewer: Option<UserId>,
         what: Named,
         namespace: &str,
         wanted: &str,
@@ -59,7 +65,9 @@ impl Suggestions {
             round.found.clear();
         }
         let is_it = |found: &&Found| {
-            found.what == what && found.wanted == wanted && found.namespace == namespace
+            (found.viewer, found.what) == (viewer, what)
+                && found.wanted == wanted
+                && found.namespace == namespace
         };
         if let Some(known) = round.found.iter().find(is_it) {
             return known.nearest.clone();
@@ -70,6 +78,7 @@ impl Suggestions {
         drop(round);
         let nearest = look();
         self.round().found.push(Found {
+            viewer,
             what,
             namespace: namespace.to_owned(),
             wanted: wanted.to_owned(),
@@ -83,47 +92,71 @@ impl Suggestions {
     }
 }
 
+/// The namespace of a rejection that does not say its own. Only a permission for all namespaces matches it.
+const ANY_NAMESPACE: &str = "*";
+
 impl Log {
+    /// Why a command was refused, in words that everybody may read.
+    pub(crate) fn problem(&self, rejection: &Rejection) -> Problem {
+        let sight = self.replica.with_state(Sight::of_anonymous);
+        self.problem_for(&sight, rejection)
+    }
+
+    /// Why a command of any namespace was refused, in a client's words.
+    pub(crate) fn problem_for(&self, sight: &Sight, rejection: &Rejection) -> Problem {
+        self.problem_in(sight, ANY_NAMESPACE, rejection)
+    }
+
     /// Why an item of a publish was refused, in a client's words.
-    pub(crate) fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
+    pub(crate) fn refusal_for(
+        &self,
+        sight: &Sight,
+        namespace: &str,
+        rejection: &Rejection,
+    ) -> Problem {
         match rejection {
             Rejection::Unroutable {
                 exchange,
                 routing_key,
             } if exchange.is_empty() && !routing_key.is_empty() => {
                 let namespace = namespace_or_default(namespace);
-                let nearest = self.nearest(Named::Queue, namespace, routing_key);
+                let nearest = self.nearest(sight, Named::Queue, namespace, routing_key);
                 Problem::unroutable(namespace, routing_key, nearest.as_deref())
             }
-            other => self.problem(other),
+            other => self.problem_in(sight, namespace, other),
         }
     }
 
-    /// Why a command was refused, in a client's words.
-    pub(crate) fn problem(&self, rejection: &Rejection) -> Problem {
+    /// Why a command of this namespace was refused, in a client's words.
+    pub(crate) fn problem_in(
+        &self,
+        sight: &Sight,
+        namespace: &str,
+        rejection: &Rejection,
+    ) -> Problem {
         match rejection {
             Rejection::ExchangeNotFound {
                 namespace,
                 exchange,
             } => {
-                let nearest = self.nearest(Named::Exchange, namespace, exchange);
+                let nearest = self.nearest(sight, Named::Exchange, namespace, exchange);
                 Problem::exchange_not_found(namespace, exchange, nearest.as_deref())
             }
             Rejection::GroupNotFound {
                 namespace,
                 stream,
                 group,
-            } => self.group_not_found(namespace, stream, group),
+            } => self.group_not_found(sight, namespace, stream, group),
             Rejection::GroupRequired { namespace, stream } => {
-                let with_groups = self.group_required(namespace, stream);
+                let with_groups = self.group_required(sight, namespace, stream);
                 with_groups.unwrap_or_else(|| Problem::from(rejection))
             }
-            other => Problem::from(other),
+            other => Problem::from(&without_hidden_names(sight, namespace, other.clone())),
         }
     }
 
     /// What is missing: the group, its stream or the queue, or their namespace already.
-    pub(crate) fn not_found(&self, namespace: &str, name: &str) -> Problem {
+    pub(crate) fn not_found_for(&self, sight: &Sight, namespace: &str, name: &str) -> Problem {
         let namespace = namespace_or_default(namespace);
         let (queue, group) = split_group(name);
         let (has_namespace, is_stream) = self.replica.with_state(|state| {
@@ -133,7 +166,7 @@ impl Log {
             (state.has_namespace(namespace), is_stream)
         });
         match (is_stream, group) {
-            (Some(true), Some(group)) => self.group_not_found(namespace, queue, group),
+            (Some(true), Some(group)) => self.group_not_found(sight, namespace, queue, group),
             (Some(false), Some(_)) => Problem::not_a_stream(namespace, queue),
             _ if has_namespace => Problem::queue_not_found(namespace, queue),
             _ => Problem::namespace_not_found(namespace),
@@ -141,35 +174,67 @@ impl Log {
     }
 
     /// Why nothing is delivered under a name: it is that of a stream, or of nothing.
-    pub(crate) fn no_deliveries(&self, namespace: &str, name: &str) -> Problem {
+    pub(crate) fn no_deliveries_for(&self, sight: &Sight, namespace: &str, name: &str) -> Problem {
         let namespace = namespace_or_default(namespace);
-        let group_required = self.group_required(namespace, name);
-        group_required.unwrap_or_else(|| self.not_found(namespace, name))
+        let group_required = self.group_required(sight, namespace, name);
+        group_required.unwrap_or_else(|| self.not_found_for(sight, namespace, name))
     }
 
     /// None if there is no such stream.
-    fn group_required(&self, namespace: &str, stream: &str) -> Option<Problem> {
+    fn group_required(&self, sight: &Sight, namespace: &str, stream: &str) -> Option<Problem> {
         let look = |state: &State| {
-            let total = state.queue(namespace, stream)?.stream?.groups;
-            let names = state.group_names(namespace, stream).take(GROUPS_NAMED_MAX);
+            let all = state.queue(namespace, stream)?.stream?.groups;
+            let is_seen = |group: &&str| sight.sees(namespace, &join_group(stream, group));
+            let seen = || state.group_names(namespace, stream).filter(is_seen);
+            let total = match sight.sees_all(namespace) {
+                true => all,
+                false => seen().map(|_| 1).sum(),
+            };
+            let names = seen().take(GROUPS_NAMED_MAX);
             Some((names.map(str::to_owned).collect::<Vec<_>>(), total))
         };
         let (names, total) = self.replica.with_state(look)?;
         Some(Problem::group_required(namespace, stream, &names, total))
     }
 
-    fn group_not_found(&self, namespace: &str, stream: &str, group: &str) -> Problem {
-        let nearest = self.nearest(Named::Group, namespace, &join_group(stream, group));
+    fn group_not_found(
+        &self,
+        sight: &Sight,
+        namespace: &str,
+        stream: &str,
+        group: &str,
+    ) -> Problem {
+        let nearest = self.nearest(sight, Named::Group, namespace, &join_group(stream, group));
         Problem::group_not_found(namespace, stream, group, nearest.as_deref())
     }
 
     /// The name that may have been meant by one that nothing of this kind has.
-    pub(crate) fn nearest(&self, what: Named, namespace: &str, wanted: &str) -> Option<String> {
-        let look = || self.look_for(what, namespace, wanted);
-        self.suggestions.nearest(what, namespace, wanted, look)
+    pub(crate) fn nearest(
+        &self,
+        sight: &Sight,
+        what: Named,
+        namespace: &str,
+        wanted: &str,
+    ) -> Option<String> {
+        let viewer = (!sight.sees_all(namespace)).then(|| sight.user());
+        let look = || self.look_for(sight, what, namespace, wanted);
+        let nearest = self
+            .suggestions
+            .nearest(viewer, what, namespace, wanted, look);
+        // It may have been found before a right was taken away.
+        nearest.filter(|name| match what {
+            Named::Group => sight.sees(namespace, &join_group(split_group(wanted).0, name)),
+            Named::Queue | Named::Exchange => sight.sees(namespace, name),
+        })
     }
 
-    fn look_for(&self, what: Named, namespace: &str, wanted: &str) -> Option<String> {
+    fn look_for(
+        &self,
+        sight: &Sight,
+        what: Named,
+        namespace: &str,
+        wanted: &str,
+    ) -> Option<String> {
         let (stream, wanted) = match (what, split_group(wanted)) {
             (Named::Group, (stream, Some(group))) => (stream, group),
             _ => ("", wanted),
@@ -180,19 +245,19 @@ impl Log {
             // Apply waits meanwhile, so they are compared later.
             self.replica.with_state(|state| match what {
                 Named::Queue => {
-                    let found = state.queue_names(namespace, after).take(NAMES_MAX);
+                    let found = sight.queue_names(state, namespace, after).take(NAMES_MAX);
                     names.extend(found.map(str::to_owned));
                 }
                 Named::Group => {
                     let after = after.map(|after| join_group(stream, after));
-                    let found = state.groups(namespace, Some(stream), after.as_deref());
+                    let found = sight.groups(state, namespace, Some(stream), after.as_deref());
                     let found = found
                         .take(NAMES_MAX)
                         .filter_map(|view| split_group(view.name).1);
                     names.extend(found.map(str::to_owned));
                 }
                 Named::Exchange => {
-                    let found = state.exchanges(namespace, after).take(NAMES_MAX);
+                    let found = sight.exchanges(state, namespace, after).take(NAMES_MAX);
                     names.extend(found.map(|exchange| exchange.name.to_owned()));
                 }
             });
@@ -206,6 +271,23 @@ impl Log {
     }
 }
 
+/// Some rejections name what the command did not: a queue behind an exchange, or other exchanges on the way.
+fn without_hidden_names(sight: &Sight, namespace: &str, mut rejection: Rejection) -> Rejection {
+    let names = match &mut rejection {
+        Rejection::QueueFull { queue, .. }
+        | Rejection::TooManyKeys { queue, .. }
+        | Rejection::TooManyDeduplicationIds { queue, .. } => std::slice::from_mut(queue),
+        Rejection::ExchangeInUse { by: names, .. } | Rejection::RoutingCycle { through: names } => {
+            names.as_mut_slice()
+        }
+        _ => &mut [],
+    };
+    for name in names {
+        *name = sight.shown(namespace, name);
+    }
+    rejection
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -215,7 +297,7 @@ mod tests {
         let suggestions = Suggestions::default();
         let mut looks = 0;
         let mut ask = |wanted: &str| {
-            suggestions.nearest(Named::Queue, "default", wanted, || {
+            suggestions.nearest(None, Named::Queue, "default", wanted, || {
                 looks += 1;
                 Some(format!("{wanted}s"))
             })

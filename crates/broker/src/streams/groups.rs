@@ -2,15 +2,16 @@
 
 use ticketrail_core::command::{CreateGroup, SeekGroup};
 use ticketrail_core::{
-    Command, Offset, Outcome, QueueSettings, State, StreamPosition, WallTime, join_group,
+    Command, Offset, Outcome, QueueSettings, Right, State, StreamPosition, WallTime, join_group,
 };
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::place::{Place, Stream};
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
 
 /// What a seek did, or would do.
@@ -28,9 +29,9 @@ pub struct Sought {
     pub skipped: u64,
 }
 
-impl Broker {
+impl OnBehalf {
     /// Makes a group, or finds it made with the same settings; whether it was made. `start` does not matter for one that exists, so a
-    /// program may go on declaring it when that place is cut.
+    /// program may go on declaring it when that place is cut. That needs only `watch`.
     ///
     /// # Errors
     /// No such namespace or stream; a bad name or setting; `start` is out of range; there with other settings; too many.
@@ -62,13 +63,20 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
         let namespace = namespace_or_default(namespace);
+        let name = join_group(stream, group);
+        let right = match self.sight().sees(namespace, &name) {
+            true => Right::Watch,
+            false => Right::Operate,
+        };
+        self.require(right, namespace, &name).await?;
         self.log().read_barrier(deadline).await?;
-        let (name, now) = (join_group(stream, group), self.log().wall_now());
+        let (now, mut is_there) = (self.log().wall_now(), false);
         let to_write = self.with_stream(namespace, stream, |stream| {
             let start = stream.position(start, now);
             let Some(there) = stream.state.queue(namespace, &name) else {
                 return start.map(Some);
             };
+            is_there = true;
             // Whether granting is paused is not a matter of declaring.
             settings.paused = there.settings.paused;
             let differs = there.settings.differences(&settings);
@@ -84,11 +92,12 @@ impl Broker {
                 start.unwrap_or(StreamPosition::Offset(Offset(u64::MAX))),
             ))
         })?;
+        let unchanged = Written {
+            position: None,
+            value: false,
+        };
         let Some(start) = to_write else {
-            return Ok(Written {
-                position: None,
-                value: false,
-            });
+            return Ok(unchanged);
         };
         let command = Command::CreateGroup(CreateGroup {
             namespace: namespace.to_owned(),
@@ -97,11 +106,19 @@ impl Broker {
             start,
             settings,
         });
-        self.write(command, deadline, |outcome| match *outcome {
+        let created = |outcome: &Outcome| match *outcome {
             Outcome::Queue { created, .. } => Some(created),
             _ => None,
-        })
-        .await
+        };
+        if !is_there {
+            return self.perform(namespace, &command, deadline, created).await;
+        }
+        // The command would create it, if it went meanwhile.
+        if !self.has(&self.wants_of(&command)) {
+            return Ok(unchanged);
+        }
+        self.write_checked(namespace, None, &command, deadline, created)
+            .await
     }
 
     /// Moves a group. With `validate_only` it tells what that would do, and writes nothing.
@@ -118,7 +135,7 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<Sought>, Problem> {
         let (namespace, name) = (namespace_or_default(namespace), join_group(stream, group));
-        self.read_queue(namespace, &name, deadline, |_, _| ())
+        self.read_queue_as(Right::Operate, namespace, &name, deadline, |_, _| ())
             .await?;
         let now = self.log().wall_now();
         let (id, to) = self.with_stream(namespace, stream, |stream| {
@@ -130,16 +147,17 @@ impl Broker {
                 .with_state(|state| state.preview_seek(namespace, &name, to));
             (
                 None,
-                outcome.map_err(|rejection| self.log().problem(&rejection))?,
+                outcome.map_err(|rejection| self.problem_in(namespace, &rejection))?,
             )
         } else {
-            let namespace = namespace.to_owned();
             let command = Command::SeekGroup(SeekGroup {
-                namespace,
+                namespace: namespace.to_owned(),
                 name,
                 to,
             });
-            let (position, outcome) = self.log().submit(&command, &[], deadline).await?;
+            let act = self.act_of(&command);
+            let submitted = self.submit_checked(namespace, act, &command, &[], deadline);
+            let (position, outcome) = submitted.await?;
             (Some(position), outcome)
         };
         let Outcome::Sought {
@@ -166,6 +184,7 @@ impl Broker {
     }
 
     /// The number of a stream's groups; 0 if there is no such queue, and for what this node knows as a work queue, which costs no wait.
+    /// Also 0 for a stream that the caller may not watch.
     ///
     /// # Errors
     /// No leader in time.
@@ -184,9 +203,11 @@ impl Broker {
         if self.replica().with_state(is_work_queue) {
             return Ok(0);
         }
-        let count =
-            |state: &State| Stream::named(state, namespace, queue).map(|stream| stream.kept.groups);
-        let count = self.read(deadline, count).await?.unwrap_or_default();
+        let count = |state: &State, sight: &Sight| {
+            let stream = Stream::named(state, namespace, queue)?;
+            sight.sees(namespace, queue).then_some(stream.kept.groups)
+        };
+        let count = self.read_seen(deadline, count).await?.unwrap_or_default();
         Ok(u32::try_from(count).unwrap_or(u32::MAX))
     }
 }

@@ -1,4 +1,5 @@
 //! Which streams fill a disk. No consumer makes a stream smaller, so whoever is refused for a short disk is told whose retention to lower.
+//! Every publisher reads these words, so they name only what `anonymous` may watch. The node's log names all.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use ticketrail_core::{QueueId, State};
 use ticketrail_raft::Replica;
 use tokio::time::sleep;
 
+use crate::log::sight::Sight;
 use crate::overload::{Admission, Blocked, Bound};
 
 /// Streams that are named.
@@ -31,7 +33,8 @@ pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
     while blocked.wait_for(is_disk).await.is_ok() {
         let mut is_told = false;
         while is_disk(&blocked.borrow()) {
-            let streams = in_words(&largest(&replica).await);
+            let mut largest = largest(&replica).await;
+            let streams = in_words(&largest);
             if !is_told && !streams.is_empty() {
                 is_told = true;
                 tracing::warn!(
@@ -39,7 +42,9 @@ pub(crate) async fn watch(admission: Arc<Admission>, replica: Replica) {
                     "a disk is short, and these streams keep the most: lower their retention, or purge them"
                 );
             }
-            admission.streams_measured(streams);
+            let everybody = replica.with_state(Sight::of_anonymous);
+            largest.retain(|(_, namespace, name)| everybody.sees(namespace, name));
+            admission.streams_measured(in_words(&largest));
             sleep(MEASURE_EVERY).await;
         }
         admission.streams_measured(String::new());

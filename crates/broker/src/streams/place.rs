@@ -1,10 +1,10 @@
 //! A position in a stream as a client says it. The log knows no times: the node that takes the call finds the offset.
 
-use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, WallTime};
+use ticketrail_core::{Offset, QueueId, Right, State, StreamPosition, StreamView, WallTime};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::namespace::namespace_or_default;
 
 /// A time may be so far ahead, since a client's clock is not the cluster's. One that is further ahead is a mistake, such as a wrong zone.
@@ -93,7 +93,7 @@ impl Place {
     }
 }
 
-impl Broker {
+impl OnBehalf {
     /// The incarnation of a stream. Afterwards this node's state has everything that was confirmed before the call.
     ///
     /// # Errors
@@ -104,6 +104,7 @@ impl Broker {
         stream: &str,
         deadline: Instant,
     ) -> Result<QueueId, Problem> {
+        self.require(Right::Watch, namespace, stream).await?;
         self.log().read_barrier(deadline).await?;
         self.with_stream(namespace, stream, |stream| Ok(stream.id))
     }
@@ -124,6 +125,6 @@ impl Broker {
                         .queue(namespace, name)
                         .map(|_| Err(Problem::not_a_stream(namespace, name))),
                 });
-        found.unwrap_or_else(|| Err(self.log().not_found(namespace, name)))
+        found.unwrap_or_else(|| Err(self.not_found(namespace, name)))
     }
 }

@@ -4,14 +4,15 @@
 
 use std::time::Duration;
 
-use ticketrail_core::{MessageState, Offset, Peeked, QueueId, StreamPosition, StreamView};
+use ticketrail_core::{MessageState, Offset, Peeked, QueueId, Right, StreamPosition, StreamView};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
 use super::place::Place;
+use crate::access::on::On;
 use crate::bodies::{Copied, Cost, NotRead};
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::consuming::deliver::answer_bytes;
 use crate::contents::peek::PeekedMessage;
 use crate::contents::reader::{LOOK_MESSAGES, READ_BYTES_MAX, TURN_BYTES};
@@ -55,14 +56,28 @@ pub struct StreamPage {
     pub share: Option<Share>,
 }
 
-impl Broker {
+impl OnBehalf {
     /// Reads messages of a stream. It sees all that was confirmed before the call. At the end of the stream it waits up to `wait`, but
     /// not once this node stops.
     ///
     /// # Errors
-    /// No such namespace or stream, or another incarnation; `start` is out of range; no leader in time; overloaded by other answers, or
+    /// The caller may not peek, or no longer. No such namespace or stream, or another incarnation; `start` is out of range; no leader in time; overloaded by other answers, or
     /// by a disk that does not read in time.
     pub async fn read_stream(
+        &self,
+        request: ReadStream<'_>,
+        deadline: Instant,
+    ) -> Result<StreamPage, Problem> {
+        let on = On::name(request.namespace, request.stream);
+        self.caller().require(Right::Peek, on).await?;
+        tokio::select! {
+            biased;
+            refusal = self.caller().lost(Right::Peek, on) => Err(refusal),
+            page = self.read_page(request, deadline) => page,
+        }
+    }
+
+    async fn read_page(
         &self,
         mut request: ReadStream<'_>,
         deadline: Instant,

@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
 use ticketrail_core::command::{CreateQueue, Creation};
-use ticketrail_core::{State, join_group, split_group};
+use ticketrail_core::{Right, State, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
@@ -15,9 +15,10 @@ use super::others::check_empty;
 use super::plan::plan;
 use super::planned_change::PlannedChange;
 use super::trial;
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 use crate::log::submit::RETRY_AFTER;
 
 /// Changes that are on their way to the log together.
@@ -32,8 +33,9 @@ pub struct ApplyOptions {
     pub validate_only: bool,
 }
 
-impl Broker {
-    /// Makes a namespace as declared, and tells what was changed, in this order. Everything is checked before anything is done.
+impl OnBehalf {
+    /// Makes a namespace as declared, and tells what was changed, in this order. Everything is checked before anything is done,
+    /// also the rights for each change. What the caller may not watch is neither told nor deleted.
     ///
     /// # Errors
     /// A field of the declaration is wrong, or what it leads to is missing (nothing was done); what the single changes may be
@@ -59,21 +61,22 @@ impl Broker {
             return Err(Problem::invalid_field("topology", must));
         }
         let namespace = namespace_or_default(namespace);
+        let caller = self.caller();
+        caller.require_somewhere(Right::Watch, namespace).await?;
+        self.require_sight_of(namespace, declared).await?;
         let now = self.log().wall_now();
-        let look = |state: &State| {
-            if !state.has_namespace(namespace) {
-                return Err(Problem::namespace_not_found(namespace));
-            }
+        let look = |state: &State, sight: &Sight| {
             let mut known = match options.delete_others {
-                true => Known::all(state, namespace)?,
-                false => Known::named(state, namespace, declared),
+                true => Known::all(state, sight, namespace)?,
+                false => Known::named(state, namespace, declared).seen_by(sight, namespace),
             };
             known.add_groups(state, namespace, declared, now);
             let labels = labels_of(state, namespace, declared.labels.keys().cloned());
-            Ok(Known { labels, ..known })
+            Ok::<_, Problem>(Known { labels, ..known })
         };
-        let known = self.read(deadline, look).await??;
+        let known = self.read_namespace(namespace, deadline, look).await??;
         let changes = plan(namespace, declared, &known, options.delete_others)?;
+        self.require_for_plan(&changes).await?;
         trial::check(namespace, &known, &changes)?;
         check_answer(&changes)?;
         if !options.validate_only {
@@ -83,7 +86,7 @@ impl Broker {
             self.log().await_version(command, deadline).await?;
         }
         if !options.validate_only {
-            self.make_changes(&changes, deadline).await?;
+            self.make_changes(namespace, &changes, deadline).await?;
             let again = self.declare_again(namespace, declared, &known, deadline);
             again
                 .await
@@ -141,6 +144,7 @@ impl Broker {
 
     async fn make_changes(
         &self,
+        namespace: &str,
         changes: &[PlannedChange],
         deadline: Instant,
     ) -> Result<(), Problem> {
@@ -151,7 +155,7 @@ impl Broker {
             let (together, later) = rest.split_at(alike.max(1));
             let mut taken = Vec::with_capacity(together.len());
             for planned in together {
-                taken.push(self.make_change(planned, deadline));
+                taken.push(self.make_change(namespace, planned, deadline));
             }
             let made = changes.len() - rest.len();
             let commands = together.iter().flat_map(PlannedChange::commands).count();
@@ -162,9 +166,15 @@ impl Broker {
         Ok(())
     }
 
-    async fn make_change(&self, planned: &PlannedChange, deadline: Instant) -> Result<(), Problem> {
+    async fn make_change(
+        &self,
+        namespace: &str,
+        planned: &PlannedChange,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
         for command in planned.commands() {
-            match self.write_whole(command, deadline).await {
+            let act = self.act_of_part("ApplyTopology", command);
+            match self.write_whole(namespace, act, command, deadline).await {
                 Ok(_) => {}
                 // Somebody else deleted it.
                 Err(problem) if planned.deletes() && is_gone(problem.reason()) => {}

@@ -12,9 +12,10 @@ use tokio::time::Instant;
 
 use super::changes::Subject;
 use super::exchanges::fits_budget;
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 use crate::streams::place::Place;
 
 /// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
@@ -73,15 +74,15 @@ impl DeclaredTopology {
             .chain(bindings.enumerate())
     }
 
-    /// All that a namespace has but labels, unless that is too much.
-    pub(super) fn of(state: &State, namespace: &str) -> Result<Self, Problem> {
+    /// All that a namespace has but labels, as far as somebody sees it, unless that is too much.
+    pub(super) fn of(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
         let max = TOPOLOGY_PARTS_MAX;
-        if !has_few_parts(state, namespace) {
+        if !has_few_parts(state, sight, namespace) {
             let what = format!("more than {max} queues, exchanges and bindings");
             return Err(Problem::topology_too_large(&what));
         }
-        if state
-            .groups(namespace, None, None)
+        if sight
+            .groups(state, namespace, None, None)
             .nth(TOPOLOGY_GROUPS_MAX)
             .is_some()
         {
@@ -93,15 +94,16 @@ impl DeclaredTopology {
         let mut budget = BINDINGS_BUDGET;
         let bindings = bindings.map(|(_, binding)| binding);
         let bindings = bindings.take_while(|binding| fits_budget(&mut budget, binding));
+        let bindings = bindings.filter(|binding| sight.sees_binding(namespace, binding));
         let bindings: Vec<Binding> = bindings.collect();
         if budget == 0 {
             let what = "bindings with more headers than an answer holds";
             return Err(Problem::topology_too_large(what));
         }
-        let queues = state.queues(namespace, None);
-        let exchanges = state.exchanges(namespace, None);
+        let queues = sight.queues(state, namespace, None);
+        let exchanges = sight.exchanges(state, namespace, None);
         Ok(Self {
-            groups: groups(state, namespace),
+            groups: groups(state, sight, namespace),
             queues: queues
                 .map(|queue| (queue.name.to_owned(), queue.settings.clone()))
                 .collect(),
@@ -136,9 +138,9 @@ impl DeclaredTopology {
     }
 }
 
-fn groups(state: &State, namespace: &str) -> BTreeMap<String, Vec<DeclaredGroup>> {
+fn groups(state: &State, sight: &Sight, namespace: &str) -> BTreeMap<String, Vec<DeclaredGroup>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for view in state.groups(namespace, None, None) {
+    for view in sight.groups(state, namespace, None, None) {
         let (stream, name) = split_group(view.name);
         groups
             .entry(stream.to_owned())
@@ -172,7 +174,7 @@ fn is_exclusive(state: &State, namespace: &str, queue: &str) -> bool {
 
 /// Whether a namespace has no more parts than may be declared. Queues that consumers have for themselves do not count, nor does what leads
 /// to them; but as many of these are looked at as bindings are read.
-fn has_few_parts(state: &State, namespace: &str) -> bool {
+fn has_few_parts(state: &State, sight: &Sight, namespace: &str) -> bool {
     let mut left = TOPOLOGY_PARTS_MAX;
     let mut take = |count: usize| {
         let rest = left.checked_sub(count);
@@ -180,13 +182,14 @@ fn has_few_parts(state: &State, namespace: &str) -> bool {
         rest.is_some()
     };
     let max = TOPOLOGY_PARTS_MAX + 1;
-    let queues = state.queues(namespace, None);
+    let queues = sight.queues(state, namespace, None);
     let queues = queues
         .take(BINDINGS_BUDGET)
         .filter(|queue| !queue.exclusive);
-    let exchanges = state.exchanges(namespace, None);
+    let exchanges = sight.exchanges(state, namespace, None);
     let bindings = state.bindings(namespace, BindingFilter::All, (ExchangeId(0), 0));
     let bindings = bindings.take(BINDINGS_BUDGET);
+    let bindings = bindings.filter(|(_, binding)| sight.sees_binding(namespace, binding));
     let declared = bindings.filter(|(_, binding)| match &binding.to {
         Destination::Queue(name) => !is_exclusive(state, namespace, name),
         Destination::Exchange(_) => true,
@@ -203,8 +206,9 @@ pub(super) fn settings_of(exchange: ExchangeView<'_>) -> ExchangeSettings {
     }
 }
 
-impl Broker {
-    /// All queues, exchanges and bindings of a namespace with their labels, but for queues that consumers have for themselves.
+impl OnBehalf {
+    /// All queues, exchanges and bindings of a namespace that the caller may watch, with their labels, but for queues
+    /// that consumers have for themselves.
     ///
     /// # Errors
     /// No such namespace; too many for one answer; no leader in time.
@@ -214,17 +218,12 @@ impl Broker {
         deadline: Instant,
     ) -> Result<DeclaredTopology, Problem> {
         let namespace = namespace_or_default(namespace);
-        let read = self.read(deadline, |state| {
-            let is_there = state.has_namespace(namespace);
-            let all = || DeclaredTopology::of(state, namespace);
-            let declared = |all: DeclaredTopology| {
-                all.without_exclusive(state, namespace)
-                    .with_labels(state, namespace)
-            };
-            is_there.then(|| all().map(declared))
-        });
-        let read = read.await?;
-        read.ok_or_else(|| Problem::namespace_not_found(namespace))?
+        let look = |state: &State, sight: &Sight| {
+            let all = DeclaredTopology::of(state, sight, namespace)?;
+            let declared = all.without_exclusive(state, namespace);
+            Ok(declared.with_labels(state, namespace))
+        };
+        self.read_namespace(namespace, deadline, look).await?
     }
 }
 
@@ -251,9 +250,17 @@ mod tests {
         let mut export_after = |index, commands| {
             let stamps = Stamps::default();
             state
-                .apply(index, &Entry { stamps, commands }, &())
+                .apply(
+                    index,
+                    &Entry {
+                        stamps,
+                        commands,
+                        acts: Vec::new(),
+                    },
+                    &(),
+                )
                 .unwrap();
-            DeclaredTopology::of(&state, "default")
+            DeclaredTopology::of(&state, &Sight::of_anonymous(&state), "default")
         };
         let mut commands = vec![
             Command::Bootstrap(Bootstrap {

@@ -1,18 +1,33 @@
 //! Deletions that take several commands, between which others have their turn.
 
-use ticketrail_core::{Command, Outcome};
+use ticketrail_core::{Act, Command, Outcome};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::queues::DeletedQueue;
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::log::submit::RETRY_AFTER;
 
-impl Broker {
-    /// Repeats a command for as long as it deletes only a part; what went in all. The position is that of the last.
-    pub(crate) async fn write_whole(
+impl OnBehalf {
+    /// Checks the rights that a deletion needs, and makes it whole.
+    pub(super) async fn perform_whole(
         &self,
+        namespace: &str,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<Written<DeletedQueue>, Problem> {
+        self.require_all(&self.wants_of(command)).await?;
+        self.write_whole(namespace, self.act_of(command), command, deadline)
+            .await
+    }
+
+    /// Repeats a command for as long as it deletes only a part; what went in all. The position is that of the last. The act goes with
+    /// the first, so that nothing is gone without it.
+    pub(super) async fn write_whole(
+        &self,
+        namespace: &str,
+        mut act: Option<Act>,
         command: &Command,
         deadline: Instant,
     ) -> Result<Written<DeletedQueue>, Problem> {
@@ -27,10 +42,11 @@ impl Broker {
                     && !delete.if_empty
                 {
                     gone.messages += self
-                        .empty_queue(&delete.namespace, &delete.queue, deadline)
+                        .empty_queue(namespace, &delete.queue, &mut act, deadline)
                         .await?;
                 }
-                self.log().submit(command, &[], deadline).await
+                self.submit_checked(namespace, act.take(), command, &[], deadline)
+                    .await
             };
             let (position, outcome) = match part.await {
                 Err(problem) if has_begun => return Err(in_part(problem, gone)),

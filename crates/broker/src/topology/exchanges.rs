@@ -1,25 +1,32 @@
 //! Exchanges and bindings: what is declared, changed, removed and listed.
 
 use ticketrail_core::command::{
-    CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, UpdateExchange,
+    CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, UpdateExchange,
 };
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::{BindingFilter, BindingPlace, ExchangeView};
 use ticketrail_core::{
-    Binding, Command, Destination, ExchangeSettings, Labels, Outcome, Rejection, State,
+    Binding, Command, Destination, ExchangeSettings, Labels, Rejection, Right, State,
 };
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 
 /// What a binding takes of the budget for many, beside 1 for itself: 1 for so many bytes of its headers, which may have 64 KiB.
 const BUDGET_UNIT_BYTES: usize = 1_024;
+/// The budget for bindings that a list passes over while the state is held, because its caller may not see them.
+const PASSED_BUDGET: usize = 2_000;
 
-impl Broker {
+/// A binding as a list has it.
+type Listed = (BindingPlace, Binding, Labels);
+
+impl OnBehalf {
     /// Makes an exchange, or finds it made with the same settings, which writes nothing; whether it was made.
     ///
     /// # Errors
@@ -31,23 +38,12 @@ impl Broker {
         settings: ExchangeSettings,
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
-        let namespace = namespace_or_default(namespace);
-        let is_there = |state: &State| {
-            let there = state.exchange(namespace, exchange);
-            there.is_some_and(|there| {
-                let alternate = settings.alternate_exchange.as_deref();
-                (there.kind, there.alternate_exchange) == (settings.kind, alternate)
-            })
-        };
-        if self.is_surely(is_there, deadline).await? {
-            return Ok(WAS_THERE);
-        }
-        let command = Command::CreateExchange(CreateExchange {
+        let creation = Creation::Exchange(CreateExchange {
             namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             settings,
         });
-        self.write(command, deadline, created).await
+        self.declare(creation, Labels::default(), deadline).await
     }
 
     /// Gives an exchange another alternate exchange, or none.
@@ -61,12 +57,13 @@ impl Broker {
         alternate_exchange: Option<String>,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
+        let namespace = namespace_or_default(namespace);
         let command = Command::UpdateExchange(UpdateExchange {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             alternate_exchange,
         });
-        self.write(command, deadline, done).await
+        self.perform(namespace, &command, deadline, done).await
     }
 
     /// Removes an exchange; how many bindings went with it.
@@ -80,12 +77,13 @@ impl Broker {
         with_bindings: bool,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
+        let namespace = namespace_or_default(namespace);
         let command = Command::DeleteExchange(DeleteExchange {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             with_bindings,
         });
-        let Written { position, value } = self.write_whole(&command, deadline).await?;
+        let Written { position, value } = self.perform_whole(namespace, &command, deadline).await?;
         Ok(Written {
             position,
             value: value.bindings,
@@ -104,13 +102,14 @@ impl Broker {
         read: impl FnOnce(&State, ExchangeView<'_>) -> T,
     ) -> Result<T, Problem> {
         let namespace = namespace_or_default(namespace);
+        self.require(Right::Watch, namespace, exchange).await?;
         let found = self.read(deadline, |state| {
             state.find_exchange(namespace, exchange)?;
             let view = state.exchange(namespace, exchange);
             Ok(view.map(|view| read(state, view)))
         });
         let found: Result<Option<T>, Rejection> = found.await?;
-        let found = found.map_err(|rejection| self.log().problem(&rejection))?;
+        let found = found.map_err(|rejection| self.problem_in(namespace, &rejection))?;
         found.ok_or_else(|| Problem::exchange_not_found(namespace, exchange, None))
     }
 
@@ -124,14 +123,9 @@ impl Broker {
         binding: Binding,
         deadline: Instant,
     ) -> Result<Written<bool>, Problem> {
-        let namespace = namespace_or_default(namespace);
-        let is_there = |state: &State| state.has_binding(namespace, &binding);
-        if self.is_surely(is_there, deadline).await? {
-            return Ok(WAS_THERE);
-        }
         let namespace = namespace.to_owned();
-        let command = Command::CreateBinding(CreateBinding { namespace, binding });
-        self.write(command, deadline, created).await
+        let creation = Creation::Binding(CreateBinding { namespace, binding });
+        self.declare(creation, Labels::default(), deadline).await
     }
 
     /// Removes the binding that is equal to this one.
@@ -144,12 +138,24 @@ impl Broker {
         binding: Binding,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(namespace).to_owned();
-        let command = Command::DeleteBinding(DeleteBinding { namespace, binding });
-        self.write(command, deadline, done).await
+        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
+        let is_hidden = !sight.sees_binding(namespace, &binding);
+        let command = Command::DeleteBinding(DeleteBinding {
+            namespace: namespace.to_owned(),
+            binding,
+        });
+        let deleted = self.perform(namespace, &command, deadline, done).await;
+        // A right on one end is enough, and must not tell whether the other one exists.
+        deleted.map_err(|problem| match problem.reason() {
+            Reason::QueueNotFound | Reason::ExchangeNotFound if is_hidden => {
+                Problem::from(&Rejection::BindingNotFound)
+            }
+            _ => problem,
+        })
     }
 
     /// Up to `limit` bindings with their labels, in the order of their creation, from a place on; fewer where they have more bytes than an answer.
+    /// Only those of which the caller may watch both ends.
     ///
     /// # Errors
     /// No such namespace, nor what the filter names; no leader in time.
@@ -160,47 +166,44 @@ impl Broker {
         from: BindingPlace,
         limit: usize,
         deadline: Instant,
-    ) -> Result<Vec<(BindingPlace, Binding, Labels)>, Problem> {
+    ) -> Result<Vec<Listed>, Problem> {
         let namespace = namespace_or_default(namespace);
-        let listed = self.read(deadline, |state| {
-            check_filter(state, namespace, filter)?;
-            // At least as many bytes as an answer has.
-            let mut budget = limit + ANSWER_BYTES_MAX / BUDGET_UNIT_BYTES;
-            let found = state.bindings(namespace, filter, from).take(limit);
-            let found = found.take_while(|(_, binding)| fits_budget(&mut budget, binding));
-            let labelled = found.map(|(place, binding)| {
-                let labels = state.labels(&LabelsOf::Binding(place.0, place.1));
-                (place, binding, labels)
-            });
-            Ok(labelled.collect())
-        });
-        let listed: Result<_, Rejection> = listed.await?;
-        listed.map_err(|rejection| self.log().problem(&rejection))
-    }
-
-    /// Whether something is so for everybody, and not only as far as this node knows.
-    async fn is_surely(
-        &self,
-        look: impl Fn(&State) -> bool,
-        deadline: Instant,
-    ) -> Result<bool, Problem> {
-        if !self.replica().with_state(&look) {
-            return Ok(false);
+        if let BindingFilter::Of(name)
+        | BindingFilter::ToQueue(name)
+        | BindingFilter::ToExchange(name) = filter
+        {
+            self.require(Right::Watch, namespace, name).await?;
         }
-        self.log().read_barrier(deadline).await?;
-        Ok(self.replica().with_state(&look))
-    }
-}
-
-const WAS_THERE: Written<bool> = Written {
-    position: None,
-    value: false,
-};
-
-fn created(outcome: &Outcome) -> Option<bool> {
-    match *outcome {
-        Outcome::Declared { created } => Some(created),
-        _ => None,
+        let check = |state: &State, _: &Sight| check_filter(state, namespace, filter);
+        let checked = self.read_namespace(namespace, deadline, check).await?;
+        checked.map_err(|rejection| self.problem_in(namespace, &rejection))?;
+        let (sight, mut listed, mut from) = (self.sight(), Vec::new(), from);
+        // At least as many bytes as an answer has.
+        let mut budget = limit + ANSWER_BYTES_MAX / BUDGET_UNIT_BYTES;
+        loop {
+            let look = |state: &State| {
+                let mut passed = PASSED_BUDGET;
+                for (place, binding) in state.bindings(namespace, filter, from) {
+                    if !sight.sees_binding(namespace, &binding) {
+                        if fits_budget(&mut passed, &binding) {
+                            continue;
+                        }
+                        return Some(place);
+                    }
+                    if listed.len() == limit || !fits_budget(&mut budget, &binding) {
+                        break;
+                    }
+                    let labels = state.labels(&LabelsOf::Binding(place.0, place.1));
+                    listed.push((place, binding, labels));
+                }
+                None
+            };
+            match self.replica().with_state(look) {
+                Some(rest) => from = rest,
+                None => return Ok(listed),
+            }
+            yield_now().await;
+        }
     }
 }
 

@@ -6,15 +6,16 @@ use std::iter;
 use ticketrail_core::exchange::{Headers, RouteExplanation};
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
-    Binding, BindingRule, Destination, ExchangeId, ExchangeType, Rejection, State,
+    Binding, BindingRule, Destination, ExchangeId, ExchangeType, Rejection, Right, State,
 };
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::exchanges::fits_budget;
 use super::nearest_binding::nearest_binding;
-use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::{Sight, name_of};
 use crate::log::suggestions::Named;
 
 /// The budget for bindings that are looked at for one message. Apply waits while they are copied, and not while they are compared.
@@ -30,8 +31,9 @@ pub struct ExplainedRoute {
     pub nearest: Option<Binding>,
 }
 
-impl Broker {
-    /// Tells which way a message with this key and these headers would go.
+impl OnBehalf {
+    /// Tells which way a message with this key and these headers would go. It names only what the caller may watch. Its counts
+    /// include the rest, so that nobody takes a message for unroutable that is not.
     ///
     /// # Errors
     /// No such namespace or exchange; no leader in time.
@@ -44,7 +46,11 @@ impl Broker {
         deadline: Instant,
     ) -> Result<ExplainedRoute, Problem> {
         let namespace = namespace_or_default(namespace);
-        let read = self.read(deadline, |state| {
+        match (exchange, routing_key) {
+            ("", "") => {}
+            ("", name) | (name, _) => self.require(Right::Watch, namespace, name).await?,
+        }
+        let read = self.read_namespace(namespace, deadline, |state, _| {
             let route = state.explain_route(namespace, exchange, routing_key, headers)?;
             let candidates = match route.queue_count {
                 0 => candidates(state, namespace, exchange, &route),
@@ -53,16 +59,31 @@ impl Broker {
             Ok((route, candidates))
         });
         let read: Result<_, Rejection> = read.await?;
-        let (route, candidates) = read.map_err(|rejection| self.log().problem(&rejection))?;
+        let (mut route, mut candidates) =
+            read.map_err(|rejection| self.problem_in(namespace, &rejection))?;
+        let sight = self.sight();
+        keep_seen(&mut route, &sight, namespace);
+        candidates.retain(|(_, binding)| sight.sees_binding(namespace, binding));
         let nearest = match exchange {
             "" if route.queue_count == 0 && !routing_key.is_empty() => {
-                let queue = self.log().nearest(Named::Queue, namespace, routing_key);
+                let queue = self
+                    .log()
+                    .nearest(&sight, Named::Queue, namespace, routing_key);
                 queue.map(by_default)
             }
             _ => nearest_binding(candidates, routing_key, headers),
         };
         Ok(ExplainedRoute { route, nearest })
     }
+}
+
+fn keep_seen(route: &mut RouteExplanation, sight: &Sight, namespace: &str) {
+    // The default exchange has no name to hide.
+    let sees = |name: &str| name.is_empty() || sight.sees(namespace, name);
+    route
+        .steps
+        .retain(|step| sees(&step.exchange) && sees(name_of(&step.to)));
+    route.queues.retain(|queue| sees(queue));
 }
 
 /// How the default exchange sends messages to a queue.

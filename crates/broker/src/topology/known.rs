@@ -13,6 +13,7 @@ use super::changes::Subject;
 use super::declared::{DeclaredTopology, settings_of};
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
+use crate::log::sight::Sight;
 use crate::streams::place::Stream;
 
 /// See the top of the file.
@@ -43,15 +44,18 @@ pub(super) struct KnownQueue {
 }
 
 impl Known {
-    /// All that a namespace has.
-    pub(super) fn all(state: &State, namespace: &str) -> Result<Self, Problem> {
-        let all = DeclaredTopology::of(state, namespace)?;
-        let queues = state.queues(namespace, None);
+    /// All that a namespace has, as far as somebody sees it.
+    pub(super) fn all(state: &State, sight: &Sight, namespace: &str) -> Result<Self, Problem> {
+        let all = DeclaredTopology::of(state, sight, namespace)?;
+        let queues = sight.queues(state, namespace, None);
         Ok(Self {
             queues: queues.map(queue).collect(),
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
-            groups: state.groups(namespace, None, None).map(queue).collect(),
+            groups: sight
+                .groups(state, namespace, None, None)
+                .map(queue)
+                .collect(),
             ..Self::default()
         })
     }
@@ -112,6 +116,15 @@ impl Known {
         known.queues = queues.map(queue).collect();
         known.follow(state, namespace, open, budget);
         known
+    }
+
+    /// Forgets what somebody may not see, so that no error names it. A circle through that is found when its change is made.
+    pub(super) fn seen_by(mut self, sight: &Sight, namespace: &str) -> Self {
+        self.queues.retain(|name, _| sight.sees(namespace, name));
+        self.exchanges.retain(|name, _| sight.sees(namespace, name));
+        self.bindings
+            .retain(|binding| sight.sees_binding(namespace, binding));
+        self
     }
 
     /// Looks at exchanges, at those that they have as alternate ones, and at those that lead to them.

@@ -1,13 +1,16 @@
 //! Namespaces, queues, exchanges, bindings and their labels.
 //!
-//! `queues`, `exchanges` and `labelling` have the calls that change one thing. `apply` makes a whole namespace as a file declares it: it reads
-//! what is there (`known`), lists the changes (`plan`, `groups`), tries them (`trial`), and then makes them. `explain_route` tells where a message would go.
+//! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change one thing; all create it by `declaring`.
+//! `apply` makes a whole namespace as a file declares it: it reads
+//! what is there (`known`), lists the changes (`plan`, `groups`), judges the caller's `rights`, tries them (`trial`), and then makes them.
+//! `explain_route` tells where a message would go.
 //!
 //! Start at `queues`, or at `apply`.
 
 mod apply;
 mod changes;
 mod declared;
+mod declaring;
 mod deletion;
 mod exchanges;
 pub(crate) mod explain_route;
@@ -15,11 +18,13 @@ mod groups;
 mod known;
 mod labelling;
 mod labels;
+mod namespaces;
 mod nearest_binding;
 mod others;
 mod plan;
 mod planned_change;
 mod queues;
+mod rights;
 mod trial;
 mod words;
 

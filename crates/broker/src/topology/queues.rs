@@ -1,16 +1,20 @@
-//! Namespaces and queues are created, changed, purged and deleted.
+//! Queues are created, changed, purged and deleted.
 
 use ticketrail_core::command::{
-    CreateNamespace, CreateQueue, DeleteNamespace, DeleteQueue, PurgeQueue, PurgeRest, UpdateQueue,
+    CreateQueue, Creation, DeleteQueue, PurgeQueue, PurgeRest, UpdateQueue,
 };
 use ticketrail_core::limits::PURGE_SPANS_MAX;
-use ticketrail_core::{Command, Outcome, QueueChanges, QueueId, QueueSettings, Rejection};
+use ticketrail_core::{
+    Act, Command, Labels, Outcome, QueueChanges, QueueId, QueueSettings, Rejection, Right,
+};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use crate::broker::Broker;
-use crate::broker::state::{Written, done};
+use crate::broker::on_behalf::OnBehalf;
+use crate::broker::state::Written;
+use crate::broker::wants::Wants;
 use crate::input::namespace::namespace_or_default;
+use crate::log::submit::unexpected;
 
 /// A queue after a declaration or change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,39 +36,7 @@ pub struct DeletedQueue {
     pub bindings: u64,
 }
 
-impl Broker {
-    /// Makes a namespace, or finds it made.
-    ///
-    /// # Errors
-    /// Bad name; too many.
-    pub async fn create_namespace(
-        &self,
-        namespace: &str,
-        deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
-        let namespace = namespace.to_owned();
-        let command = Command::CreateNamespace(CreateNamespace { namespace });
-        self.write(command, deadline, done).await
-    }
-
-    /// Removes an empty namespace.
-    ///
-    /// # Errors
-    /// Not found; not empty; the default one.
-    pub async fn delete_namespace(
-        &self,
-        namespace: &str,
-        deadline: Instant,
-    ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(namespace).to_owned();
-        let command = Command::DeleteNamespace(DeleteNamespace { namespace });
-        let Written { position, .. } = self.write_whole(&command, deadline).await?;
-        Ok(Written {
-            position,
-            value: (),
-        })
-    }
-
+impl OnBehalf {
     /// Makes a queue, or finds it made with the same settings, which writes nothing.
     ///
     /// # Errors
@@ -76,46 +48,15 @@ impl Broker {
         settings: QueueSettings,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
-        let namespace = namespace_or_default(namespace);
-        let mut settings = settings;
-        let same = |state: &ticketrail_core::State| {
-            let view = state
-                .queue(namespace, queue)
-                .filter(|view| !view.exclusive)?;
-            let info = QueueInfo {
-                id: view.id,
-                revision: view.revision,
-                created: false,
-            };
-            // Whether granting is paused is not a matter of declaring.
-            let wanted = QueueSettings {
-                paused: view.settings.paused,
-                ..settings.clone()
-            };
-            let differences = view.settings.differences(&wanted);
-            differences.is_empty().then_some((info, wanted))
-        };
-        if self.replica().with_state(same).is_some() {
-            self.log().read_barrier(deadline).await?;
-            match self.replica().with_state(same) {
-                // To declare it is to use it, which the log must know.
-                Some((_, wanted)) if wanted.idle_expiry_ms.is_some() => settings = wanted,
-                Some((value, _)) => {
-                    return Ok(Written {
-                        position: None,
-                        value,
-                    });
-                }
-                None => {}
-            }
-        }
-        let (namespace, queue) = (namespace.to_owned(), queue.to_owned());
-        let command = Command::CreateQueue(CreateQueue {
-            namespace,
-            queue,
+        let creation = Creation::Queue(CreateQueue {
+            namespace: namespace.to_owned(),
+            queue: queue.to_owned(),
             settings,
         });
-        self.write(command, deadline, queue_info).await
+        let declared = self.declared(creation, Labels::default(), deadline);
+        let Written { position, value } = declared.await?;
+        let value = queue_info(&value).ok_or_else(|| unexpected(&value))?;
+        Ok(Written { position, value })
     }
 
     /// Changes a queue's settings.
@@ -130,22 +71,17 @@ impl Broker {
         revision: Option<u64>,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
-        let namespace = namespace_or_default(namespace).to_owned();
-        let queue = queue.to_owned();
-        let command = Command::UpdateQueue(UpdateQueue {
-            namespace,
-            queue,
-            changes,
-            revision,
-        });
-        self.write(command, deadline, queue_info).await
+        let namespace = namespace_or_default(namespace);
+        let command = update(namespace, queue, changes, revision);
+        self.perform(namespace, &command, deadline, queue_info)
+            .await
     }
 
     /// Changes a queue's settings by what they are now: `change` is asked again where they were changed meanwhile, unless it is
     /// this `revision` that was to change.
     ///
     /// # Errors
-    /// What `change` says; and as [`Broker::update_queue`].
+    /// What `change` says; and as [`Self::update_queue`].
     pub async fn change_queue(
         &self,
         namespace: &str,
@@ -154,8 +90,11 @@ impl Broker {
         revision: Option<u64>,
         deadline: Instant,
     ) -> Result<Written<QueueInfo>, Problem> {
+        let namespace = namespace_or_default(namespace);
+        self.require_all(&Wants::to_manage(namespace, queue))
+            .await?;
         loop {
-            let read = self.read_queue(namespace, queue, deadline, |_, view| {
+            let read = self.read_queue_as(Right::Watch, namespace, queue, deadline, |_, view| {
                 (view.settings.clone(), view.revision)
             });
             let (settings, current) = read.await?;
@@ -163,10 +102,15 @@ impl Broker {
                 return Err(Problem::from(&Rejection::RevisionMismatch { current }));
             }
             let changes = change(&settings)?;
-            let updated = self
-                .update_queue(namespace, queue, changes, Some(current), deadline)
-                .await;
-            match updated {
+            // A target that stays needs no right, whoever has set it.
+            let mut judged = changes.clone();
+            judged.dead_letter.take_if(|to| *to == settings.dead_letter);
+            let judged = update(namespace, queue, judged, None);
+            self.require_all(&self.wants_of(&judged)).await?;
+            let command = update(namespace, queue, changes, Some(current));
+            let act = self.act_of(&command);
+            let updated = self.write_checked(namespace, act, &command, deadline, queue_info);
+            match updated.await {
                 Err(problem) if problem.reason() == Reason::EtagMismatch && revision.is_none() => {}
                 ended => return ended,
             }
@@ -186,20 +130,22 @@ impl Broker {
         if_empty: bool,
         deadline: Instant,
     ) -> Result<Written<DeletedQueue>, Problem> {
+        let namespace = namespace_or_default(namespace);
         let command = Command::DeleteQueue(DeleteQueue {
-            namespace: namespace_or_default(namespace).to_owned(),
+            namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             if_empty,
         });
-        self.write_whole(&command, deadline).await
+        self.perform_whole(namespace, &command, deadline).await
     }
 
     /// Removes the messages of a queue that has more than one command removes, but for those in flight; how many. That goes by
-    /// what this node knows: it costs time if that is old, nothing else.
+    /// what this node knows: it costs time if that is old, nothing else. The first command takes the act.
     pub(super) async fn empty_queue(
         &self,
         namespace: &str,
         queue: &str,
+        act: &mut Option<Act>,
         deadline: Instant,
     ) -> Result<u64, Problem> {
         let waiting = self.replica().with_state(|state| {
@@ -212,7 +158,10 @@ impl Broker {
             return Ok(0);
         }
         let all = |rest| purge(namespace, queue, true, true, rest);
-        Ok(self.purge(all, deadline).await?.value)
+        Ok(self
+            .purge(namespace, act.take(), all, deadline)
+            .await?
+            .value)
     }
 
     /// Removes a queue's ready (and delayed) messages; how many. Many of them take several commands,
@@ -228,21 +177,28 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
         let unparked = |rest| purge(namespace, queue, include_delayed, false, rest);
-        self.purge(unparked, deadline).await
+        let first = unparked(None);
+        self.require_all(&self.wants_of(&first)).await?;
+        self.purge(namespace, self.act_of(&first), unparked, deadline)
+            .await
     }
 
-    /// Repeats a purge with what the last one left over, until that is nothing.
+    /// Repeats a purge with what the last one left over, until that is nothing. The act goes with the first command.
     async fn purge(
         &self,
+        namespace: &str,
+        mut act: Option<Act>,
         command: impl Fn(Option<PurgeRest>) -> Command,
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
         let (mut purged, mut rest) = (0, None);
         loop {
-            let written = self.write(command(rest), deadline, |outcome| match outcome {
-                Outcome::Purged { messages, rest } => Some((*messages, *rest)),
+            let part = command(rest);
+            let take = |outcome: &Outcome| match *outcome {
+                Outcome::Purged { messages, rest } => Some((messages, rest)),
                 _ => None,
-            });
+            };
+            let written = self.write_checked(namespace, act.take(), &part, deadline, take);
             let Written { position, value } = written.await?;
             purged += value.0;
             rest = value.1;
@@ -252,6 +208,15 @@ impl Broker {
             }
         }
     }
+}
+
+fn update(namespace: &str, queue: &str, changes: QueueChanges, revision: Option<u64>) -> Command {
+    Command::UpdateQueue(UpdateQueue {
+        namespace: namespace.to_owned(),
+        queue: queue.to_owned(),
+        changes,
+        revision,
+    })
 }
 
 fn purge(

@@ -34,7 +34,15 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
     let made = || plan.iter().filter(is_tried);
     commands.extend(made().map(|planned| without_messages(&planned.command)));
     let stamps = Stamps::default();
-    let tried = State::new().apply(1, &Entry { stamps, commands }, &());
+    let tried = State::new().apply(
+        1,
+        &Entry {
+            stamps,
+            commands,
+            acts: Vec::new(),
+        },
+        &(),
+    );
     let tried = tried.map_err(|halt| {
         tracing::error!(%halt, "a declaration cannot be tried");
         Problem::new(

@@ -53,12 +53,16 @@ impl Rest {
 }
 
 impl Unlisted {
-    /// Counts some more queues of a namespace, or of all. False once all are counted.
-    pub(super) fn count(&mut self, state: &State, namespace: Option<&str>) -> bool {
+    /// Counts some more of the queues that are asked for. False once all are counted.
+    pub(super) fn count(
+        &mut self,
+        state: &State,
+        is_asked: impl Fn(&QueueView<'_>) -> bool,
+    ) -> bool {
         let mut looked = 0;
         for view in state.queues_in_order(Some(self.after)).take(LOOK_QUEUES) {
             (self.after, looked) = (view.id, looked + 1);
-            if is_wanted(&view, namespace) {
+            if messages(&view) > 0 && is_asked(&view) {
                 self.queues += 1;
                 self.messages = self.messages.saturating_add(messages(&view));
             }
@@ -94,11 +98,11 @@ impl SearchAgenda {
     }
 
     /// One short step towards a current queue: lists some more queues, or else begins with the smallest one.
-    pub(super) fn advance(&mut self, state: &State, namespace: Option<&str>) {
+    pub(super) fn advance(&mut self, state: &State, is_asked: impl Fn(&QueueView<'_>) -> bool) {
         if self.listed.len() < LISTED_MAX
             && let Some(unlisted) = self.unlisted
         {
-            self.unlisted = self.list(unlisted, state, namespace);
+            self.unlisted = self.list(unlisted, state, is_asked);
             return;
         }
         let next = self.listed.pop_first();
@@ -136,13 +140,13 @@ impl SearchAgenda {
         &mut self,
         mut rest: Unlisted,
         state: &State,
-        namespace: Option<&str>,
+        is_asked: impl Fn(&QueueView<'_>) -> bool,
     ) -> Option<Unlisted> {
         let mut views = state.queues_in_order(Some(rest.after));
         for _ in 0..LOOK_QUEUES {
             let view = views.next()?;
             rest.after = view.id;
-            if is_wanted(&view, namespace) {
+            if messages(&view) > 0 && is_asked(&view) {
                 rest.queues = rest.queues.saturating_sub(1);
                 rest.messages = rest.messages.saturating_sub(messages(&view));
                 self.listed.insert((messages(&view), view.id));
@@ -162,10 +166,6 @@ fn messages(view: &QueueView<'_>) -> u64 {
         (_, Some(_)) => 0,
         (None, None) => view.ready + view.delayed + view.in_flight + view.parked,
     }
-}
-
-fn is_wanted(view: &QueueView<'_>, namespace: Option<&str>) -> bool {
-    messages(view) > 0 && namespace.is_none_or(|namespace| namespace == view.namespace)
 }
 
 /// Three lists of numbers, such as `7.100.900.800:12.3.5000:9.11`.

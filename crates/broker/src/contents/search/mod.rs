@@ -9,7 +9,7 @@ mod throttle;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_core::{MessageRun, Offset, QueueId, QueueView, State};
+use ticketrail_core::{MessageRun, Offset, QueueId, QueueView, Right, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -20,9 +20,11 @@ use self::throttle::Throttle;
 use super::peek::PeekedMessage;
 use crate::bodies::{NotRead, Sieve};
 use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
 use crate::input::message::read_message;
 use crate::input::namespace::namespace_or_default;
 use crate::input::search_text::{SearchText, TextMatch};
+use crate::log::sight::Sight;
 use crate::runtime::half_way;
 
 /// How long one call searches.
@@ -81,6 +83,8 @@ pub enum Offered {
 /// One call of a search.
 struct Search<'a, F> {
     broker: &'a Broker,
+    scope: SearchScope<'a>,
+    sight: Sight,
     text: Arc<SearchText>,
     sieve: Sieve<'a>,
     throttle: Throttle<'a>,
@@ -97,8 +101,9 @@ enum End {
     Failed(Problem),
 }
 
-impl Broker {
+impl OnBehalf {
     /// Searches for about a second, from the beginning or from the `rest` of the call before, and gives each match to `take`.
+    /// Only queues at which the caller may peek are searched and counted.
     ///
     /// # Errors
     /// No such namespace or queue; no leader in time; too many searches at once; the disk does not answer; what `take` says.
@@ -115,6 +120,8 @@ impl Broker {
         let sieve = sieves.take(self.replica(), Arc::clone(&text), half_way(deadline));
         let mut search = Search {
             broker: self,
+            scope,
+            sight: self.sight(),
             sieve: sieve.await?,
             text,
             throttle: Throttle::new(&self.log().hub, sieves),
@@ -123,14 +130,13 @@ impl Broker {
             ends_at: half_way(deadline).min(Instant::now() + CALL_TIME),
             deadline,
         };
-        let namespace = scope.namespace();
         let mut agenda = match rest.or(one_queue) {
             Some(agenda) => agenda,
-            None => search.count(namespace).await,
+            None => search.count().await,
         };
         self.replica()
-            .with_state(|state| agenda.measure(state, |view| scope.contains(view)));
-        let ended = search.run(&mut agenda, namespace).await;
+            .with_state(|state| agenda.measure(state, |view| scope.contains(&search.sight, view)));
+        let ended = search.run(&mut agenda).await;
         let mut searched = search.searched;
         searched.rest = (!agenda.is_done()).then_some(agenda);
         if searched.rest.is_some() {
@@ -152,13 +158,22 @@ impl Broker {
     ) -> Result<Option<SearchAgenda>, Problem> {
         if let SearchScope::Queue(namespace, queue) = scope {
             let agenda = |_: &State, view: QueueView<'_>| Some(SearchAgenda::of_queue(&view));
-            return self.read_queue(namespace, queue, deadline, agenda).await;
+            let found = self.read_queue_as(Right::Peek, namespace, queue, deadline, agenda);
+            return found.await;
         }
-        let missing = |state: &State| scope.namespace().filter(|name| !state.has_namespace(name));
-        match self.read(deadline, missing).await? {
-            Some(namespace) => Err(Problem::namespace_not_found(namespace)),
-            None => Ok(None),
+        let caller = self.caller();
+        if let Some(namespace) = scope.namespace() {
+            caller.require_somewhere(Right::Peek, namespace).await?;
+            return self.read_namespace(namespace, deadline, |_, _| None).await;
         }
+        self.log().read_barrier(deadline).await?;
+        let rights = caller.row();
+        let mut rights = rights.permissions.iter().map(|given| given.right);
+        if !rights.any(|right| matches!(right, Right::Peek | Right::Admin)) {
+            let namespace = namespace_or_default("");
+            caller.require_somewhere(Right::Peek, namespace).await?;
+        }
+        Ok(None)
     }
 }
 
@@ -172,25 +187,26 @@ impl<'a> SearchScope<'a> {
         }
     }
 
-    fn contains(self, view: &QueueView<'_>) -> bool {
+    fn contains(self, sight: &Sight, view: &QueueView<'_>) -> bool {
         let is_other_queue = matches!(self, Self::Queue(_, queue) if queue != view.name);
         view.group.is_none()
             && !is_other_queue
             && self.namespace().is_none_or(|name| name == view.namespace)
+            && sight.may(Right::Peek, view.namespace, view.name)
     }
 }
 
 impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
     /// Counts what there is to search. Only the first call does that.
-    async fn count(&mut self, namespace: Option<&str>) -> SearchAgenda {
+    async fn count(&mut self) -> SearchAgenda {
         let (replica, mut all) = (self.broker.replica(), Unlisted::default());
-        while replica.with_state(|state| all.count(state, namespace)) {
+        while replica.with_state(|state| all.count(state, |view| self.is_asked(view))) {
             self.throttle.step().await;
         }
         SearchAgenda::of_all(all)
     }
 
-    async fn run(&mut self, agenda: &mut SearchAgenda, namespace: Option<&str>) -> Result<(), End> {
+    async fn run(&mut self, agenda: &mut SearchAgenda) -> Result<(), End> {
         let replica = self.broker.replica();
         while !agenda.is_done() {
             if let Some(rest) = &mut agenda.current {
@@ -198,7 +214,7 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
                 agenda.current.take_if(|rest| rest.from >= rest.end);
                 looked?;
             } else {
-                replica.with_state(|state| agenda.advance(state, namespace));
+                replica.with_state(|state| agenda.advance(state, |view| self.is_asked(view)));
             }
             if self.is_over() {
                 break;
@@ -305,6 +321,10 @@ impl<F: FnMut(MessageMatch) -> Result<Offered, Problem>> Search<'_, F> {
             Err(problem) => return Err(End::Failed(problem)),
         }
         Ok(())
+    }
+
+    fn is_asked(&self, view: &QueueView<'_>) -> bool {
+        self.scope.contains(&self.sight, view)
     }
 
     fn is_over(&self) -> bool {

@@ -1,0 +1,61 @@
+//! Copies of all that a node stores, and the audit log's entries for what has no command of its own.
+
+use std::time::Duration;
+
+use ticketrail_core::Act;
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_raft::Source;
+use tokio::time::{Instant, timeout_at};
+
+use super::on_behalf::OnBehalf;
+use crate::runtime::half_way;
+
+/// Who asks for a copy and gets none asks again after so long.
+const EXPORT_AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// How long an act waits for its entry in the audit log.
+const NOTE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+impl OnBehalf {
+    /// A consistent copy of this node's state and bodies, to be read in pieces, with everything in it that
+    /// was confirmed before this call.
+    ///
+    /// # Errors
+    /// The caller is no administrator; no leader in time; too many copies are made already, or this one was not made in time.
+    pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
+        self.caller().require_admin().await?;
+        self.log().read_barrier(deadline).await?;
+        self.try_to_note(
+            self.caller().act_in_cluster("Backup", "", String::new()),
+            deadline,
+        )
+        .await;
+        let export = timeout_at(deadline, self.replica().export()).await;
+        let export = export.unwrap_or_else(|_| Err("it was not ready in time".to_owned()));
+        export.map_err(|why| {
+            let message = format!(
+                "this node cannot make a backup now: {why}; try again, or ask another node"
+            );
+            Problem::new(Reason::Overloaded, message).retry_after(EXPORT_AGAIN_AFTER)
+        })
+    }
+
+    /// Writes an entry into the audit log if that goes quickly; whether it did. A backup or a change of the members may be the way
+    /// out of a cluster that cannot write, so these go on without it. The node's log has the act then.
+    pub async fn try_to_note(&self, act: Act, deadline: Instant) -> bool {
+        let until = half_way(deadline).min(Instant::now() + NOTE_WAIT_MAX);
+        let Err(problem) = self.note(act.clone(), until).await else {
+            return true;
+        };
+        tracing::warn!(
+            target: "audit",
+            user = act.user,
+            address = act.address,
+            action = act.action,
+            name = act.name,
+            detail = act.detail,
+            %problem,
+            "an act may be missing in the audit log"
+        );
+        false
+    }
+}

@@ -1,0 +1,201 @@
+//! What one user may see. Lists, suggestions and errors are filtered by it.
+
+use std::sync::Arc;
+
+use ticketrail_core::view::ExchangeView;
+use ticketrail_core::{
+    Binding, Destination, QueueView, Right, State, UserId, UserRow, pattern_matches, split_group,
+};
+
+use crate::input::namespace::namespace_or_default;
+
+/// Stands for a name or a text that its reader may not see.
+pub(crate) const NOT_SHOWN: &str = "(not shown)";
+
+/// A user's rights at one moment. It takes no lock, so it may be asked while the state is held.
+///
+/// A `name` is that of a queue or an exchange, or the joined name of a group.
+#[derive(Clone, Debug)]
+pub struct Sight(Arc<UserRow>);
+
+impl Sight {
+    pub(crate) fn of(user: Arc<UserRow>) -> Self {
+        Self(user)
+    }
+
+    /// What everybody may see, since it takes no login.
+    pub(crate) fn of_anonymous(state: &State) -> Self {
+        let row = state.user_by_id(UserId::ANONYMOUS).cloned();
+        Self(row.unwrap_or_else(|| Arc::new(UserRow::anonymous())))
+    }
+
+    pub(crate) fn user(&self) -> UserId {
+        self.0.id
+    }
+
+    /// Whether the user has a right on a name.
+    #[must_use]
+    pub fn may(&self, right: Right, namespace: &str, name: &str) -> bool {
+        let (name, group) = split_group(name);
+        let namespace = namespace_or_default(namespace);
+        self.0
+            .may(right, namespace, name, group.unwrap_or_default())
+    }
+
+    /// Whether the user may know that a name exists.
+    #[must_use]
+    pub fn sees(&self, namespace: &str, name: &str) -> bool {
+        self.may(Right::Watch, namespace, name)
+    }
+
+    /// Whether the user has any right in a namespace.
+    #[must_use]
+    pub fn sees_namespace(&self, namespace: &str) -> bool {
+        self.0
+            .may_somewhere(Right::Watch, namespace_or_default(namespace))
+    }
+
+    /// Whether nothing in a namespace is hidden from the user.
+    pub(crate) fn sees_all(&self, namespace: &str) -> bool {
+        self.0
+            .may_everywhere(Right::Watch, namespace_or_default(namespace))
+    }
+
+    /// A binding tells the names of both its ends.
+    pub(crate) fn sees_binding(&self, namespace: &str, binding: &Binding) -> bool {
+        self.sees(namespace, &binding.exchange) && self.sees(namespace, name_of(&binding.to))
+    }
+
+    /// The name, or [`NOT_SHOWN`].
+    pub(crate) fn shown(&self, namespace: &str, name: &str) -> String {
+        match self.sees(namespace, name) {
+            true => name.to_owned(),
+            false => NOT_SHOWN.to_owned(),
+        }
+    }
+
+    /// Those of [`State::queues`] that the user sees. The others take no time, however many they are.
+    pub fn queues<'a>(
+        &'a self,
+        state: &'a State,
+        namespace: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = QueueView<'a>> {
+        let one = move |name| state.queue(namespace, name);
+        let one = move |name| one(name).filter(|view| view.group.is_none());
+        let from = move |after| state.queues(namespace, after);
+        self.walk(namespace, after, one, from, |view| view.name)
+    }
+
+    /// Their names alone, which costs much less.
+    pub(crate) fn queue_names<'a>(
+        &'a self,
+        state: &'a State,
+        namespace: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = &'a str> {
+        let one = move |name| state.queue(namespace, name).map(|view| view.name);
+        let from = move |after| state.queue_names(namespace, after);
+        self.walk(namespace, after, one, from, |name| *name)
+    }
+
+    /// Those of [`State::exchanges`] that the user sees.
+    pub fn exchanges<'a>(
+        &'a self,
+        state: &'a State,
+        namespace: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = ExchangeView<'a>> {
+        let one = move |name| state.exchange(namespace, name);
+        let from = move |after| state.exchanges(namespace, after);
+        self.walk(namespace, after, one, from, |view| view.name)
+    }
+
+    /// Those of [`State::groups`] that the user sees.
+    pub fn groups<'a>(
+        &'a self,
+        state: &'a State,
+        namespace: &'a str,
+        stream: Option<&'a str>,
+        after: Option<&'a str>,
+    ) -> Box<dyn Iterator<Item = QueueView<'a>> + 'a> {
+        let is_seen = move |view: &QueueView<'a>| self.sees(namespace, view.name);
+        if stream.is_some() || self.sees_all(namespace) {
+            return Box::new(state.groups(namespace, stream, after).filter(is_seen));
+        }
+        // Stream by stream, so that the groups of other users take no time.
+        let begun = after.map(|after| split_group(after).0);
+        let rest = begun.into_iter();
+        let rest = rest.flat_map(move |stream| state.groups(namespace, Some(stream), after));
+        let later = self.queue_names(state, namespace, begun);
+        let later = later.flat_map(move |stream| state.groups(namespace, Some(stream), None));
+        Box::new(rest.chain(later).filter(is_seen))
+    }
+
+    /// Goes through a list that is sorted by name, pattern by pattern. `one` finds a name, and `from` gives what follows one.
+    fn walk<'a, T: 'a, I: Iterator<Item = T> + 'a>(
+        &'a self,
+        namespace: &'a str,
+        after: Option<&'a str>,
+        one: impl Fn(&'a str) -> Option<T> + 'a,
+        from: impl Fn(Option<&'a str>) -> I + 'a,
+        name: fn(&T) -> &'a str,
+    ) -> impl Iterator<Item = T> + 'a {
+        let permissions = self.0.permissions.iter();
+        let here = permissions.filter(|given| pattern_matches(&given.namespace, namespace));
+        let spans = spans(here.map(|given| given.name.as_str()));
+        spans.into_iter().flat_map(move |span| {
+            let first = one(span.stem).filter(|_| after < Some(span.stem));
+            let longer = (!span.is_exact).then(|| from(after.max(Some(span.stem))));
+            let longer = longer.into_iter().flatten();
+            let longer = longer.take_while(move |item| name(item).starts_with(span.stem));
+            first.into_iter().chain(longer)
+        })
+    }
+}
+
+/// The queue or exchange that a binding leads to.
+pub(crate) fn name_of(to: &Destination) -> &str {
+    match to {
+        Destination::Queue(name) | Destination::Exchange(name) => name,
+    }
+}
+
+/// The names that a pattern matches: its stem alone, or all that begin with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Span<'a> {
+    stem: &'a str,
+    is_exact: bool,
+}
+
+/// Spans that match the same names as the patterns, ascending, and each name once.
+fn spans<'a>(patterns: impl Iterator<Item = &'a str>) -> Vec<Span<'a>> {
+    let span = |pattern: &'a str| Span {
+        stem: pattern.strip_suffix('*').unwrap_or(pattern),
+        is_exact: !pattern.ends_with('*'),
+    };
+    let mut spans: Vec<Span<'a>> = patterns.map(span).collect();
+    spans.sort_unstable();
+    spans.dedup_by(|later, kept| match kept.is_exact {
+        true => later == kept,
+        false => later.stem.starts_with(kept.stem),
+    });
+    spans
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_that_overlap_give_each_name_once_and_in_order() {
+        let stems = |patterns: &[&'static str]| -> Vec<(&'static str, bool)> {
+            let found = spans(patterns.iter().copied()).into_iter();
+            found.map(|span| (span.stem, span.is_exact)).collect()
+        };
+        let patterns = ["orders", "mail", "orders.eu*", "orders*", "mail", "mails*"];
+        let wanted = [("mail", true), ("mails", false), ("orders", false)];
+        assert_eq!(stems(&patterns), wanted);
+        assert_eq!(stems(&["orders", "*", "a*"]), [("", false)]);
+    }
+}

@@ -1,0 +1,225 @@
+//! Declarations: something is made, or found as it is wanted.
+//!
+//! Programs declare what they use at each start. What is there already needs only `watch`, and has no entry in the audit log. For a
+//! caller who may not create it nothing is written then: a command would create it, if it went meanwhile.
+
+use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
+use ticketrail_core::{Command, Labelled, Labels, Outcome, QueueSettings, Right, State};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use crate::broker::on_behalf::OnBehalf;
+use crate::broker::state::Written;
+use crate::broker::wants::plain_command;
+use crate::input::namespace::namespace_or_default;
+use crate::log::sight::{Sight, name_of};
+
+/// What is declared, with the name and the labels by which it is looked for.
+struct Declaration {
+    creation: Creation,
+    namespace: String,
+    subject: Labelled,
+    labels: Labels,
+}
+
+/// It is there with the same settings.
+struct There {
+    /// What a command would answer.
+    outcome: Outcome,
+    has_labels: bool,
+}
+
+impl OnBehalf {
+    /// Makes a namespace, queue, exchange or binding, or finds it made, and sets these labels on it in the same command. Tells whether it was
+    /// made; of a namespace that is not known, and told as false.
+    ///
+    /// # Errors
+    /// Those of the call that makes it without labels; the labels are too large with those that it has, or for the cluster.
+    pub async fn declare(
+        &self,
+        creation: Creation,
+        labels: Labels,
+        deadline: Instant,
+    ) -> Result<Written<bool>, Problem> {
+        let Written { position, value } = self.declared(creation, labels, deadline).await?;
+        let value = matches!(
+            value,
+            Outcome::Queue { created: true, .. } | Outcome::Declared { created: true }
+        );
+        Ok(Written { position, value })
+    }
+
+    /// The same, with the whole outcome.
+    pub(super) async fn declared(
+        &self,
+        creation: Creation,
+        labels: Labels,
+        deadline: Instant,
+    ) -> Result<Written<Outcome>, Problem> {
+        let mut wanted = Declaration::of(creation, labels);
+        let there = self.look_for(&mut wanted, deadline).await?;
+        let (namespace, command) = (wanted.namespace.as_str(), wanted.command());
+        let wants = self.wants_of(&command);
+        let act = match there {
+            None => {
+                self.require_all(&wants).await?;
+                self.act_of(&command)
+            }
+            Some(there) if there.has_labels => {
+                self.require_watch(namespace, &wanted.subject).await?;
+                if !(wanted.is_written_again() && self.has(&wants)) {
+                    let (position, value) = (None, there.outcome);
+                    return Ok(Written { position, value });
+                }
+                None
+            }
+            Some(there) => {
+                let labelling = wanted.labelling();
+                if !self.has(&wants) {
+                    let take = |_: &Outcome| Some(there.outcome);
+                    return self.perform(namespace, &labelling, deadline, take).await;
+                }
+                self.require_all(&self.wants_of(&labelling)).await?;
+                self.act_of(&labelling)
+            }
+        };
+        let take = |outcome: &Outcome| Some(outcome.clone());
+        self.write_checked(namespace, act, &command, deadline, take)
+            .await
+    }
+
+    /// Refuses a caller who may not watch something; both its ends, if it is a binding.
+    pub(super) async fn require_watch(
+        &self,
+        namespace: &str,
+        subject: &Labelled,
+    ) -> Result<(), Problem> {
+        let right = Right::Watch;
+        match subject {
+            Labelled::Namespace => self.caller().require_somewhere(right, namespace).await,
+            Labelled::Queue(name) | Labelled::Exchange(name) => {
+                self.require(right, namespace, name).await
+            }
+            Labelled::Binding(binding) => {
+                self.require(right, namespace, name_of(&binding.to)).await?;
+                self.require(right, namespace, &binding.exchange).await
+            }
+        }
+    }
+
+    /// Whether it is there for everybody, and not only as far as this node knows. Where it does not matter, none costs no wait.
+    async fn look_for(
+        &self,
+        wanted: &mut Declaration,
+        deadline: Instant,
+    ) -> Result<Option<There>, Problem> {
+        let sight = self.sight();
+        let seems_new = self
+            .replica()
+            .with_state(|state| wanted.find(state, &sight).is_none());
+        if seems_new && wanted.labels.is_empty() && self.has(&self.wants_of(&wanted.command())) {
+            return Ok(None);
+        }
+        let look = |state: &State, sight: &Sight| {
+            // Whether granting is paused is not a matter of declaring.
+            if let Creation::Queue(c) = &mut wanted.creation
+                && let Some(there) = state.queue(&c.namespace, &c.queue)
+            {
+                c.settings.paused = there.settings.paused;
+            }
+            wanted.find(state, sight)
+        };
+        self.read_seen(deadline, look).await
+    }
+}
+
+impl Declaration {
+    fn of(mut creation: Creation, labels: Labels) -> Self {
+        let (namespace, subject) = match &mut creation {
+            Creation::Namespace(c) => (&mut c.namespace, Labelled::Namespace),
+            Creation::Queue(c) => (&mut c.namespace, Labelled::Queue(c.queue.clone())),
+            Creation::Exchange(c) => (&mut c.namespace, Labelled::Exchange(c.exchange.clone())),
+            Creation::Binding(c) => (&mut c.namespace, Labelled::Binding(c.binding.clone())),
+        };
+        // A namespace that is to be made needs a name.
+        if subject != Labelled::Namespace {
+            *namespace = namespace_or_default(namespace).to_owned();
+        }
+        Self {
+            namespace: namespace.clone(),
+            creation,
+            subject,
+            labels,
+        }
+    }
+
+    fn command(&self) -> Command {
+        let (creation, labels) = (self.creation.clone(), self.labels.clone());
+        match labels.is_empty() {
+            true => plain_command(creation),
+            false => Command::CreateLabelled(CreateLabelled { creation, labels }),
+        }
+    }
+
+    /// What the command does to something that is there.
+    fn labelling(&self) -> Command {
+        Command::UpdateLabels(UpdateLabels {
+            namespace: self.namespace.clone(),
+            subject: self.subject.clone(),
+            set: self.labels.clone(),
+            remove: Vec::new(),
+        })
+    }
+
+    /// To declare a queue that ends without use is to use it, which the log must know. A namespace always answers with a position.
+    fn is_written_again(&self) -> bool {
+        match &self.creation {
+            Creation::Namespace(_) => true,
+            Creation::Queue(c) => c.settings.idle_expiry_ms.is_some(),
+            Creation::Exchange(_) | Creation::Binding(_) => false,
+        }
+    }
+
+    /// What the caller may not see is not found, so that he is refused as if it were not there.
+    fn find(&self, state: &State, sight: &Sight) -> Option<There> {
+        let namespace = self.namespace.as_str();
+        let was_there = Outcome::Declared { created: false };
+        let outcome = match &self.creation {
+            Creation::Namespace(_) => {
+                let is_there = sight.sees_namespace(namespace) && state.has_namespace(namespace);
+                is_there.then_some(Outcome::Done)?
+            }
+            Creation::Queue(c) => {
+                let there = state.queue(namespace, &c.queue)?;
+                let wanted = QueueSettings {
+                    paused: there.settings.paused,
+                    ..c.settings.clone()
+                };
+                let is_same = !there.exclusive && there.settings.differences(&wanted).is_empty();
+                (is_same && sight.sees(namespace, &c.queue)).then_some(Outcome::Queue {
+                    id: there.id,
+                    revision: there.revision,
+                    created: false,
+                })?
+            }
+            Creation::Exchange(c) => {
+                let there = state.exchange(namespace, &c.exchange)?;
+                let wanted = (c.settings.kind, c.settings.alternate_exchange.as_deref());
+                let is_same = (there.kind, there.alternate_exchange) == wanted;
+                (is_same && sight.sees(namespace, &c.exchange)).then_some(was_there)?
+            }
+            Creation::Binding(c) => {
+                let is_there = state.has_binding(namespace, &c.binding);
+                (is_there && sight.sees_binding(namespace, &c.binding)).then_some(was_there)?
+            }
+        };
+        let has_labels = self.labels.is_empty() || {
+            let labels = state.labels_by_name(namespace, &self.subject);
+            labels.is_ok_and(|labels| labels.changed(&self.labels, &[]) == labels)
+        };
+        Some(There {
+            outcome,
+            has_labels,
+        })
+    }
+}

@@ -1,0 +1,68 @@
+//! The rights for a declared topology. All of them are judged before anything is changed.
+
+use ticketrail_core::{Right, join_group};
+use ticketrail_proto::error::Problem;
+
+use super::declared::DeclaredTopology;
+use super::groups::each_group;
+use super::plan::{binding_at, exchange_at, queue_at};
+use super::planned_change::PlannedChange;
+use crate::broker::on_behalf::OnBehalf;
+use crate::broker::wants::Wants;
+
+impl OnBehalf {
+    /// Refuses a declaration of what the caller may not watch, as if it were to be created: whether it is there is not his to know.
+    pub(super) async fn require_sight_of(
+        &self,
+        namespace: &str,
+        declared: &DeclaredTopology,
+    ) -> Result<(), Problem> {
+        let sight = self.sight();
+        let mut hidden = Vec::new();
+        for (place, (name, _)) in declared.queues.iter().enumerate() {
+            if !sight.sees(namespace, name) {
+                hidden.push((queue_at(place), Wants::to_manage(namespace, name)));
+            }
+        }
+        for (at, stream, group) in each_group(declared) {
+            let name = join_group(stream, &group.name);
+            if !sight.sees(namespace, &name) {
+                hidden.push((at, Wants::to_manage(namespace, &name)));
+            }
+        }
+        for (place, (name, _)) in declared.exchanges.iter().enumerate() {
+            if !sight.sees(namespace, name) {
+                let wants = Wants::on(Right::Configure, namespace, name);
+                hidden.push((exchange_at(place), wants));
+            }
+        }
+        for (place, binding) in declared.bindings.iter().enumerate() {
+            if !sight.sees_binding(namespace, binding) {
+                hidden.push((binding_at(place), Wants::to_bind(namespace, binding)));
+            }
+        }
+        for (at, wants) in &hidden {
+            self.require_at(at, wants).await?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a plan unless the caller may make each of its changes by a call of its own.
+    pub(super) async fn require_for_plan(&self, plan: &[PlannedChange]) -> Result<(), Problem> {
+        for planned in plan {
+            for command in planned.commands() {
+                let wants = self.wants_of(command);
+                self.require_at(&planned.declared_at, &wants).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `at` is the path of the part in the declaration; empty for what is deleted.
+    async fn require_at(&self, at: &str, wants: &Wants) -> Result<(), Problem> {
+        match self.require_all(wants).await {
+            Err(problem) if !at.is_empty() => Err(problem.with("field", at)),
+            judged => judged,
+        }
+    }
+}
