@@ -19,14 +19,14 @@ pub(super) async fn list(
     node: &Node,
     request: Request<v1::ListLeasesRequest>,
 ) -> Checked<v1::ListLeasesResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::ListLeasesRequest {
         namespace,
         queue,
         group,
     } = request;
     let queue = check::queue_or_group(&namespace, &queue, &group)?;
-    let found = node.broker.lease_holders(&namespace, &queue, deadline);
+    let found = broker.lease_holders(&namespace, &queue, deadline);
     let LeaseHolders { now, holders } = found.await?;
     let holder_count = u32::try_from(holders.len()).unwrap_or(u32::MAX);
     let holders = holders.into_iter().take(limits::HOLDERS_MAX);
@@ -63,7 +63,7 @@ pub(super) async fn end(
     node: &Node,
     request: Request<v1::EndLeasesRequest>,
 ) -> Checked<v1::EndLeasesResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::EndLeasesRequest {
         namespace,
         queue,
@@ -72,8 +72,7 @@ pub(super) async fn end(
     } = request;
     let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let holder = chosen(holder)?;
-    let written = node
-        .broker
+    let written = broker
         .end_leases(&namespace, &queue, holder, deadline)
         .await?;
     Ok(v1::EndLeasesResponse {

@@ -3,16 +3,16 @@ use std::time::Duration;
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{
-    MessageFilter, PeekFilter, PeekedMessage, PeekedPart, check, read_message,
+    MessageFilter, On, PeekFilter, PeekedMessage, PeekedPart, check, read_message,
 };
 use ticketrail_core::view::{MessageState, Peeked};
-use ticketrail_core::{LeaseTime, Offset, QueueId, State};
+use ticketrail_core::{LeaseTime, Offset, QueueId, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
-use super::call::{AnswerShare, Deadline};
+use super::call::AnswerShare;
 use super::consumer::Consumer;
 use super::convert::{self, Checked, duration_to_proto};
 use crate::limits;
@@ -22,9 +22,7 @@ impl Consumer {
         &self,
         request: Request<v1::PeekRequest>,
     ) -> Checked<Response<v1::PeekResponse>> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
-        let request = request.into_inner();
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let name = check::queue_or_group(&request.namespace, &request.queue, &request.group)?;
         let size = convert::page_size(request.page_size, limits::PEEK_PAGE_DEFAULT)?;
         let states = states(&request.states)?;
@@ -36,7 +34,9 @@ impl Consumer {
         };
         let tag = tag(&request, &name, &messages);
         let mut from = peek_from(&request, &tag)?;
-        let broker = &self.0.broker;
+        // Before it takes a share of what answers may have.
+        let on = On::queue(&request.namespace, &name);
+        broker.caller().require(Right::Peek, on).await?;
         let lease_now = broker.replica().with_state(State::lease_now);
         let _from_disk = broker.admission().answer_from_disk(deadline).await?;
         let mut share = broker.admission().answer(deadline).await?;

@@ -1,15 +1,14 @@
 use std::time::Duration;
 
-use ticketrail_broker::{Broker, check};
+use ticketrail_broker::{Broker, OnBehalf, check};
 use ticketrail_core::QueueChanges;
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{Position, State};
+use ticketrail_core::{Position, Right, State};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::queue_admin_service_server::QueueAdminService;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
-use super::call::Deadline;
 use super::convert::{self, Checked, duration_to_proto};
 use super::leases;
 use super::removal::Removal;
@@ -24,17 +23,15 @@ impl QueueAdminService for QueueAdmin {
         &self,
         request: Request<v1::PurgeQueueRequest>,
     ) -> Result<Response<v1::PurgeQueueResponse>, Status> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
         let removal = Removal::by(&request, "purged a queue");
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::PurgeQueueRequest {
             namespace,
             queue,
             include_delayed,
-        } = request.into_inner();
+        } = request;
         check::queue(&namespace, &queue, "queue")?;
         let mut removal = removal.of(&namespace, Some(&queue));
-        let broker = &self.0.broker;
         let groups = broker.group_count(&namespace, &queue, deadline).await?;
         let purging = broker.purge_queue(&namespace, &queue, include_delayed, deadline);
         let written = removal.outcome(purging).await?;
@@ -50,19 +47,16 @@ impl QueueAdminService for QueueAdmin {
         &self,
         request: Request<v1::GetQueueStatsRequest>,
     ) -> Result<Response<v1::GetQueueStatsResponse>, Status> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::GetQueueStatsRequest {
             namespace,
             queue,
             group,
-        } = request.into_inner();
+        } = request;
         let queue = check::queue_or_group(&namespace, &queue, &group)?;
-        let stats = self
-            .0
-            .broker
-            .read_queue(&namespace, &queue, deadline, |state, view| {
-                stats(state, view, &self.0.broker)
+        let stats = broker
+            .read_queue_as(Right::Watch, &namespace, &queue, deadline, |state, view| {
+                stats(state, view, &broker)
             })
             .await?;
         Ok(Response::new(v1::GetQueueStatsResponse {
@@ -74,15 +68,14 @@ impl QueueAdminService for QueueAdmin {
         &self,
         request: Request<v1::PauseQueueRequest>,
     ) -> Result<Response<v1::PauseQueueResponse>, Status> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::PauseQueueRequest {
             namespace,
             queue,
             group,
-        } = request.into_inner();
+        } = request;
         let queue = check::queue_or_group(&namespace, &queue, &group)?;
-        let position = self.set_paused(&namespace, &queue, true, deadline).await?;
+        let position = set_paused(&broker, &namespace, &queue, true, deadline).await?;
         Ok(Response::new(v1::PauseQueueResponse { position }))
     }
 
@@ -90,15 +83,14 @@ impl QueueAdminService for QueueAdmin {
         &self,
         request: Request<v1::ResumeQueueRequest>,
     ) -> Result<Response<v1::ResumeQueueResponse>, Status> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::ResumeQueueRequest {
             namespace,
             queue,
             group,
-        } = request.into_inner();
+        } = request;
         let queue = check::queue_or_group(&namespace, &queue, &group)?;
-        let position = self.set_paused(&namespace, &queue, false, deadline).await?;
+        let position = set_paused(&broker, &namespace, &queue, false, deadline).await?;
         Ok(Response::new(v1::ResumeQueueResponse { position }))
     }
 
@@ -117,25 +109,21 @@ impl QueueAdminService for QueueAdmin {
     }
 }
 
-impl QueueAdmin {
-    async fn set_paused(
-        &self,
-        namespace: &str,
-        queue: &str,
-        paused: bool,
-        deadline: Instant,
-    ) -> Checked<Option<v1::CommitPosition>> {
-        let changes = QueueChanges {
-            paused: Some(paused),
-            ..QueueChanges::default()
-        };
-        let written = self
-            .0
-            .broker
-            .update_queue(namespace, queue, changes, None, deadline)
-            .await?;
-        Ok(written.position.map(convert::commit_position))
-    }
+async fn set_paused(
+    broker: &OnBehalf,
+    namespace: &str,
+    queue: &str,
+    paused: bool,
+    deadline: Instant,
+) -> Checked<Option<v1::CommitPosition>> {
+    let changes = QueueChanges {
+        paused: Some(paused),
+        ..QueueChanges::default()
+    };
+    let written = broker
+        .update_queue(namespace, queue, changes, None, deadline)
+        .await?;
+    Ok(written.position.map(convert::commit_position))
 }
 
 /// The counts of a queue.

@@ -1,6 +1,7 @@
 //! Changes of the members: brought to the leader, wherever it is.
 
 pub(crate) mod addresses;
+mod audited;
 
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use ticketrail_raft::PeerAddress;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
+pub(crate) use self::audited::change_for;
 use crate::limits;
 use crate::node::Node;
 use crate::peer::Peers;

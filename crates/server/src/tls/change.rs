@@ -1,6 +1,7 @@
 //! A change of the cluster's policy, which must lock out neither a member nor whoever makes it.
 
 use futures::future::join_all;
+use ticketrail_broker::OnBehalf;
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
@@ -12,6 +13,7 @@ use crate::peer::Peers;
 /// Commits a policy. Returns whether the cluster had another one, or none.
 pub(crate) async fn set_policy(
     node: &Node,
+    broker: &OnBehalf,
     policy: TlsPolicy,
     caller: Protection,
     deadline: Instant,
@@ -25,7 +27,7 @@ pub(crate) async fn set_policy(
             ));
         }
     }
-    node.broker.set_tls_policy(policy, deadline).await
+    broker.set_tls_policy(policy, deadline).await
 }
 
 async fn check_members(node: &Node, between_nodes: bool) -> Result<(), Problem> {

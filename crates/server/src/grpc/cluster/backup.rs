@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use futures::StreamExt;
+use ticketrail_broker::{On, OnBehalf};
+use ticketrail_core::Right;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::backup_response::Frame;
@@ -23,6 +25,7 @@ const WAITING_MAX: usize = 2;
 /// Begins a copy that holds all that was confirmed before; a leader must be there by `deadline`.
 pub(super) fn begin(
     node: &SharedNode,
+    broker: OnBehalf,
     deadline: Instant,
 ) -> Result<Frames<v1::BackupResponse>, Problem> {
     node.check_serving()?;
@@ -32,6 +35,7 @@ pub(super) fn begin(
     let (frames, sent) = mpsc::channel(WAITING_MAX);
     let sending = Sending {
         node: Arc::clone(node),
+        broker,
         frames,
         _place: place,
     };
@@ -41,6 +45,7 @@ pub(super) fn begin(
 
 struct Sending {
     node: SharedNode,
+    broker: OnBehalf,
     frames: mpsc::Sender<Result<v1::BackupResponse, Status>>,
     _place: OwnedSemaphorePermit,
 }
@@ -50,6 +55,7 @@ impl Sending {
         let ended = tokio::select! {
             ended = self.send_all(deadline) => ended,
             () = self.node.stopping.drains() => Err(self.node.shutting_down().into()),
+            refusal = self.broker.caller().lost(Right::Admin, On::default()) => Err(refusal.into()),
             () = self.frames.closed() => Err(End::Gone),
         };
         match ended {
@@ -65,7 +71,7 @@ impl Sending {
     }
 
     async fn send_all(&self, deadline: Instant) -> Result<(), End> {
-        let source = Arc::new(self.node.broker.export(deadline).await?);
+        let source = Arc::new(self.broker.export(deadline).await?);
         let begun = begun(&self.node, &source);
         tracing::info!(
             index = begun.last_index,

@@ -35,6 +35,7 @@ pub(super) fn list(node: &Node) -> v1::ListClientsResponse {
         consumers: consumers.remove(&client.address).unwrap_or_default(),
         destinations: destinations(client.destinations()),
         encrypted: client.is_encrypted(),
+        user: client.user(),
     });
     v1::ListClientsResponse {
         node_id: node.id.0,

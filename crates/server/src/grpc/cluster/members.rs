@@ -60,11 +60,16 @@ impl Cluster {
         wanted: Wanted,
     ) -> Result<MembersAnswer, Status> {
         self.0.check_forward(request)?;
-        members::change(&self.0, &wanted, Deadline::of(request)).await
+        let broker = self.0.on_behalf(request)?;
+        members::change_for(&self.0, &broker, &wanted, Deadline::of(request)).await
     }
 
-    pub(super) fn watch(&self, request: &v1::WatchClusterRequest) -> Result<Watched, Problem> {
-        let interval = match &request.interval {
+    pub(super) fn watch(
+        &self,
+        request: &Request<v1::WatchClusterRequest>,
+    ) -> Result<Watched, Problem> {
+        let caller = self.0.on_behalf(request)?.caller().clone();
+        let interval = match &request.get_ref().interval {
             None => limits::WATCH_INTERVAL_DEFAULT,
             Some(written) => Duration::try_from(*written)
                 .ok()
@@ -83,6 +88,10 @@ impl Cluster {
                     () = cluster.0.stopping.drains() => {
                         // Whoever is gone needs not be told.
                         let _ = seen.send(Err(cluster.0.shutting_down().into())).await;
+                        return;
+                    }
+                    refusal = caller.shut_out() => {
+                        let _ = seen.send(Err(refusal.into())).await;
                         return;
                     }
                     () = seen.closed() => return,

@@ -37,8 +37,9 @@ impl ClusterService for Cluster {
 
     async fn list_clients(
         &self,
-        _request: Request<v1::ListClientsRequest>,
+        request: Request<v1::ListClientsRequest>,
     ) -> Result<Response<v1::ListClientsResponse>, Status> {
+        self.0.on_behalf(&request)?.caller().require_admin().await?;
         Ok(Response::new(clients::list(&self.0)))
     }
 
@@ -48,7 +49,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::WatchClusterRequest>,
     ) -> Result<Response<Watched>, Status> {
-        Ok(Response::new(self.watch(request.get_ref())?))
+        Ok(Response::new(self.watch(&request)?))
     }
 
     async fn add_node(
@@ -129,8 +130,9 @@ impl ClusterService for Cluster {
             }
         };
         let caller = protection_of(&request);
-        let (_, deadline) = self.0.taken(request)?;
-        let changed = tls::set_policy(&self.0, policy, caller, deadline).await?;
+        let (_, deadline, broker) = self.0.taken_by(request)?;
+        broker.caller().require_admin().await?;
+        let changed = tls::set_policy(&self.0, &broker, policy, caller, deadline).await?;
         Ok(Response::new(v1::SetTlsPolicyResponse {
             unchanged: !changed,
         }))
@@ -142,7 +144,9 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::BackupRequest>,
     ) -> Result<Response<Self::BackupStream>, Status> {
-        let frames = backup::begin(&self.0, Deadline::of(&request))?;
+        let broker = self.0.on_behalf(&request)?;
+        broker.caller().require_admin().await?;
+        let frames = backup::begin(&self.0, broker, Deadline::of(&request))?;
         Ok(Response::new(frames))
     }
 }
@@ -182,6 +186,7 @@ impl Cluster {
             next_node_id: view.next_node.0,
             why_not_well: words(self.0.health().unwell),
             tls: self.0.tls_report(),
+            openness: Some(self.0.openness()),
         }
     }
 

@@ -2,10 +2,9 @@
 
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
-use ticketrail_broker::{MessageFilter, check};
+use ticketrail_broker::{MessageFilter, OnBehalf, check};
 use ticketrail_core::command::JobChange;
-use ticketrail_core::{JobId, JobRow, JobTask, Rate, Rejection};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{JobId, JobRow, JobTask, Rate};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 use tonic::Request;
@@ -32,7 +31,7 @@ pub(super) async fn redrive(
     node: &Node,
     request: Request<v1::RedriveDeadLettersRequest>,
 ) -> Checked<v1::Job> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let to = request.to.as_ref();
     let to = to.map(|to| convert::target(to, "to")).transpose()?;
     let start = Start {
@@ -43,14 +42,14 @@ pub(super) async fn redrive(
         filter: request.filter,
         rate: convert::rate(request.messages_per_second, "messages_per_second")?,
     };
-    begin(node, start, deadline).await
+    begin(&broker, start, deadline).await
 }
 
 pub(super) async fn delete(
     node: &Node,
     request: Request<v1::DeleteDeadLettersRequest>,
 ) -> Checked<v1::Job> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let start = Start {
         namespace: request.namespace,
         queue: request.queue,
@@ -59,10 +58,10 @@ pub(super) async fn delete(
         filter: request.filter,
         rate: None,
     };
-    begin(node, start, deadline).await
+    begin(&broker, start, deadline).await
 }
 
-async fn begin(node: &Node, start: Start, deadline: Instant) -> Checked<v1::Job> {
+async fn begin(broker: &OnBehalf, start: Start, deadline: Instant) -> Checked<v1::Job> {
     let Start {
         namespace,
         queue,
@@ -73,27 +72,26 @@ async fn begin(node: &Node, start: Start, deadline: Instant) -> Checked<v1::Job>
     } = start;
     let queue = check::queue_or_group(&namespace, &queue, &group)?;
     let filter = MessageFilter::new(filter)?;
-    let started = node
-        .broker
+    let started = broker
         .start_job(&namespace, &queue, task, &filter, rate, deadline)
         .await?;
-    look(node, started.value)
+    look(broker, &namespace, started.value)
 }
 
 pub(super) async fn undo(
     node: &Node,
     request: Request<v1::UndoRedriveRequest>,
 ) -> Checked<v1::Job> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::UndoRedriveRequest { namespace, job_id } = request;
     check::namespace(&namespace)?;
     let undone = JobId(job_id);
-    let started = node.broker.undo_redrive(&namespace, undone, deadline);
-    look(node, started.await?.value)
+    let started = broker.undo_redrive(&namespace, undone, deadline);
+    look(&broker, &namespace, started.await?.value)
 }
 
 pub(super) async fn change(
-    node: &Node,
+    broker: &OnBehalf,
     namespace: &str,
     job_id: u64,
     change: JobChange,
@@ -101,31 +99,25 @@ pub(super) async fn change(
 ) -> Checked<v1::Job> {
     check::namespace(namespace)?;
     let job = JobId(job_id);
-    node.broker
-        .change_job(namespace, job, change, deadline)
-        .await?;
-    look(node, job)
+    broker.change_job(namespace, job, change, deadline).await?;
+    look(broker, namespace, job)
 }
 
 /// A job as this node has it now: at least as new as what was just answered here.
-fn look(node: &Node, id: JobId) -> Checked<v1::Job> {
-    let found = node.broker.replica().with_state(|state| {
-        let row = state.job(id)?;
-        Some((row.clone(), progress(row, state)))
-    });
-    // Forgotten in between, since many others were begun.
-    let (row, progress) =
-        found.ok_or_else(|| Problem::from(&Rejection::JobNotFound { job: id }))?;
+fn look(broker: &OnBehalf, namespace: &str, id: JobId) -> Checked<v1::Job> {
+    // It may be forgotten in between, if many others were begun.
+    let row = broker.known_job(namespace, id)?;
+    let progress = broker.replica().with_state(|state| progress(&row, state));
     Ok(convert::job(id, row, progress))
 }
 
 pub(super) async fn get(node: &Node, request: Request<v1::GetJobRequest>) -> Checked<v1::Job> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::GetJobRequest { namespace, job_id } = request;
     check::namespace(&namespace)?;
     let id = JobId(job_id);
-    let row = node.broker.job(&namespace, id, deadline).await?;
-    let replica = node.broker.replica();
+    let row = broker.job(&namespace, id, deadline).await?;
+    let replica = broker.replica();
     let progress = replica.with_state(|state| progress(&row, state));
     Ok(convert::job(id, row, progress))
 }
@@ -134,16 +126,15 @@ pub(super) async fn list(
     node: &Node,
     request: Request<v1::ListJobsRequest>,
 ) -> Checked<v1::ListJobsResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     check::namespace(&request.namespace)?;
     let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
     let before = before(&request.page_token)?;
-    let found = node
-        .broker
+    let found = broker
         .jobs(&request.namespace, before, size + 1, deadline)
         .await?;
     // Filters may be large, and are not looked into while the state is held.
-    let found = node.broker.replica().with_state(|state| {
+    let found = broker.replica().with_state(|state| {
         let told = |(id, row): (JobId, JobRow)| {
             let progress = progress(&row, state);
             (id, row, progress)

@@ -16,7 +16,7 @@ pub(super) async fn summarize(
     node: &Node,
     request: Request<v1::SummarizeDeadLettersRequest>,
 ) -> Checked<v1::SummarizeDeadLettersResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::SummarizeDeadLettersRequest {
         namespace,
         queue,
@@ -34,7 +34,7 @@ pub(super) async fn summarize(
     }
     let tag = convert::page_tag(&namespace, &queue, &asked);
     let from = place(&page_token, &tag)?;
-    let (broker, filter) = (&node.broker, &filter);
+    let filter = &filter;
     let summary = if by_failure {
         let summary = broker.summarize_failures(&namespace, &queue, filter, from, deadline);
         summary.await?
@@ -88,7 +88,7 @@ pub(super) async fn replace(
     request: Request<v1::ReplaceDeadLetterRequest>,
 ) -> Checked<v1::ReplaceDeadLetterResponse> {
     let trace = convert::trace(&request);
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::ReplaceDeadLetterRequest {
         namespace,
         queue,
@@ -124,8 +124,7 @@ pub(super) async fn replace(
         offset: offset.map(Offset),
         keep_times,
     };
-    let written = node
-        .broker
+    let written = broker
         .replace_dead_letter(&namespace, &queue, replacing, message, deadline)
         .await?;
     let (message, queues) = written.value;

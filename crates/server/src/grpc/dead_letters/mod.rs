@@ -80,9 +80,9 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::PauseJobRequest>,
     ) -> Answer<v1::PauseJobResponse> {
-        let (request, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::PauseJobRequest { namespace, job_id } = request;
-        let job = jobs::change(&self.0, &namespace, job_id, JobChange::Pause, deadline);
+        let job = jobs::change(&broker, &namespace, job_id, JobChange::Pause, deadline);
         let job = Some(job.await?);
         Ok(Response::new(v1::PauseJobResponse { job }))
     }
@@ -91,9 +91,9 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::ResumeJobRequest>,
     ) -> Answer<v1::ResumeJobResponse> {
-        let (request, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::ResumeJobRequest { namespace, job_id } = request;
-        let job = jobs::change(&self.0, &namespace, job_id, JobChange::Resume, deadline);
+        let job = jobs::change(&broker, &namespace, job_id, JobChange::Resume, deadline);
         let job = Some(job.await?);
         Ok(Response::new(v1::ResumeJobResponse { job }))
     }
@@ -102,9 +102,9 @@ impl DeadLetterService for DeadLetters {
         &self,
         request: Request<v1::CancelJobRequest>,
     ) -> Answer<v1::CancelJobResponse> {
-        let (request, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::CancelJobRequest { namespace, job_id } = request;
-        let job = jobs::change(&self.0, &namespace, job_id, JobChange::Cancel, deadline);
+        let job = jobs::change(&broker, &namespace, job_id, JobChange::Cancel, deadline);
         let job = Some(job.await?);
         Ok(Response::new(v1::CancelJobResponse { job }))
     }

@@ -17,7 +17,7 @@ pub(super) async fn delete(
     request: Request<v1::DeleteMessagesRequest>,
 ) -> Checked<v1::DeleteMessagesResponse> {
     let removal = Removal::by(&request, "deleted messages");
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::DeleteMessagesRequest {
         namespace,
         queue,
@@ -26,7 +26,6 @@ pub(super) async fn delete(
     check::queue(&namespace, &queue, "queue")?;
     let messages = references(&messages)?;
     let mut removal = removal.of(&namespace, Some(&queue));
-    let broker = &node.broker;
     let deleting = broker.remove_messages(&namespace, &queue, messages, None, deadline);
     let written = removal.outcome(deleting).await?;
     let deleted = written.value.iter().filter(|one| **one == Removed::Done);
@@ -41,7 +40,7 @@ pub(super) async fn move_to(
     node: &Node,
     request: Request<v1::MoveMessagesRequest>,
 ) -> Checked<v1::MoveMessagesResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::MoveMessagesRequest {
         namespace,
         queue,
@@ -55,8 +54,7 @@ pub(super) async fn move_to(
         let must = "another queue than the one that has the messages";
         return Err(Problem::invalid_field("to_queue", must));
     }
-    let written = node
-        .broker
+    let written = broker
         .remove_messages(&namespace, &queue, messages, Some(to_queue), deadline)
         .await?;
     Ok(v1::MoveMessagesResponse {
@@ -70,7 +68,7 @@ pub(super) async fn replace(
     request: Request<v1::ReplaceMessageRequest>,
 ) -> Checked<v1::ReplaceMessageResponse> {
     let trace = convert::trace(&request);
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::ReplaceMessageRequest {
         namespace,
         queue,
@@ -91,8 +89,7 @@ pub(super) async fn replace(
         &trace,
         body_bytes_max,
     )?;
-    let written = node
-        .broker
+    let written = broker
         .replace_message(&namespace, &queue, old, message, keep_times, deadline)
         .await?;
     Ok(v1::ReplaceMessageResponse {

@@ -13,7 +13,7 @@ pub(super) async fn list(
     node: &Node,
     request: Request<v1::ListMessageEventsRequest>,
 ) -> Checked<v1::ListMessageEventsResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::ListMessageEventsRequest {
         namespace,
         message_id,
@@ -23,8 +23,7 @@ pub(super) async fn list(
         let must = "the id of a message; ids begin at 1";
         return Err(Problem::invalid_field("message_id", must));
     }
-    let past = node
-        .broker
+    let past = broker
         .message_events(&namespace, MessageId(message_id), deadline)
         .await?;
     Ok(v1::ListMessageEventsResponse {

@@ -4,7 +4,7 @@ use prost::Message as _;
 use ticketrail_broker::limits::{
     ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, LISTED_KEYS_DEFAULT, LISTED_KEYS_MAX,
 };
-use ticketrail_broker::{KeyOrder, KeyQuery, ListedKey, check};
+use ticketrail_broker::{Broker, KeyOrder, KeyQuery, ListedKey, check};
 use ticketrail_core::limits::KEY_BYTES_MAX;
 use ticketrail_core::{QueueId, State};
 use ticketrail_proto::error::Problem;
@@ -22,16 +22,15 @@ pub(super) async fn list(
     node: &Node,
     request: Request<v1::ListKeysRequest>,
 ) -> Checked<Response<v1::ListKeysResponse>> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let queue = check::queue_or_group(&request.namespace, &request.queue, &request.group)?;
-    let broker = &node.broker;
     let listed = broker.list_keys(&request.namespace, &queue, query(&request)?, deadline);
     let listed = listed.await?;
     let _from_disk = broker.admission().answer_from_disk(deadline).await?;
     let mut share = broker.admission().answer(deadline).await?;
     let (mut keys, mut bytes) = (Vec::new(), ANSWER_SPARE_BYTES);
     for key in listed.keys {
-        let Some(key) = read(node, listed.queue, key, deadline).await? else {
+        let Some(key) = read(&broker, listed.queue, key, deadline).await? else {
             continue;
         };
         let more = key.encoded_len() + limits::FIELD_BYTES;
@@ -74,19 +73,15 @@ fn query(request: &v1::ListKeysRequest) -> Checked<KeyQuery<'_>> {
 
 /// A key with its text and its head; none if the head has left the queue meanwhile.
 async fn read(
-    node: &Node,
+    broker: &Broker,
     queue: QueueId,
     key: ListedKey,
     deadline: Instant,
 ) -> Checked<Option<v1::WaitingKey>> {
-    let Some(head) = node
-        .broker
-        .peeked_message(queue, key.head, deadline)
-        .await?
-    else {
+    let Some(head) = broker.peeked_message(queue, key.head, deadline).await? else {
         return Ok(None);
     };
-    let lease_now = node.broker.replica().with_state(State::lease_now);
+    let lease_now = broker.replica().with_state(State::lease_now);
     let mut head = peeked_to_proto(head, lease_now)?;
     let message = head.message.get_or_insert_default();
     message.body = bytes::Bytes::new();

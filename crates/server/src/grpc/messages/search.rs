@@ -28,14 +28,13 @@ pub(super) async fn search(
     node: &Node,
     request: Request<v1::SearchMessagesRequest>,
 ) -> Checked<Response<v1::SearchMessagesResponse>> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let scope = scope(&request)?;
     let text = SearchText::new(request.text.clone())?;
     let size = convert::page_size(request.page_size, PAGE_DEFAULT)?;
     let asked = format!("{}/{}", request.all_namespaces, request.text);
     let tag = convert::page_tag(&request.namespace, &request.queue, &asked);
     let rest = agenda(&request.page_token, &tag)?;
-    let broker = &node.broker;
     let (mut matches, mut bytes) = (Vec::new(), SPARE_BYTES);
     let take = |found| {
         let found = match_to_proto(found, broker.replica().with_state(State::lease_now))?;

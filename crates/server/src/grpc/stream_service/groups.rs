@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use prost::Message as _;
 use ticketrail_broker::limits::ANSWER_BYTES_MAX;
-use ticketrail_broker::{Broker, check, namespace_or_default};
-use ticketrail_core::{QueueSettings, QueueView, State, WallTime, join_group};
+use ticketrail_broker::{Broker, OnBehalf, Sight, check, namespace_or_default};
+use ticketrail_core::{QueueSettings, QueueView, Right, State, WallTime, join_group};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tonic::Request;
@@ -24,7 +24,7 @@ pub(super) async fn create(
     node: &Node,
     request: Request<v1::CreateGroupRequest>,
 ) -> Checked<v1::CreateGroupResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::CreateGroupRequest {
         namespace,
         stream,
@@ -36,11 +36,10 @@ pub(super) async fn create(
     check::new_name(&name, "name")?;
     let start = convert::position(start, "start")?;
     let settings = convert::group_settings(settings.as_ref())?;
-    let written = node
-        .broker
+    let written = broker
         .create_group(&namespace, &stream, &name, start, settings, deadline)
         .await?;
-    let (group, at) = look(&node.broker, &namespace, &joined)?;
+    let (group, at) = look(&broker, &namespace, &joined)?;
     Ok(v1::CreateGroupResponse {
         group: Some(group),
         already_existed: !written.value,
@@ -52,11 +51,11 @@ pub(super) async fn get(
     node: &Node,
     request: Request<v1::GetGroupRequest>,
 ) -> Checked<v1::GetGroupResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let joined = check::group(&request.namespace, &request.stream, &request.name)?;
-    let broker = &node.broker;
-    let show = |state: &State, view: QueueView<'_>| group_to_proto(state, view, broker);
-    let group = broker.read_queue(&request.namespace, &joined, deadline, show);
+    let sight = broker.sight();
+    let show = |state: &State, view: QueueView<'_>| group_to_proto(state, &sight, view, &broker);
+    let group = broker.read_queue_as(Right::Watch, &request.namespace, &joined, deadline, show);
     Ok(v1::GetGroupResponse {
         group: Some(group.await?),
     })
@@ -66,7 +65,7 @@ pub(super) async fn list(
     node: &Node,
     request: Request<v1::ListGroupsRequest>,
 ) -> Checked<v1::ListGroupsResponse> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     check::namespace(&request.namespace)?;
     let stream = Some(request.stream.as_str()).filter(|name| !name.is_empty());
     if let Some(stream) = stream {
@@ -74,22 +73,19 @@ pub(super) async fn list(
     }
     let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
     let after = after(&request.page_token, stream)?;
-    let (broker, namespace) = (&node.broker, namespace_or_default(&request.namespace));
-    let show = |state: &State| -> Vec<v1::Group> {
-        let rest = state.groups(namespace, stream, after.as_deref());
-        let rest = rest.map(|view| group_to_proto(state, view, broker));
+    let namespace = namespace_or_default(&request.namespace);
+    let show = |state: &State, sight: &Sight| -> Vec<v1::Group> {
+        let rest = sight.groups(state, namespace, stream, after.as_deref());
+        let rest = rest.map(|view| group_to_proto(state, sight, view, &broker));
         rest.take(size + 1).collect()
     };
     let found = match stream {
         Some(stream) => {
             broker.find_stream(namespace, stream, deadline).await?;
-            broker.replica().with_state(show)
+            let sight = broker.sight();
+            broker.replica().with_state(|state| show(state, &sight))
         }
-        None => {
-            let show = |state: &State| state.has_namespace(namespace).then(|| show(state));
-            let found = broker.read(deadline, show).await?;
-            found.ok_or_else(|| Problem::namespace_not_found(namespace))?
-        }
+        None => broker.read_namespace(namespace, deadline, show).await?,
     };
     Ok(page(found, size))
 }
@@ -98,8 +94,8 @@ pub(super) async fn update(
     node: &Node,
     request: Request<v1::UpdateGroupRequest>,
 ) -> Checked<v1::UpdateGroupResponse> {
-    let (request, deadline) = node.taken(request)?;
-    let (broker, namespace) = (&node.broker, &request.namespace);
+    let (request, deadline, broker) = node.taken_by(request)?;
+    let namespace = &request.namespace;
     let joined = check::group(namespace, &request.stream, &request.name)?;
     let change = convert::changes(request.settings.as_ref(), request.update_mask.as_ref())?;
     let revision = convert::revision(&request.etag)?;
@@ -107,7 +103,7 @@ pub(super) async fn update(
     let written = broker
         .change_queue(namespace, &joined, by, revision, deadline)
         .await?;
-    let (group, at) = look(broker, namespace, &joined)?;
+    let (group, at) = look(&broker, namespace, &joined)?;
     Ok(v1::UpdateGroupResponse {
         group: Some(group),
         position: Some(written.position.map_or(at, convert::commit_position)),
@@ -119,7 +115,7 @@ pub(super) async fn seek(
     request: Request<v1::SeekGroupRequest>,
 ) -> Checked<v1::SeekGroupResponse> {
     let removal = Removal::by(&request, "moved a group");
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::SeekGroupRequest {
         namespace,
         stream,
@@ -129,9 +125,7 @@ pub(super) async fn seek(
     } = request;
     check::group(&namespace, &stream, &name)?;
     let to = convert::position(to, "to")?;
-    let seeking = node
-        .broker
-        .seek_group(&namespace, &stream, &name, to, validate_only, deadline);
+    let seeking = broker.seek_group(&namespace, &stream, &name, to, validate_only, deadline);
     let written = if validate_only {
         seeking.await?
     } else {
@@ -156,7 +150,7 @@ pub(super) async fn delete(
     request: Request<v1::DeleteGroupRequest>,
 ) -> Checked<v1::DeleteGroupResponse> {
     let removal = Removal::by(&request, "deleted a group");
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let v1::DeleteGroupRequest {
         namespace,
         stream,
@@ -164,9 +158,7 @@ pub(super) async fn delete(
     } = request;
     let joined = check::group(&namespace, &stream, &name)?;
     let mut removal = removal.of(&namespace, Some(&stream)).in_group(&name);
-    let deleting = node
-        .broker
-        .delete_queue(&namespace, &joined, false, deadline);
+    let deleting = broker.delete_queue(&namespace, &joined, false, deadline);
     let written = removal.outcome(deleting).await?;
     removal.tell_messages(written.value.messages);
     Ok(v1::DeleteGroupResponse {
@@ -176,13 +168,13 @@ pub(super) async fn delete(
 
 /// A group as this node has it now: at least as new as what was just answered here.
 fn look(
-    broker: &Broker,
+    broker: &OnBehalf,
     namespace: &str,
     joined: &str,
 ) -> Checked<(v1::Group, v1::CommitPosition)> {
-    let namespace = namespace_or_default(namespace);
+    let (namespace, sight) = (namespace_or_default(namespace), broker.sight());
     let found = broker.replica().with_state(|state| {
-        let group = group_to_proto(state, state.queue(namespace, joined)?, broker);
+        let group = group_to_proto(state, &sight, state.queue(namespace, joined)?, broker);
         let index = state.applied_index();
         Some((group, v1::CommitPosition { index, place: 0 }))
     });
@@ -190,7 +182,7 @@ fn look(
     found.ok_or_else(|| Problem::queue_not_found(namespace, joined))
 }
 
-fn group_to_proto(state: &State, view: QueueView<'_>, broker: &Broker) -> v1::Group {
+fn group_to_proto(state: &State, sight: &Sight, view: QueueView<'_>, broker: &Broker) -> v1::Group {
     let group = view.group.expect("only groups have joined names");
     let (stream, name) = convert::queue_and_group(view.name);
     // Replicated time stands still while nothing is written, and the lag grows all the same.
@@ -211,7 +203,7 @@ fn group_to_proto(state: &State, view: QueueView<'_>, broker: &Broker) -> v1::Gr
         lag_time: Some(duration_to_proto(lag_time)),
         stats: Some(stats(state, view, broker)),
         active_consumer: active_consumer(state, view),
-        first_failing: first_failing(view),
+        first_failing: first_failing(sight, view),
     }
 }
 

@@ -16,16 +16,16 @@ pub(super) async fn read(
     node: &Node,
     request: Request<v1::ReadStreamRequest>,
 ) -> Checked<Response<v1::ReadStreamResponse>> {
-    let (request, deadline) = node.taken(request)?;
+    let (request, deadline, broker) = node.taken_by(request)?;
     let asked = checked(&request)?;
     let _place = if asked.wait.is_zero() {
         None
     } else {
         // A node that stops does not wait: a reader would call it again at once, and again.
         node.check_serving()?;
-        Some(node.broker.admission().place(Bound::LongPolls)?)
+        Some(broker.admission().place(Bound::LongPolls)?)
     };
-    let page = node.broker.read_stream(asked, deadline).await?;
+    let page = broker.read_stream(asked, deadline).await?;
     let mut messages = Vec::with_capacity(page.messages.len());
     for kept in page.messages {
         // A kept message has no lease and no delay that could be measured by that clock.

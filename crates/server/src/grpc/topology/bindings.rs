@@ -22,7 +22,7 @@ pub(super) async fn create(
     topology: &Topology,
     request: Request<v1::CreateBindingRequest>,
 ) -> Checked<v1::CreateBindingResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::CreateBindingRequest { namespace, binding } = request;
     check::namespace(&namespace)?;
     let labels = binding
@@ -34,8 +34,8 @@ pub(super) async fn create(
         namespace: namespace.clone(),
         binding,
     });
-    let written = topology.broker.declare(creation, labels, deadline).await?;
-    let (index, labels) = topology.broker.replica().with_state(|state: &State| {
+    let written = broker.declare(creation, labels, deadline).await?;
+    let (index, labels) = broker.replica().with_state(|state: &State| {
         let labels = state.labels_by_name(namespace_or_default(&namespace), &subject);
         (state.applied_index(), labels.unwrap_or_default())
     });
@@ -51,14 +51,11 @@ pub(super) async fn delete(
     topology: &Topology,
     request: Request<v1::DeleteBindingRequest>,
 ) -> Checked<v1::DeleteBindingResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::DeleteBindingRequest { namespace, binding } = request;
     check::namespace(&namespace)?;
     let binding = given(binding)?;
-    let written = topology
-        .broker
-        .delete_binding(&namespace, binding, deadline)
-        .await?;
+    let written = broker.delete_binding(&namespace, binding, deadline).await?;
     let position = written.position.map(convert::commit_position);
     Ok(v1::DeleteBindingResponse { position })
 }
@@ -72,13 +69,12 @@ pub(super) async fn list(
     topology: &Topology,
     request: Request<v1::ListBindingsRequest>,
 ) -> Checked<v1::ListBindingsResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     check::namespace(&request.namespace)?;
     let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
     let filter = filter(&request)?;
     let from = page_from(&request)?;
-    let found = topology
-        .broker
+    let found = broker
         .list_bindings(&request.namespace, filter, from, size + 1, deadline)
         .await?;
     let mut page = v1::ListBindingsResponse::default();
@@ -151,7 +147,7 @@ pub(super) async fn explain_route(
     topology: &Topology,
     request: Request<v1::ExplainRouteRequest>,
 ) -> Checked<v1::ExplainRouteResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::ExplainRouteRequest {
         namespace,
         exchange,
@@ -168,8 +164,7 @@ pub(super) async fn explain_route(
         "routing_key",
     )?;
     let headers = convert::headers(headers)?;
-    let explained = topology
-        .broker
+    let explained = broker
         .explain_route(&namespace, &exchange, &routing_key, &headers, deadline)
         .await?;
     let route = explained.route;

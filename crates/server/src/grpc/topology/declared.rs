@@ -15,7 +15,7 @@ pub(super) async fn apply(
     request: Request<v1::ApplyTopologyRequest>,
 ) -> Checked<v1::ApplyTopologyResponse> {
     let removal = Removal::by(&request, "deleted what its topology does not declare");
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     check::namespace(&request.namespace)?;
     let declared = convert::topology(request.topology)?;
     let options = ApplyOptions {
@@ -23,9 +23,7 @@ pub(super) async fn apply(
         validate_only: request.validate_only,
     };
     let namespace = &request.namespace;
-    let applying = topology
-        .broker
-        .apply_topology(namespace, &declared, options, deadline);
+    let applying = broker.apply_topology(namespace, &declared, options, deadline);
     let changes = if options.delete_others && !options.validate_only {
         let mut removal = removal.of(namespace, None);
         let changes = removal.outcome(applying).await?;
@@ -68,12 +66,10 @@ pub(super) async fn export(
     topology: &Topology,
     request: Request<v1::ExportTopologyRequest>,
 ) -> Checked<v1::ExportTopologyResponse> {
-    let (namespace, deadline) = topology.taken(request, |request| request.namespace)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
+    let namespace = request.namespace;
     check::namespace(&namespace)?;
-    let exported = topology
-        .broker
-        .export_topology(&namespace, deadline)
-        .await?;
+    let exported = broker.export_topology(&namespace, deadline).await?;
     Ok(v1::ExportTopologyResponse {
         topology: Some(convert::topology_to_proto(&exported)?),
     })

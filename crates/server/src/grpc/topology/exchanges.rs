@@ -1,6 +1,6 @@
 //! Exchanges.
 
-use ticketrail_broker::{check, namespace_or_default};
+use ticketrail_broker::{Broker, check, namespace_or_default};
 use ticketrail_core::State;
 use ticketrail_core::command::{CreateExchange, Creation};
 use ticketrail_core::row::LabelsOf;
@@ -18,7 +18,7 @@ pub(super) async fn create(
     topology: &Topology,
     request: Request<v1::CreateExchangeRequest>,
 ) -> Checked<v1::CreateExchangeResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::CreateExchangeRequest {
         namespace,
         name,
@@ -34,8 +34,8 @@ pub(super) async fn create(
         exchange: name.clone(),
         settings,
     });
-    let written = topology.broker.declare(creation, labels, deadline).await?;
-    let (exchange, at) = look(topology, &namespace, &name)?;
+    let written = broker.declare(creation, labels, deadline).await?;
+    let (exchange, at) = look(&broker, &namespace, &name)?;
     Ok(v1::CreateExchangeResponse {
         exchange: Some(exchange),
         already_existed: !written.value,
@@ -47,12 +47,11 @@ pub(super) async fn get(
     topology: &Topology,
     request: Request<v1::GetExchangeRequest>,
 ) -> Checked<v1::GetExchangeResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::GetExchangeRequest { namespace, name } = request;
     check::queue(&namespace, &name, "name")?;
     let named = namespace_or_default(&namespace);
-    let exchange = topology
-        .broker
+    let exchange = broker
         .read_exchange(&namespace, &name, deadline, |state, view| {
             exchange(state, named, view)
         })
@@ -67,20 +66,17 @@ pub(super) async fn list(
     topology: &Topology,
     request: Request<v1::ListExchangesRequest>,
 ) -> Checked<v1::ListExchangesResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     check::namespace(&request.namespace)?;
     let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
     let after = convert::page_token(&request.page_token)?;
     let namespace = namespace_or_default(&request.namespace);
-    let read = topology.broker.read(deadline, |state| {
-        state.has_namespace(namespace).then(|| {
-            let rest = state.exchanges(namespace, after);
-            let rest = rest.map(|view| exchange(state, namespace, view));
-            rest.take(size + 1).collect()
-        })
+    let read = broker.read_namespace(namespace, deadline, |state, sight| {
+        let rest = sight.exchanges(state, namespace, after);
+        let rest = rest.map(|view| exchange(state, namespace, view));
+        rest.take(size + 1).collect()
     });
     let found = read.await?;
-    let found = found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
     let (exchanges, next_page_token) = page(found, size, "");
     Ok(v1::ListExchangesResponse {
         exchanges,
@@ -92,7 +88,7 @@ pub(super) async fn update(
     topology: &Topology,
     request: Request<v1::UpdateExchangeRequest>,
 ) -> Checked<v1::UpdateExchangeResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::UpdateExchangeRequest {
         namespace,
         name,
@@ -101,11 +97,10 @@ pub(super) async fn update(
     } = request;
     check::queue(&namespace, &name, "name")?;
     let alternate = convert::changed_alternate(settings, update_mask.as_ref())?;
-    let written = topology
-        .broker
+    let written = broker
         .update_exchange(&namespace, &name, alternate, deadline)
         .await?;
-    let (exchange, at) = look(topology, &namespace, &name)?;
+    let (exchange, at) = look(&broker, &namespace, &name)?;
     Ok(v1::UpdateExchangeResponse {
         exchange: Some(exchange),
         position: Some(written.position.map_or(at, convert::commit_position)),
@@ -116,15 +111,14 @@ pub(super) async fn delete(
     topology: &Topology,
     request: Request<v1::DeleteExchangeRequest>,
 ) -> Checked<v1::DeleteExchangeResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::DeleteExchangeRequest {
         namespace,
         name,
         with_bindings,
     } = request;
     check::queue(&namespace, &name, "name")?;
-    let written = topology
-        .broker
+    let written = broker
         .delete_exchange(&namespace, &name, with_bindings, deadline)
         .await?;
     Ok(v1::DeleteExchangeResponse {
@@ -135,12 +129,12 @@ pub(super) async fn delete(
 
 /// An exchange as this node has it now: at least as new as what was just answered here.
 fn look(
-    topology: &Topology,
+    broker: &Broker,
     namespace: &str,
     name: &str,
 ) -> Checked<(v1::Exchange, v1::CommitPosition)> {
     let named = namespace_or_default(namespace);
-    let found = topology.broker.replica().with_state(|state| {
+    let found = broker.replica().with_state(|state| {
         let index = state.applied_index();
         let view = state.exchange(named, name)?;
         let exchange = exchange(state, named, view);

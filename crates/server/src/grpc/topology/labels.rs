@@ -19,7 +19,7 @@ pub(super) async fn update(
     topology: &Topology,
     request: Request<v1::UpdateLabelsRequest>,
 ) -> Checked<v1::UpdateLabelsResponse> {
-    let (request, deadline) = topology.taken(request, |request| request)?;
+    let (request, deadline, broker) = topology.taken_by(request)?;
     let v1::UpdateLabelsRequest {
         namespace,
         subject,
@@ -30,8 +30,7 @@ pub(super) async fn update(
     let subject = labelled(subject)?;
     let labels = convert::labels(&set, "set")?;
     convert::removed_labels(&remove, &set)?;
-    let written = topology
-        .broker
+    let written = broker
         .update_labels(&namespace, subject, labels, remove, deadline)
         .await?;
     Ok(v1::UpdateLabelsResponse {

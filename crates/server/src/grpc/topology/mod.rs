@@ -1,21 +1,21 @@
-//! `ticketrail.v1.TopologyService`: namespaces and queues here, all else in a file for each group of calls.
+//! `ticketrail.v1.TopologyService`: queues here, all else in a file for each group of calls.
 
 mod bindings;
 mod declared;
 mod exchanges;
 mod labels;
+mod namespaces;
 
 use std::ops::Deref;
 
-use ticketrail_broker::{check, namespace_or_default};
-use ticketrail_core::command::{CreateNamespace, CreateQueue, Creation};
+use ticketrail_broker::{Sight, check, namespace_or_default};
+use ticketrail_core::command::{CreateQueue, Creation};
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{QueueSettings, State};
+use ticketrail_core::{QueueSettings, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::topology_service_server::TopologyService;
 use ticketrail_proto::{public, v1};
-use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use self::labels::Found;
@@ -44,82 +44,42 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::CreateNamespaceRequest>,
     ) -> Answer<v1::CreateNamespaceResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
-        let v1::CreateNamespaceRequest { name, labels } = request;
-        check::new_name(&name, "name")?;
-        let labels = convert::labels(&labels, "labels")?;
-        let exists = |state: &State| state.has_namespace(&name);
-        // Not as this node knows it, which may be behind.
-        let already_existed = self.broker.read(deadline, exists).await?;
-        let creation = Creation::Namespace(CreateNamespace {
-            namespace: name.clone(),
-        });
-        let written = self.broker.declare(creation, labels, deadline).await?;
-        let namespace = |state: &State| namespace(state, &name);
-        Ok(Response::new(v1::CreateNamespaceResponse {
-            namespace: Some(self.broker.replica().with_state(namespace).whole()),
-            already_existed,
-            position: written.position.map(convert::commit_position),
-        }))
+        answer(namespaces::create(self, request).await)
     }
 
     async fn get_namespace(
         &self,
         request: Request<v1::GetNamespaceRequest>,
     ) -> Answer<v1::GetNamespaceResponse> {
-        let (name, deadline) = self.taken(request, |request| request.name)?;
-        check::namespace(&name)?;
-        let name = namespace_or_default(&name);
-        let found = |state: &State| state.has_namespace(name).then(|| namespace(state, name));
-        let namespace = self.broker.read(deadline, found).await?.map(Found::whole);
-        if namespace.is_none() {
-            return Err(Problem::namespace_not_found(name).into());
-        }
-        Ok(Response::new(v1::GetNamespaceResponse { namespace }))
+        answer(namespaces::get(self, request).await)
     }
 
     async fn list_namespaces(
         &self,
         request: Request<v1::ListNamespacesRequest>,
     ) -> Answer<v1::ListNamespacesResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
-        check::not_yet(!request.filter.is_empty(), "filter")?;
-        let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
-        let after = convert::page_token(&request.page_token)?;
-        let read = self.broker.read(deadline, |state| {
-            let rest = state
-                .namespaces()
-                .filter(|name| after.is_none_or(|after| *name > after));
-            let rest = rest.map(|name| namespace(state, name));
-            rest.take(size + 1).collect()
-        });
-        let (namespaces, next_page_token) = labels::page(read.await?, size, "");
-        Ok(Response::new(v1::ListNamespacesResponse {
-            namespaces,
-            next_page_token,
-        }))
+        answer(namespaces::list(self, request).await)
     }
 
     async fn delete_namespace(
         &self,
         request: Request<v1::DeleteNamespaceRequest>,
     ) -> Answer<v1::DeleteNamespaceResponse> {
-        let removal = Removal::by(&request, "deleted a namespace");
-        let (name, deadline) = self.taken(request, |request| request.name)?;
-        check::name(&name, "name")?;
-        let mut removal = removal.of(&name, None);
-        let deleting = self.broker.delete_namespace(&name, deadline);
-        let written = removal.outcome(deleting).await?;
-        removal.tell();
-        let position = written.position.map(convert::commit_position);
-        Ok(Response::new(v1::DeleteNamespaceResponse { position }))
+        answer(namespaces::delete(self, request).await)
+    }
+
+    async fn set_quota(
+        &self,
+        request: Request<v1::SetQuotaRequest>,
+    ) -> Answer<v1::SetQuotaResponse> {
+        answer(namespaces::set_quota(self, request).await)
     }
 
     async fn create_queue(
         &self,
         request: Request<v1::CreateQueueRequest>,
     ) -> Answer<v1::CreateQueueResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
+        let (request, deadline, broker) = self.taken_by(request)?;
         let v1::CreateQueueRequest {
             namespace,
             name,
@@ -135,7 +95,7 @@ impl TopologyService for Topology {
             queue: name.clone(),
             settings,
         });
-        let written = self.broker.declare(creation, labels, deadline).await?;
+        let written = broker.declare(creation, labels, deadline).await?;
         let (queue, at) = self.look(&namespace, &name)?;
         Ok(Response::new(v1::CreateQueueResponse {
             queue: Some(queue),
@@ -148,15 +108,15 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::GetQueueRequest>,
     ) -> Answer<v1::GetQueueResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
+        let (request, deadline, broker) = self.taken_by(request)?;
         let v1::GetQueueRequest { namespace, name } = request;
         check::queue(&namespace, &name, "name")?;
-        let queue = self
-            .broker
-            .read_queue(&namespace, &name, deadline, |state, view| {
+        let sight = broker.sight();
+        let queue = broker
+            .read_queue_as(Right::Watch, &namespace, &name, deadline, |state, view| {
                 let mut found = queue(state, view);
                 found.0.active_consumer = active_consumer(state, view);
-                found.0.first_failing = first_failing(view);
+                found.0.first_failing = first_failing(&sight, view);
                 found
             })
             .await?
@@ -168,27 +128,24 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::ListQueuesRequest>,
     ) -> Answer<v1::ListQueuesResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
+        let (request, deadline, broker) = self.taken_by(request)?;
         check::namespace(&request.namespace)?;
         check::not_yet(!request.filter.is_empty(), "filter")?;
         let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
         let after = convert::page_token(&request.page_token)?;
         let namespace = namespace_or_default(&request.namespace);
-        let read = self.broker.read(deadline, |state| {
+        let read = broker.read_namespace(namespace, deadline, |state, sight| {
             let told = |view: QueueView<'_>| {
                 let mut found = queue(state, view);
-                found.0.stats = request.with_stats.then(|| stats(state, view, &self.broker));
+                found.0.stats = request.with_stats.then(|| stats(state, view, &broker));
                 found.0.active_consumer = active_consumer(state, view);
-                found.0.first_failing = first_failing(view);
+                found.0.first_failing = first_failing(sight, view);
                 found
             };
-            let rest = state.queues(namespace, after).take(size + 1);
-            state
-                .has_namespace(namespace)
-                .then(|| rest.map(told).collect())
+            let rest = sight.queues(state, namespace, after).take(size + 1);
+            rest.map(told).collect()
         });
         let found = read.await?;
-        let found = found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
         let (queues, next_page_token) = labels::page(found, size, &request.label_prefix);
         Ok(Response::new(v1::ListQueuesResponse {
             queues,
@@ -200,7 +157,7 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::UpdateQueueRequest>,
     ) -> Answer<v1::UpdateQueueResponse> {
-        let (request, deadline) = self.taken(request, |request| request)?;
+        let (request, deadline, broker) = self.taken_by(request)?;
         let v1::UpdateQueueRequest {
             namespace,
             name,
@@ -212,8 +169,7 @@ impl TopologyService for Topology {
         let change = convert::changes(settings.as_ref(), update_mask.as_ref())?;
         let revision = convert::revision(&etag)?;
         let by = |now: &QueueSettings| change.of(now);
-        let written = self
-            .broker
+        let written = broker
             .change_queue(&namespace, &name, by, revision, deadline)
             .await?;
         let (queue, at) = self.look(&namespace, &name)?;
@@ -228,17 +184,15 @@ impl TopologyService for Topology {
         request: Request<v1::DeleteQueueRequest>,
     ) -> Answer<v1::DeleteQueueResponse> {
         let removal = Removal::by(&request, "deleted a queue");
-        let (request, deadline) = self.taken(request, |request| request)?;
+        let (request, deadline, broker) = self.taken_by(request)?;
         check::queue(&request.namespace, &request.name, "name")?;
         check::not_yet(!request.etag.is_empty(), "etag")?;
         check::not_yet(request.validate_only, "validate_only")?;
         let (namespace, name, if_empty) =
             (&request.namespace, &request.name, request.only_if_empty);
         let mut removal = removal.of(namespace, Some(name));
-        let groups = self.broker.group_count(namespace, name, deadline).await?;
-        let deleting = self
-            .broker
-            .delete_queue(namespace, name, if_empty, deadline);
+        let groups = broker.group_count(namespace, name, deadline).await?;
+        let deleting = broker.delete_queue(namespace, name, if_empty, deadline);
         let written = removal.outcome(deleting).await?;
         removal.tell_messages(written.value.messages);
         Ok(Response::new(v1::DeleteQueueResponse {
@@ -344,12 +298,6 @@ fn answer<T>(answer: Checked<T>) -> Answer<T> {
 }
 
 impl Topology {
-    /// A request that this node may serve, and its deadline.
-    fn taken<T, U>(&self, request: Request<T>, take: impl Fn(T) -> U) -> Checked<(U, Instant)> {
-        let (request, deadline) = self.0.taken(request)?;
-        Ok((take(request), deadline))
-    }
-
     /// A queue as this node has it now: at least as new as what was just answered here.
     fn look(&self, namespace: &str, name: &str) -> Checked<(v1::Queue, v1::CommitPosition)> {
         let named = namespace_or_default(namespace);
@@ -363,18 +311,6 @@ impl Topology {
         let (queue, at) = found.ok_or_else(|| Problem::queue_not_found(named, name))?;
         Ok((queue.whole(), at))
     }
-}
-
-fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
-    let namespace = v1::Namespace {
-        name: name.to_owned(),
-        created_at: state.namespace_created_at(name).map(convert::timestamp),
-        labels: WireLabels::new(),
-    };
-    Found(
-        namespace,
-        state.labels(&LabelsOf::Namespace(name.to_owned())),
-    )
 }
 
 fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
@@ -429,10 +365,16 @@ pub(super) fn page<T>(
     (page, token.unwrap_or_default())
 }
 
-pub(super) fn first_failing(view: QueueView<'_>) -> Option<v1::FailingMessage> {
-    view.first_failing.map(|first| v1::FailingMessage {
+/// The reason of a failure may quote the message, so it needs `peek`.
+pub(super) fn first_failing(sight: &Sight, view: QueueView<'_>) -> Option<v1::FailingMessage> {
+    let first = view.first_failing?;
+    let mut failures = public::failures(first.failures());
+    if !sight.may(Right::Peek, view.namespace, view.name) {
+        failures.reason.clear();
+    }
+    Some(v1::FailingMessage {
         message_id: first.message_id.0,
         offset: first.offset.0,
-        failures: Some(public::failures(first.failures())),
+        failures: Some(failures),
     })
 }

@@ -1,0 +1,91 @@
+//! A change of the members as a client asks for it: its right, and its entry in the audit log.
+//!
+//! Raft makes these changes, so no command carries the act. The entry comes first and says what was asked for: the node that takes
+//! the call may be the one that leaves.
+
+use ticketrail_broker::{MembersAnswer, MembersRequest, OnBehalf};
+use ticketrail_core::{Act, NodeId, State};
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::{Wanted, change};
+use crate::node::Node;
+
+/// A joining node asks again and again, until it has caught up. Within so many entries of the audit log, that is noted once.
+const REPEATS_LOOKED_FOR: usize = 16;
+
+/// Makes a change for an administrator, or for a node that adds or promotes itself.
+pub(crate) async fn change_for(
+    node: &Node,
+    broker: &OnBehalf,
+    wanted: &Wanted,
+    deadline: Instant,
+) -> Result<MembersAnswer, Status> {
+    let caller = broker.caller();
+    match joining(wanted) {
+        Some(joining) => caller.require_admin_or_node(joining).await?,
+        None => caller.require_admin().await?,
+    }
+    let act = act(broker, wanted);
+    let mut is_due = !is_so(broker, wanted) && !is_repeated(broker, wanted, &act);
+    // Without a leader the change says so, and soon.
+    let has_leader = broker.leadership().borrow().leader.is_some();
+    if is_due && has_leader {
+        is_due = !broker.try_to_note(act.clone(), deadline).await;
+    }
+    let answer = change(node, wanted, deadline).await?;
+    if is_due && !answer.unchanged {
+        broker.try_to_note(act, deadline).await;
+    }
+    Ok(answer)
+}
+
+/// The node that may ask for this itself.
+fn joining(wanted: &Wanted) -> Option<NodeId> {
+    match wanted {
+        Wanted::Add { node, .. } | Wanted::Other(MembersRequest::Promote(node)) => Some(*node),
+        Wanted::Other(_) => None,
+    }
+}
+
+fn act(broker: &OnBehalf, wanted: &Wanted) -> Act {
+    let (action, node, address) = match wanted {
+        Wanted::Add { node, address }
+        | Wanted::Other(MembersRequest::Add { node, address, .. }) => {
+            ("AddNode", Some(*node), Some(address))
+        }
+        Wanted::Other(MembersRequest::Promote(node)) => ("PromoteNode", Some(*node), None),
+        Wanted::Other(MembersRequest::Demote(node)) => ("DemoteNode", Some(*node), None),
+        Wanted::Other(MembersRequest::Remove(node)) => ("RemoveNode", Some(*node), None),
+        Wanted::Other(MembersRequest::Transfer(to)) => ("TransferLeadership", *to, None),
+    };
+    let name = node.map(|node| node.to_string()).unwrap_or_default();
+    let detail = address.map(|at| format!("clients at {}, nodes at {}", at.client, at.peer));
+    let caller = broker.caller();
+    caller.act_in_cluster(action, &name, detail.unwrap_or_default())
+}
+
+/// Whether it would change nothing, as far as this node knows. A node that has joined asks to be added at each start.
+fn is_so(broker: &OnBehalf, wanted: &Wanted) -> bool {
+    let members = broker.replica().status().members;
+    match wanted {
+        Wanted::Add { node, address } => members.get(node).is_some_and(|it| it.address == *address),
+        Wanted::Other(MembersRequest::Promote(node)) => {
+            members.get(node).is_some_and(|it| it.voter)
+        }
+        Wanted::Other(_) => false,
+    }
+}
+
+/// Whether the last entry about this node is the same request of the same user.
+fn is_repeated(broker: &OnBehalf, wanted: &Wanted, act: &Act) -> bool {
+    let look = |state: &State| {
+        let lately = state.audit(u64::MAX).take(REPEATS_LOOKED_FOR);
+        let mut acts = lately.map(|row| &row.act);
+        let last = acts.find(|last| last.namespace.is_empty() && last.name == act.name);
+        last.is_some_and(|last| {
+            (&last.user, &last.action, &last.detail) == (&act.user, &act.action, &act.detail)
+        })
+    };
+    joining(wanted).is_some() && broker.replica().with_state(look)
+}
