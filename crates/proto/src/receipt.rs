@@ -1,17 +1,26 @@
 //! The receipt of a delivery: what a client holds and gives back to settle it, on any node.
 //!
 //! Clients see opaque bytes. Inside: the queue's incarnation, the message's offset, the lease's fencing
-//! number, a tag of the queue's name, and a check that ties it to this cluster. The check finds garbage
-//! and mix-ups; it is no signature: what a receipt may do is decided by the fencing number.
+//! number, a tag of the queue's name, and a check that ties it to this cluster.
+//!
+//! A client without a login gets a *plain* receipt. Its check finds garbage and mix-ups, and anybody can make it. A user who is logged in
+//! gets a *signed* one. Offsets and fences are easy to guess, so its check needs that user's key, which never leaves the nodes.
+
+use std::fmt;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use siphasher::sip::SipHasher13;
 use ticketrail_core::{Fence, Offset, QueueId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The length of every receipt, in bytes.
-pub const RECEIPT_BYTES: usize = 1 + 3 * 8 + 4 + 4;
-const VERSION: u8 = 1;
-const CHECK_BYTES: usize = 4;
+/// The length of a plain receipt, in bytes.
+pub const RECEIPT_BYTES: usize = BODY_BYTES + 4;
+/// The length of a signed receipt, in bytes. A stream could try all values of a shorter check within a long lease.
+pub const SIGNED_RECEIPT_BYTES: usize = BODY_BYTES + 8;
+const BODY_BYTES: usize = 1 + 3 * 8 + 4;
+/// The first byte of each form.
+const PLAIN: u8 = 1;
+const SIGNED: u8 = 2;
 
 /// What a receipt says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -25,6 +34,10 @@ pub struct Receipt {
     /// [`queue_tag`] of the queue: tells another queue's receipt from one of an earlier incarnation.
     pub queue_tag: u32,
 }
+
+/// Signs the receipts of one user in one cluster.
+#[derive(Clone, Copy)]
+pub struct ReceiptKey(u128);
 
 /// Not a receipt of this cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,18 +54,37 @@ pub fn queue_tag(namespace: &str, queue: &str) -> u32 {
     xxh3_64_with_seed(&text, 0) as u32
 }
 
+impl ReceiptKey {
+    /// For the user with this key. A restored cluster has the same users, but takes no receipt of the old one.
+    #[must_use]
+    pub fn new(cluster_id: u128, user_key: u128) -> Self {
+        Self(cluster_id ^ user_key)
+    }
+
+    fn sign(self, body: &[u8]) -> u64 {
+        SipHasher13::new_with_keys((self.0 >> 64) as u64, self.0 as u64).hash(body)
+    }
+}
+
+impl fmt::Debug for ReceiptKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ReceiptKey(..)")
+    }
+}
+
 impl Receipt {
     /// Appends the receipt's [`RECEIPT_BYTES`] bytes.
     pub fn encode_into(&self, cluster_id: u128, out: &mut BytesMut) {
-        let start = out.len();
-        out.reserve(RECEIPT_BYTES);
-        out.put_u8(VERSION);
-        out.put_u64(self.queue.0);
-        out.put_u64(self.offset.0);
-        out.put_u64(self.fence.0);
-        out.put_u32(self.queue_tag);
-        let check = check(cluster_id, &out[start..]);
-        out.put_u32(check);
+        let body = self.body(PLAIN);
+        out.put_slice(&body);
+        out.put_u32(check(cluster_id, &body));
+    }
+
+    /// Appends the [`SIGNED_RECEIPT_BYTES`] bytes of a receipt that is good for one user.
+    pub fn sign_into(&self, key: ReceiptKey, out: &mut BytesMut) {
+        let body = self.body(SIGNED);
+        out.put_slice(&body);
+        out.put_u64(key.sign(&body));
     }
 
     /// The receipt's bytes.
@@ -63,16 +95,42 @@ impl Receipt {
         out.freeze()
     }
 
-    /// Reads a receipt.
+    /// Reads a plain receipt.
     ///
     /// # Errors
-    /// When the bytes are not a receipt that this cluster made.
+    /// When the bytes are not a plain receipt that this cluster made.
     pub fn decode(cluster_id: u128, receipt: &[u8]) -> Result<Self, BadReceipt> {
-        let receipt: &[u8; RECEIPT_BYTES] = receipt.try_into().map_err(|_| BadReceipt)?;
-        let (body, found) = receipt.split_at(RECEIPT_BYTES - CHECK_BYTES);
-        if body[0] != VERSION || check(cluster_id, body).to_be_bytes() != found {
-            return Err(BadReceipt);
-        }
+        let (body, found) = receipt
+            .split_first_chunk::<BODY_BYTES>()
+            .ok_or(BadReceipt)?;
+        let found = u32::from_be_bytes(found.try_into().map_err(|_| BadReceipt)?);
+        let is_good = body[0] == PLAIN && check(cluster_id, body) == found;
+        is_good.then(|| Self::of(body)).ok_or(BadReceipt)
+    }
+
+    /// Reads a signed receipt.
+    ///
+    /// # Errors
+    /// When the bytes are not a receipt that was signed with this key.
+    pub fn decode_signed(key: ReceiptKey, receipt: &[u8]) -> Result<Self, BadReceipt> {
+        let (body, found) = receipt
+            .split_first_chunk::<BODY_BYTES>()
+            .ok_or(BadReceipt)?;
+        let found = u64::from_be_bytes(found.try_into().map_err(|_| BadReceipt)?);
+        let is_good = body[0] == SIGNED && key.sign(body) == found;
+        is_good.then(|| Self::of(body)).ok_or(BadReceipt)
+    }
+
+    fn body(&self, form: u8) -> [u8; BODY_BYTES] {
+        let mut body = [form; BODY_BYTES];
+        body[1..9].copy_from_slice(&self.queue.0.to_be_bytes());
+        body[9..17].copy_from_slice(&self.offset.0.to_be_bytes());
+        body[17..25].copy_from_slice(&self.fence.0.to_be_bytes());
+        body[25..].copy_from_slice(&self.queue_tag.to_be_bytes());
+        body
+    }
+
+    fn of(body: &[u8; BODY_BYTES]) -> Self {
         let number = |at: usize| {
             u64::from_be_bytes(
                 body[at..at + 8]
@@ -80,13 +138,13 @@ impl Receipt {
                     .expect("eight bytes are eight bytes"),
             )
         };
-        let tag = body[25..29].try_into().expect("four bytes are four bytes");
-        Ok(Self {
+        let tag = body[25..].try_into().expect("four bytes are four bytes");
+        Self {
             queue: QueueId(number(1)),
             offset: Offset(number(9)),
             fence: Fence(number(17)),
             queue_tag: u32::from_be_bytes(tag),
-        })
+        }
     }
 }
 
@@ -134,6 +192,28 @@ mod tests {
     fn a_receipt_of_another_cluster_is_refused() {
         let bytes = receipt().encode(CLUSTER);
         assert_eq!(Receipt::decode(CLUSTER + 1, &bytes), Err(BadReceipt));
+    }
+
+    #[test]
+    fn a_signed_receipt_is_good_for_its_user_and_its_cluster_alone() {
+        let key = ReceiptKey::new(CLUSTER, 7);
+        let mut bytes = BytesMut::new();
+        receipt().sign_into(key, &mut bytes);
+        assert_eq!(bytes.len(), SIGNED_RECEIPT_BYTES);
+        assert_eq!(Receipt::decode_signed(key, &bytes), Ok(receipt()));
+        for other in [ReceiptKey::new(CLUSTER, 8), ReceiptKey::new(CLUSTER + 1, 7)] {
+            assert_eq!(Receipt::decode_signed(other, &bytes), Err(BadReceipt));
+        }
+        assert_eq!(Receipt::decode(CLUSTER, &bytes), Err(BadReceipt));
+        let plain = receipt().encode(CLUSTER);
+        assert_eq!(Receipt::decode_signed(key, &plain), Err(BadReceipt));
+        for bit in 0..bytes.len() * 8 {
+            let mut bad = bytes.to_vec();
+            bad[bit / 8] ^= 1 << (bit % 8);
+            let read = Receipt::decode_signed(key, &bad);
+            assert_eq!(read, Err(BadReceipt), "bit {bit}");
+        }
+        assert_eq!(format!("{key:?}"), "ReceiptKey(..)");
     }
 
     #[test]
