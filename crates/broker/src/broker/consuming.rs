@@ -1,36 +1,101 @@
-//! The calls of consumers. `consuming` does the work.
+//! The calls of consumers, with the rights that they need. `consuming` does the work.
 
-use ticketrail_core::Position;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::limits::EXCLUSIVE_PREFIX;
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{Position, Rejection, Right, SessionId, SessionView, State};
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::Broker;
+use super::on_behalf::OnBehalf;
+use crate::access::On;
 use crate::consuming::consume::{ConsumeRequest, Consumer};
 use crate::consuming::deliver::Deliveries;
 use crate::consuming::reasons::FailureReasons;
 use crate::consuming::receive::ReceiveRequest;
+use crate::consuming::right::ConsumerRight;
 use crate::consuming::settle::Settled;
+use crate::input::hashes::attempt_of_user;
+use crate::input::namespace::namespace_or_default;
 use crate::log::route::Urgency;
 
-impl Broker {
-    /// A name for a queue that is made for one consumer, and that nobody else has.
-    #[must_use]
-    pub fn exclusive_name(&self) -> String {
-        format!("{EXCLUSIVE_PREFIX}{:032x}", self.random())
-    }
-
+impl OnBehalf {
     /// Attaches a consumer.
     ///
     /// # Errors
-    /// No such queue; a bound; the session is on another queue; no leader in time.
+    /// The caller may not consume there, or not make the queue; no such queue; a bound; the session is on another queue, or another
+    /// user's; no leader in time.
     pub async fn consume(
         &self,
-        request: ConsumeRequest,
+        mut request: ConsumeRequest,
         deadline: Instant,
     ) -> Result<Consumer, Problem> {
-        self.parts.deliverer.consume(request, deadline).await
+        let caller = self.caller();
+        let is_named_here = request.exclusive && request.queue.is_empty();
+        if is_named_here {
+            request.queue = format!("{EXCLUSIVE_PREFIX}{:032x}", self.random());
+        }
+        let (namespace, queue) = (request.namespace.clone(), request.queue.clone());
+        let right = match is_named_here || request.session.is_some() {
+            true => ConsumerRight::on_own(caller, &namespace, &queue),
+            false => ConsumerRight::on(caller, &namespace, &queue),
+        };
+        right.require().await?;
+        if request.exclusive && !is_named_here {
+            let on = On::name(&namespace, &queue);
+            match request.session {
+                None => caller.require(Right::Configure, on).await?,
+                // Who comes back makes no queue, unless his session has ended: then he must not get a name that he could not choose.
+                Some(_) => {
+                    request.exclusive =
+                        caller.may(Right::Configure, on) && caller.may(Right::Consume, on);
+                }
+            }
+        }
+        let deliverer = &self.broker().parts.deliverer;
+        let attached = deliverer.consume(request, right, deadline).await;
+        attached.map_err(|problem| self.with_groups(problem, &namespace, &queue))
+    }
+
+    /// A session of the caller that he wants to come back to on this queue. To be asked before [`Self::consume`], which would make it.
+    ///
+    /// # Errors
+    /// The caller may not consume there; no such queue; the session has ended, or is another user's; no leader in time.
+    pub async fn own_session(
+        &self,
+        namespace: &str,
+        queue: &str,
+        session: SessionId,
+        deadline: Instant,
+    ) -> Result<SessionView, Problem> {
+        let right = ConsumerRight::on_own(self.caller(), namespace, queue);
+        right.require().await?;
+        let find = |state: &State| {
+            let view = state.queue(&right.namespace, queue);
+            view.map(|_| state.session(session))
+        };
+        let found = self.read(deadline, find).await?;
+        let found = found.ok_or_else(|| self.not_found(namespace, queue))?;
+        let own = found.filter(|found| found.user == self.caller().user());
+        own.ok_or_else(|| Problem::from(&Rejection::SessionNotFound))
+    }
+
+    /// The name of the queue that a session of the caller consumes; the joined name for a consumer group.
+    ///
+    /// # Errors
+    /// The session has ended, or is another user's; no leader in time.
+    pub async fn queue_of_session(
+        &self,
+        session: SessionId,
+        deadline: Instant,
+    ) -> Result<String, Problem> {
+        let user = self.caller().user();
+        let find = |state: &State| {
+            let own = state.session(session).filter(|found| found.user == user)?;
+            Some(state.queue_by_id(own.queue)?.name.to_owned())
+        };
+        let name = self.read(deadline, find).await?;
+        name.ok_or_else(|| Problem::from(&Rejection::SessionNotFound))
     }
 
     /// Leases up to `max_messages` that fit into one answer ([`crate::input::limits::ANSWER_BYTES_MAX`]), waiting up to `wait` for the first,
@@ -38,21 +103,30 @@ impl Broker {
     /// served first.
     ///
     /// # Errors
-    /// No such queue; a bound; no leader in time; outcome unknown (repeat with the same attempt); overloaded by other
-    /// answers, or by a disk that does not read in time.
+    /// The caller may not consume there, or no longer; no such queue; a bound; no leader in time; outcome unknown (repeat with the same
+    /// attempt); overloaded by other answers, or by a disk that does not read in time.
     pub async fn receive(
         &self,
-        request: ReceiveRequest,
+        mut request: ReceiveRequest,
         deadline: Instant,
     ) -> Result<(Option<Position>, Deliveries), Problem> {
-        self.parts.deliverer.receive(request, deadline).await
+        let caller = self.caller();
+        caller.require(Right::Consume, request.target()).await?;
+        if let Some(key) = caller.key()
+            && !request.attempt.is_empty()
+        {
+            request.attempt = attempt_of_user(key, &request.attempt);
+        }
+        let deliverer = &self.broker().parts.deliverer;
+        let received = deliverer.receive(&request, caller, deadline).await;
+        received.map_err(|problem| self.with_groups(problem, &request.namespace, &request.queue))
     }
 
-    /// Settles ranges of leases, each on its own.
+    /// Settles ranges of leases, each on its own. They must come from receipts that [`Self::read_receipt`] has read.
     ///
     /// # Errors
-    /// No range, too many, or too many messages in them; no leader in time; outcome unknown (repeat it: what was settled by
-    /// the same receipt says so).
+    /// The caller may not consume one of their queues; no range, too many, or too many messages in them; no leader in time; outcome unknown
+    /// (repeat it: what was settled by the same receipt says so).
     pub async fn settle(
         &self,
         ranges: Vec<SettleRange>,
@@ -74,12 +148,27 @@ impl Broker {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Settled, Problem> {
-        self.parts
-            .deliverer
+        self.require_leases(&ranges, deadline).await?;
+        let deliverer = &self.broker().parts.deliverer;
+        deliverer
             .settle(None, ranges, reasons, urgency, deadline)
             .await
     }
 
+    /// The words about a group again, now with the other groups that the caller may watch.
+    fn with_groups(&self, problem: Problem, namespace: &str, queue: &str) -> Problem {
+        match problem.reason() {
+            Reason::GroupNotFound => self.not_found(namespace, queue),
+            Reason::GroupRequired => self.problem_for(&Rejection::GroupRequired {
+                namespace: namespace_or_default(namespace).to_owned(),
+                stream: queue.to_owned(),
+            }),
+            _ => problem,
+        }
+    }
+}
+
+impl Broker {
     /// A settlement of a stream, if all nodes understand it: a stream does not wait for that.
     ///
     /// # Errors

@@ -26,6 +26,7 @@ use self::auto_ack::acknowledge;
 use self::detach::{Detach, detach_in_background};
 pub use self::handle::ConsumerHandle;
 use super::deliver::{self, BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, Delivery, Seen};
+use super::right::ConsumerRight;
 use super::workers::entered::EnteredStream;
 use crate::bodies::Entry;
 use crate::hub::sessions::SessionEvent;
@@ -57,7 +58,7 @@ pub enum ConsumerEnd {
     Moved,
     /// It did not read what was delivered, or was taken for lost: come back to the session.
     CutOff,
-    /// The bytes of a message cannot be read on this node, or not in time; or an auto-ack failed.
+    /// The bytes of a message cannot be read on this node, or not in time; an auto-ack failed; or its user has lost the right.
     Failed(Problem),
 }
 
@@ -87,6 +88,9 @@ pub struct Consumer {
     ended: bool,
     /// Its client said goodbye.
     left_in_order: bool,
+    right: ConsumerRight,
+    /// The revision of the user's rights at which he had it last.
+    checked_at: Option<u64>,
 }
 
 impl Consumer {
@@ -101,10 +105,8 @@ impl Consumer {
 
     async fn next_event(&mut self) -> ConsumerEvent {
         loop {
-            if let Some(acknowledging) = &mut self.acknowledging {
-                let acknowledged = acknowledging.await;
-                self.acknowledging = None;
-                match acknowledged {
+            if self.is_acknowledging() {
+                match self.acknowledged().await {
                     Ok(batch) if batch.is_empty() => {}
                     Ok(batch) => return ConsumerEvent::Deliveries(batch),
                     Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
@@ -125,7 +127,7 @@ impl Consumer {
                 }
             }
             self.gather();
-            match self.batch(read) {
+            match self.check_right().and_then(|()| self.batch(read)) {
                 Ok(batch) if batch.is_empty() => {}
                 Ok(batch) if !self.auto_ack => return ConsumerEvent::Deliveries(batch),
                 Ok(batch) => {
@@ -135,6 +137,41 @@ impl Consumer {
                 Err(problem) => return ConsumerEvent::Ended(ConsumerEnd::Failed(problem)),
             }
         }
+    }
+
+    /// No batch is made for a user who has lost the right, whether its protocol looks at [`Self::revoked`] or not.
+    fn check_right(&mut self) -> Result<(), Problem> {
+        let revision = Some(self.right.caller.revision());
+        if revision != self.checked_at {
+            self.right.check()?;
+            self.checked_at = revision;
+        }
+        Ok(())
+    }
+
+    /// The name of its queue; the joined name for a consumer group.
+    #[must_use]
+    pub fn queue_name(&self) -> &str {
+        &self.right.queue
+    }
+
+    /// Resolves when its user has lost the right to it. Then it is to be closed, so that what it holds goes back uncounted.
+    pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
+        self.right.clone().lost()
+    }
+
+    /// The batch that is being acknowledged, if there is one; no other is begun. It is in no queue any more, so it must be delivered
+    /// though the stream ends. Cancel safe.
+    ///
+    /// # Errors
+    /// The acknowledgement failed.
+    pub async fn acknowledged(&mut self) -> Result<Vec<Delivery>, Problem> {
+        let Some(acknowledging) = &mut self.acknowledging else {
+            return Ok(Vec::new());
+        };
+        let acknowledged = acknowledging.await;
+        self.acknowledging = None;
+        acknowledged
     }
 
     /// The client ended the connection itself: what it had not begun is not blamed on it.
@@ -317,6 +354,8 @@ impl Drop for Consumer {
         deliverer.log.hub.unserve(*session, owner.connection);
         if !self.ended {
             let how = match self.left_in_order {
+                // It cannot come back, and its messages are not to blame.
+                _ if !self.right.holds() => Detach::Release,
                 true => Detach::InOrder,
                 false => Detach::Broken,
             };

@@ -2,7 +2,7 @@
 //!
 //! The state machine decides who is granted which messages. This folder turns grants into deliveries (`deliver`), on a stream (`consume`) or as
 //! the answer to a long poll (`receive`). Settlements go the other way (`settle`); a client names its deliveries by number (`delivery_ids`) or by
-//! receipt (`receipts`), and may say why they failed (`reasons`). `workers` knows who consumes.
+//! receipt (`receipts`), and may say why they failed (`reasons`). `workers` knows who consumes, and `right` whether a stream still may.
 //!
 //! Start at `consume`.
 
@@ -13,6 +13,7 @@ pub(crate) mod farewell;
 pub(crate) mod reasons;
 pub(crate) mod receipts;
 pub(crate) mod receive;
+pub(crate) mod right;
 pub(crate) mod sessions;
 pub(crate) mod settle;
 pub(crate) mod unseen;

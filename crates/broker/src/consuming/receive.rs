@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::OptionFuture;
 use ticketrail_core::command::Receive;
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{Command, Grant, Outcome, Position, QueueId};
+use ticketrail_core::{Command, Grant, Outcome, Position, QueueId, Right};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -18,8 +18,10 @@ use super::Deliverer;
 use super::deliver::{Answer, Deliveries, Seen};
 use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::entered::EnteredCall;
+use crate::access::{Caller, On};
 use crate::hub::bell::Bell;
 use crate::input::namespace::namespace_or_default;
+use crate::log::sight::Sight;
 use crate::log::submit::{stopped, unexpected};
 use crate::runtime::half_way;
 
@@ -51,6 +53,21 @@ pub struct ReceiveRequest {
     pub consumer_name: String,
     /// The client's program, as its protocol tells it; may be empty.
     pub program: String,
+}
+
+impl ReceiveRequest {
+    /// What its caller must be allowed to consume.
+    pub(crate) fn target(&self) -> On<'_> {
+        On::queue(&self.namespace, &self.queue)
+    }
+}
+
+/// Refuses a call that was allowed when it began, if its caller has lost the right since.
+fn check_right(caller: &Caller, request: &ReceiveRequest) -> Result<(), Problem> {
+    match caller.may(Right::Consume, request.target()) {
+        true => Ok(()),
+        false => caller.check(Right::Consume, request.target()),
+    }
 }
 
 struct Look {
@@ -86,10 +103,11 @@ struct Granted {
 }
 
 impl Deliverer {
-    /// Leases messages, and waits for them as the request says. `Broker::receive` has the rules.
+    /// Leases messages, and waits for them as the request says. `OnBehalf::receive` has the rules.
     pub(crate) async fn receive(
         self: &Arc<Self>,
-        request: ReceiveRequest,
+        request: &ReceiveRequest,
+        caller: &Caller,
         deadline: Instant,
     ) -> Result<(Option<Position>, Deliveries), Problem> {
         let until = deadline.min(Instant::now() + request.wait);
@@ -98,13 +116,13 @@ impl Deliverer {
         let mut fresh = false;
         if ask && !request.batch_wait.is_zero() {
             self.log.read_barrier(deadline).await?;
-            (ask, fresh) = (self.was_answered(&request), true);
+            (ask, fresh) = (self.was_answered(request), true);
         }
         let mut entered = None;
         loop {
-            let look = self.look(&request);
+            let look = self.look(request);
             if let Some(look) = look.as_ref().filter(|look| !look.is_exclusive) {
-                self.enter(&mut entered, look.id, &request);
+                self.enter(&mut entered, look.id, request);
             }
             let promises = look.as_ref().is_some_and(|look| look.has(1));
             // Not even for no time where no batch is asked for: a timer takes a millisecond at least.
@@ -115,20 +133,19 @@ impl Deliverer {
             {
                 let by = half_way(deadline).min(Instant::now() + request.batch_wait);
                 let all = u64::from(request.max_messages);
-                self.wait_for_ready(look, &request, all, by).await;
+                self.wait_for_ready(look, request, caller, all, by).await?;
             }
             if ask || promises {
-                let (position, deliveries) = self.receive_once(&request, deadline).await?;
+                let (position, deliveries) = self.receive_once(request, caller, deadline).await?;
                 // This node may not have known the queue before it applied the grant.
                 if let Some(first) = deliveries.first()
-                    && let Some(call) = self.enter(&mut entered, first.queue, &request)
+                    && let Some(call) = self.enter(&mut entered, first.queue, request)
                 {
                     call.got(&deliveries);
                 }
                 // What an attempt was answered with may be settled or expired since: that is its
                 // answer for as long as it is remembered, whatever else is ready.
-                if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(&request)
-                {
+                if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(request) {
                     return Ok((Some(position), deliveries));
                 }
                 // A group counts expired messages as ready until a lease passes over them. Asking again at once would flood the log.
@@ -138,7 +155,7 @@ impl Deliverer {
                 {
                     let by = until.min(Instant::now() + SHOW_AGAIN_AFTER);
                     let more = look.promised.saturating_add(1);
-                    self.wait_for_ready(look, &request, more, by).await;
+                    self.wait_for_ready(look, request, caller, more, by).await?;
                     if Instant::now() >= until || self.farewell.has_begun() {
                         return Ok((Some(position), deliveries));
                     }
@@ -153,7 +170,8 @@ impl Deliverer {
                 continue;
             }
             let Some(look) = look else {
-                return Err(self.log.no_deliveries(&request.namespace, &request.queue));
+                let (sight, log) = (Sight::of(caller.row()), &self.log);
+                return Err(log.no_deliveries_for(&sight, &request.namespace, &request.queue));
             };
             if look.use_within == Some(Duration::ZERO) {
                 // Before any wait: who waits for no time uses the queue, too.
@@ -162,7 +180,10 @@ impl Deliverer {
             }
             let use_by = look.use_within.map(|within| Instant::now() + within);
             let wait_until = use_by.map_or(until, |use_by| use_by.min(until));
-            if self.wait_for_ready(&look, &request, 1, wait_until).await {
+            if self
+                .wait_for_ready(&look, request, caller, 1, wait_until)
+                .await?
+            {
                 continue;
             }
             if Instant::now() >= until || self.farewell.has_begun() {
@@ -247,6 +268,7 @@ impl Deliverer {
     async fn receive_once(
         self: &Arc<Self>,
         request: &ReceiveRequest,
+        caller: &Caller,
         deadline: Instant,
     ) -> Result<(Position, Deliveries), Problem> {
         // Leases begin after this. A process that stood still since applies their grants before it hears how late it is.
@@ -262,7 +284,8 @@ impl Deliverer {
         if grants.is_empty() {
             return Ok((position, Deliveries::default()));
         }
-        let (deliveries, rest) = match self.read(grants, before, deadline).await {
+        let read = self.read(grants, before, deadline).await;
+        let (deliveries, rest) = match check_right(caller, request).and(read) {
             Ok(read) => read,
             Err(problem) => {
                 // First: a client that asks again with the same attempt must not get what goes back.
@@ -356,14 +379,15 @@ impl Deliverer {
     }
 
     /// Waits until the queue has so many messages ready by this node's view, or is gone; `false`: time is up, or
-    /// the node stops.
+    /// the node stops. An error: the caller has lost the right to wait here.
     async fn wait_for_ready(
         &self,
         &Look { id, stream, .. }: &Look,
         request: &ReceiveRequest,
+        caller: &Caller,
         messages: u64,
         until: Instant,
-    ) -> bool {
+    ) -> Result<bool, Problem> {
         let bell = Bell::of(&self.log.hub, id);
         let stream = stream.map(|stream| Bell::second(&self.log.hub, stream));
         let found = async {
@@ -382,8 +406,9 @@ impl Deliverer {
             }
         };
         tokio::select! {
-            found = tokio::time::timeout_at(until, found) => found.is_ok(),
-            () = self.farewell.begun() => false,
+            found = tokio::time::timeout_at(until, found) => Ok(found.is_ok()),
+            () = self.farewell.begun() => Ok(false),
+            problem = caller.lost(Right::Consume, request.target()) => Err(problem),
         }
     }
 }

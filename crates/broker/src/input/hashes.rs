@@ -1,5 +1,8 @@
 //! The state machine knows a key and a deduplication id only by its hash. Hashes are stored, so these functions never change.
 
+use std::hash::Hasher;
+
+use siphasher::sip128::{Hasher128, SipHasher13};
 use ticketrail_core::{DeduplicationHash, KeyHash};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
@@ -13,9 +16,34 @@ pub(crate) fn deduplication_hash(id: &str) -> Option<DeduplicationHash> {
     (!id.is_empty()).then(|| DeduplicationHash::new(xxh3_128(id.as_bytes())))
 }
 
+/// An id that the user with this key chose, as the state machine knows it. Without the key nobody can choose an id that has the same hash,
+/// so nobody gets another user's answer, or makes his request a duplicate.
+pub(crate) fn hash_of_user(user_key: u128, namespace: &str, id: &[u8]) -> u128 {
+    let mut hash = SipHasher13::new_with_keys((user_key >> 64) as u64, user_key as u64);
+    hash.write(&(namespace.len() as u64).to_le_bytes());
+    hash.write(namespace.as_bytes());
+    hash.write(id);
+    hash.finish128().into()
+}
+
+/// The attempt id of a user's `Receive`. Its first byte is in no text, so no client without a login can send it, though leases show it.
+pub(crate) fn attempt_of_user(user_key: u128, attempt: &[u8]) -> Vec<u8> {
+    let hash = hash_of_user(user_key, "", attempt).to_be_bytes();
+    [[0xff].as_slice(), hash.as_slice()].concat()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_same_id_is_another_one_for_another_user() {
+        assert_ne!(hash_of_user(1, "shop", b"a"), hash_of_user(2, "shop", b"a"));
+        assert_ne!(hash_of_user(1, "shop", b"a"), hash_of_user(1, "sho", b"pa"));
+        let attempt = attempt_of_user(1, b"a");
+        assert_eq!(attempt, attempt_of_user(1, b"a"));
+        assert!(String::from_utf8(attempt).is_err());
+    }
 
     #[test]
     fn hashes_stay_as_they_were_stored() {

@@ -1,20 +1,23 @@
-//! Idempotent producers are opened and deleted.
+//! Idempotent producers are opened, listed and deleted. A name belongs to the user who opened it last.
 
 use ticketrail_core::command::{DeleteProducer, OpenProducer, ProducerPast};
-use ticketrail_core::{Command, Outcome, ProducerId};
+use ticketrail_core::view::NamedProducer;
+use ticketrail_core::{Command, Outcome, ProducerId, Rejection, Right, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use super::publish::Producer;
-use crate::broker::Broker;
+use crate::access::On;
+use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
 use crate::input::namespace::namespace_or_default;
 
-impl Broker {
+impl OnBehalf {
     /// Opens a producer: by name, fencing who had it, or a new one. Also its last sequence.
     ///
     /// # Errors
-    /// Bad name; no such namespace; too many; the name is not as `expected`.
+    /// The caller may publish nothing in the namespace; bad name; no such namespace; too many; the name is not as `expected`; it is another
+    /// user's, and the caller may not operate everything in the namespace.
     pub async fn open_producer(
         &self,
         namespace: &str,
@@ -23,12 +26,17 @@ impl Broker {
         deadline: Instant,
     ) -> Result<Written<(Producer, u64)>, Problem> {
         let namespace = namespace_or_default(namespace).to_owned();
+        let caller = self.caller();
+        caller.require_somewhere(Right::Publish, &namespace).await?;
+        let may_take_over = caller.may_everywhere(Right::Operate, &namespace);
         let fresh_id = ProducerId(self.random());
         let command = Command::OpenProducer(OpenProducer {
             namespace,
             name,
             fresh_id,
             expected,
+            user: caller.user(),
+            may_take_over,
         });
         self.write(command, deadline, |outcome| match *outcome {
             Outcome::Producer {
@@ -41,18 +49,79 @@ impl Broker {
         .await
     }
 
+    /// Hands the named producers behind `after` to `take`: the caller's own, or all if he may watch everything in the namespace.
+    ///
+    /// # Errors
+    /// The caller may watch nothing in the namespace; no such namespace; no leader in time.
+    pub async fn named_producers<T>(
+        &self,
+        namespace: &str,
+        (prefix, after): (&str, Option<&str>),
+        deadline: Instant,
+        take: impl FnOnce(&mut dyn Iterator<Item = NamedProducer<'_>>) -> T,
+    ) -> Result<T, Problem> {
+        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        caller.require_somewhere(Right::Watch, namespace).await?;
+        self.log().read_barrier(deadline).await?;
+        let (user, sees_all) = (
+            caller.user(),
+            caller.may_everywhere(Right::Watch, namespace),
+        );
+        let found = self.replica().with_state(|state| {
+            state.has_namespace(namespace).then(|| {
+                let all = state.named_producers(namespace, prefix, after);
+                take(&mut all.filter(|producer| sees_all || producer.user == user))
+            })
+        });
+        found.ok_or_else(|| Problem::namespace_not_found(namespace))
+    }
+
     /// Forgets a named producer.
     ///
     /// # Errors
-    /// No such namespace or name.
+    /// It is not the caller's own, and he may not operate everything in the namespace; no such namespace or name.
     pub async fn delete_producer(
         &self,
         namespace: &str,
         name: String,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let namespace = namespace_or_default(namespace).to_owned();
+        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        let operates = caller.may_everywhere(Right::Operate, namespace);
+        if operates || !self.owns_producer(namespace, &name, deadline).await? {
+            caller.require_everywhere(Right::Operate, namespace).await?;
+        }
+        let act = caller.act("DeleteProducer", On::name(namespace, &name), String::new());
+        let namespace = namespace.to_owned();
         let command = Command::DeleteProducer(DeleteProducer { namespace, name });
-        self.write(command, deadline, done).await
+        self.write_audited(act, command, deadline, done).await
+    }
+
+    /// Whether the caller publishes under this name. Who may open it is told if it is not there: no command is proposed then, which could
+    /// meet a producer that another user opens meanwhile.
+    async fn owns_producer(
+        &self,
+        namespace: &str,
+        name: &str,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        let find = |state: &State| {
+            let first = state.named_producers(namespace, name, None).next();
+            let owner = first.filter(|first| first.name == name);
+            (
+                state.has_namespace(namespace),
+                owner.map(|owner| owner.user),
+            )
+        };
+        let found = self.read(deadline, find).await?;
+        match found {
+            _ if !self.caller().may_somewhere(Right::Publish, namespace) => Ok(false),
+            (_, Some(owner)) => Ok(owner == self.caller().user()),
+            (true, None) => {
+                let name = name.to_owned();
+                Err(Problem::from(&Rejection::ProducerNotFound { name }))
+            }
+            (false, None) => Err(Problem::namespace_not_found(namespace)),
+        }
     }
 }

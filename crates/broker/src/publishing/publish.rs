@@ -7,13 +7,17 @@ use bytes::Bytes;
 use ticketrail_core::command::{ProducerSequence, Publish, PublishRequest, PublishRun, Taken};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
 use ticketrail_core::version::LASTING_NAMES;
-use ticketrail_core::{Command, Outcome, Position, ProducerId, WallTime};
+use ticketrail_core::{Command, Outcome, Position, ProducerId, UserId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
 use tokio::time::{Instant, timeout_at};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::targets;
+use crate::access::Caller;
 use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
+use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::input::timing::check_ahead;
@@ -53,13 +57,13 @@ pub struct Published {
     pub refused: Vec<RefusedItem>,
 }
 
-impl Broker {
+impl OnBehalf {
     /// Stores a batch whole or not at all. What is known by something may be repeated on any node. A batch that overtook the one before it
     /// waits for that.
     ///
     /// # Errors
-    /// Overloaded; no such namespace; a time that is too far away; no leader in time; outcome unknown. A refused item is not an
-    /// error but in [`Published::refused`].
+    /// The caller may not publish one of the messages; overloaded; no such namespace; a time that is too far away; no leader in time;
+    /// outcome unknown. A refused item is not an error but in [`Published::refused`].
     pub async fn publish(
         &self,
         namespace: &str,
@@ -67,9 +71,10 @@ impl Broker {
         messages: Vec<NewMessage>,
         deadline: Instant,
     ) -> Result<Published, Problem> {
+        targets::require_all(self.caller(), namespace, &messages).await?;
         self.check_batch(&messages)?;
         let atomic = Publishing {
-            known_by,
+            known_by: known_by.map(|known_by| (known_by, self.caller())),
             atomic: true,
             takes: None,
             state_version: self.log().state_version(),
@@ -94,13 +99,9 @@ impl Broker {
             }
         }
     }
+}
 
-    /// Why an item of a publish to this namespace was refused, in a client's words.
-    #[must_use]
-    pub fn refusal(&self, namespace: &str, rejection: &Rejection) -> Problem {
-        self.log().refusal(namespace, rejection)
-    }
-
+impl Broker {
     /// Refuses a batch while publishes are not admitted, or for the time of one of its messages.
     pub(super) fn check_batch(&self, messages: &[NewMessage]) -> Result<(), Problem> {
         self.admission().check_publish()?;
@@ -150,7 +151,8 @@ impl Published {
 
 /// What is special about a publish, beside its messages.
 pub(crate) struct Publishing<'a> {
-    pub(crate) known_by: Option<KnownBy<'a>>,
+    /// With the user whose producer or name it is.
+    pub(crate) known_by: Option<(KnownBy<'a>, &'a Caller)>,
     /// All or nothing.
     pub(crate) atomic: bool,
     /// The message whose place they take.
@@ -178,11 +180,13 @@ pub(super) fn publish_of(
     let namespace = namespace_or_default(namespace).to_owned();
     let (mut producer, mut request) = (None, None);
     match publishing.known_by {
-        Some(KnownBy::Sequence(id, first_sequence)) => {
+        Some((KnownBy::Sequence(id, first_sequence), caller)) => {
             let version = publishing.state_version;
-            producer = Some(claim(id, first_sequence, &messages, version));
+            producer = Some(claim(id, caller.user(), first_sequence, &messages, version));
         }
-        Some(KnownBy::Request(id)) => request = Some(publish_request(&namespace, id, &messages)),
+        Some((KnownBy::Request(id), caller)) => {
+            request = Some(publish_request(caller.key(), &namespace, id, &messages));
+        }
         None => {}
     }
     let keys = of_each(&messages, |message| message.key);
@@ -250,6 +254,7 @@ fn of_each<T>(messages: &[NewMessage], of: impl Fn(&NewMessage) -> Option<T>) ->
 /// that has not heard of that yet: where the two rules differ, it tells the digests of both.
 fn claim(
     producer: Producer,
+    user: UserId,
     first_sequence: u64,
     messages: &[NewMessage],
     state_version: u32,
@@ -269,25 +274,33 @@ fn claim(
         first_sequence,
         digests,
         former_digests,
+        user,
     }
 }
 
-/// What a client's name for a batch is in the log.
+/// What a client's name for a batch is in the log. Each user has names of his own; those without a login stay as the releases made them.
 pub(super) fn publish_request(
+    user_key: Option<u128>,
     namespace: &str,
     id: &str,
     messages: &[NewMessage],
 ) -> PublishRequest {
-    let mut name = Xxh3::new();
-    name.update(&(namespace.len() as u64).to_le_bytes());
-    name.update(namespace.as_bytes());
-    name.update(id.as_bytes());
+    let id = match user_key {
+        Some(key) => hash_of_user(key, namespace, id.as_bytes()),
+        None => {
+            let mut name = Xxh3::new();
+            name.update(&(namespace.len() as u64).to_le_bytes());
+            name.update(namespace.as_bytes());
+            name.update(id.as_bytes());
+            name.digest128()
+        }
+    };
     let mut digest = Xxh3::new();
     for message in messages {
         digest.update(&essential_digest(message).to_le_bytes());
     }
     PublishRequest {
-        id: name.digest128(),
+        id,
         digest: digest.digest(),
     }
 }
@@ -383,7 +396,7 @@ mod tests {
             epoch: 1,
         };
         let both = |messages: &[NewMessage], version| {
-            let claim = claim(producer, 1, messages, version);
+            let claim = claim(producer, UserId::ANONYMOUS, 1, messages, version);
             (claim.digests, claim.former_digests)
         };
         let all = [message("", 4, true), traced];

@@ -10,14 +10,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use ticketrail_core::{Command, Outcome, Rejection};
+use ticketrail_core::{Command, Outcome, Rejection, Right};
 use ticketrail_proto::error::Problem;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
 
 use super::publish::{self, KnownBy, Producer, Published, Publishing};
+use super::targets::{self, StreamRights};
 use crate::broker::Broker;
+use crate::broker::on_behalf::OnBehalf;
+use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
+use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
 use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
@@ -36,6 +40,8 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 /// it ends it; what was sent may still be stored.
 pub struct PublishStream {
     log: Arc<Log>,
+    on_behalf: OnBehalf,
+    rights: StreamRights,
     namespace: String,
     producer: Option<Producer>,
     /// Number of the window's first frame.
@@ -84,12 +90,22 @@ enum FrameState {
     Done(Result<Published, Problem>),
 }
 
-impl Broker {
+impl OnBehalf {
     /// Opens a publishing stream.
-    #[must_use]
-    pub fn publish_stream(&self, namespace: &str, producer: Option<Producer>) -> PublishStream {
-        PublishStream {
+    ///
+    /// # Errors
+    /// The caller may publish nothing in the namespace.
+    pub async fn publish_stream(
+        &self,
+        namespace: &str,
+        producer: Option<Producer>,
+    ) -> Result<PublishStream, Problem> {
+        let (caller, namespace) = (self.caller(), namespace_or_default(namespace));
+        caller.require_somewhere(Right::Publish, namespace).await?;
+        Ok(PublishStream {
             log: Arc::clone(self.log()),
+            on_behalf: self.clone(),
+            rights: StreamRights::new(caller, namespace),
             namespace: namespace.to_owned(),
             producer,
             first_id: 0,
@@ -98,9 +114,11 @@ impl Broker {
             next_sequence: None,
             recovering: false,
             pause: None,
-        }
+        })
     }
+}
 
+impl Broker {
     /// A message of a stream, if all nodes understand what it uses. A stream does not wait for that: what follows on it would overtake.
     ///
     /// # Errors
@@ -112,13 +130,27 @@ impl Broker {
 }
 
 impl PublishStream {
-    /// Puts a frame behind those that were sent. The caller sees to it that at most
+    /// The parts of a frame, in which each message that the user may not publish stands alone as wrong. It waits only before it refuses one.
+    ///
+    /// # Errors
+    /// `NO_LEADER`: this node cannot tell whether a right has just been given.
+    pub async fn allowed(&mut self, parts: Vec<BatchPart>) -> Result<Vec<BatchPart>, Problem> {
+        self.rights.sort_out(parts).await
+    }
+
+    /// Resolves when the user may publish nothing in the namespace any more. What was sent before is still confirmed by [`Self::next`].
+    pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
+        targets::all_lost(self.on_behalf.caller().clone(), self.namespace.clone())
+    }
+
+    /// Puts messages that [`Self::allowed`] has let through behind those that were sent. The caller sees to it that at most
     /// [`UNCONFIRMED_MAX`] messages are unconfirmed.
     pub fn send(&mut self, first_sequence: u64, messages: Vec<NewMessage>) {
         let count = u32::try_from(messages.len()).unwrap_or(u32::MAX);
-        let producer = self.producer;
+        let caller = self.on_behalf.caller();
+        let known_by = |producer| (KnownBy::Sequence(producer, first_sequence), caller);
         let publishing = Publishing {
-            known_by: producer.map(|producer| KnownBy::Sequence(producer, first_sequence)),
+            known_by: self.producer.map(known_by),
             atomic: false,
             takes: None,
             state_version: self.log.state_version(),
@@ -164,7 +196,7 @@ impl PublishStream {
     /// Why one of its messages was refused, in a client's words.
     #[must_use]
     pub fn refusal(&self, rejection: &Rejection) -> Problem {
-        self.log.refusal(&self.namespace, rejection)
+        self.on_behalf.refusal_for(&self.namespace, rejection)
     }
 
     fn attempt(&self, id: u64, frame: &Arc<Frame>) {

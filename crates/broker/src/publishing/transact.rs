@@ -8,7 +8,8 @@ use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::publish::{Published, Publishing, publish_of, publish_request};
-use crate::broker::Broker;
+use super::targets;
+use crate::broker::on_behalf::OnBehalf;
 use crate::consuming::reasons::FailureReasons;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
@@ -47,11 +48,12 @@ impl Transacted {
     }
 }
 
-impl Broker {
+impl OnBehalf {
     /// Settles leases and stores messages, whole or not at all. With a request id it may be repeated on any node.
     ///
     /// # Errors
-    /// Overloaded, if it has messages; no such namespace; a time that is too far away; another transaction had its id; no leader in time;
+    /// The caller may not consume where it settles, or not publish one of its messages; overloaded, if it has messages; no such namespace;
+    /// a time that is too far away; another transaction had its id; no leader in time;
     /// outcome unknown. A wrong settlement or message is not an error: see [`Transacted::is_refused`].
     pub async fn transact(
         &self,
@@ -59,12 +61,15 @@ impl Broker {
         transaction: Transaction,
         deadline: Instant,
     ) -> Result<Transacted, Problem> {
+        self.require_leases(&transaction.settlements, deadline)
+            .await?;
+        targets::require_all(self.caller(), namespace, &transaction.messages).await?;
         // Settlements alone free space, so they go on while publishes are refused.
         if !transaction.messages.is_empty() {
             self.check_batch(&transaction.messages)?;
         }
         let namespace = namespace_or_default(namespace);
-        let request = request(namespace, &transaction);
+        let request = request(self.caller().key(), namespace, &transaction);
         let publishing = Publishing {
             known_by: None,
             atomic: true,
@@ -111,7 +116,8 @@ impl Broker {
             let settlements = transacted.refused_settlements.iter();
             let settlements = settlements.map(|wrong| (wrong.range, not_settled(wrong.status)));
             let items = transacted.published.refused.iter();
-            let items = items.map(|wrong| (wrong.item, self.refusal(namespace, &wrong.rejection)));
+            let items =
+                items.map(|wrong| (wrong.item, self.refusal_for(namespace, &wrong.rejection)));
             Problem::transaction_refused(settlements.collect(), items.collect())
         })
     }
@@ -124,7 +130,7 @@ impl Broker {
                 what: "requests",
                 limit,
             } => Problem::too_many_transactions(*limit),
-            other => self.log().problem(other),
+            other => self.problem_for(other),
         }
     }
 }
@@ -140,12 +146,16 @@ fn not_settled(status: SettleStatus) -> Problem {
 
 /// What the client's name for a transaction is in the log. The digest is stored, so it never changes. It leaves the failure reasons out,
 /// which may differ in a retry as a trace does.
-fn request(namespace: &str, transaction: &Transaction) -> Option<PublishRequest> {
+fn request(
+    user_key: Option<u128>,
+    namespace: &str,
+    transaction: &Transaction,
+) -> Option<PublishRequest> {
     if transaction.request_id.is_empty() {
         return None;
     }
-    let PublishRequest { id, digest } =
-        publish_request(namespace, &transaction.request_id, &transaction.messages);
+    let (id, messages) = (&transaction.request_id, &transaction.messages);
+    let PublishRequest { id, digest } = publish_request(user_key, namespace, id, messages);
     let mut hash = Xxh3::new();
     hash.update(&digest.to_le_bytes());
     for range in &transaction.settlements {
@@ -193,7 +203,7 @@ mod tests {
                 settlements: vec![settlement],
                 ..Transaction::default()
             };
-            request("default", &transaction)
+            request(None, "default", &transaction)
         };
         assert_eq!(of("", 1, SettleKind::Reject, None), None);
         let first = of("a", 1, SettleKind::Reject, None).unwrap();

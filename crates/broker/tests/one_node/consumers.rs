@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use ticketrail_broker::{ConsumeRequest, ConsumerEnd, ConsumerEvent, Forward, Urgency};
 use ticketrail_core::command::{AttachConsumer, SettleKind, SettleRange};
-use ticketrail_core::{Command, Grant, Owner, SessionId, State};
+use ticketrail_core::{Command, Grant, Owner, SessionId, State, UserId};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::stored::encode_command;
 use ticketrail_raft::{AppliedSink, Replaced};
@@ -34,6 +34,7 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         client: None,
         consumer_name: String::new(),
         key_prefetch: 1,
+        user: UserId::ANONYMOUS,
     });
     let term = node.broker.leadership().borrow().term;
     let command = encode_command(&attach, None, &[]);

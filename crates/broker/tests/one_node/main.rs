@@ -24,7 +24,7 @@ use futures::future::BoxFuture;
 use tempfile::TempDir;
 use ticketrail_broker::{
     AdmissionConfig, Broker, BrokerConfig, ConsumeRequest, Consumer, ConsumerEvent, Delivery,
-    Forward, Link, LinkError, NewMessage, ReceiveRequest,
+    Forward, Link, LinkError, NewMessage, OnBehalf, ReceiveRequest,
 };
 use ticketrail_core::command::{SettleKind, SettleRange, Timing};
 use ticketrail_core::view::SessionView;
@@ -105,7 +105,8 @@ impl AppliedSink for Ear {
 }
 
 struct Node {
-    broker: Broker,
+    /// With every right.
+    broker: OnBehalf,
     ear: Arc<Ear>,
     _folder: TempDir,
     _folders: Folders,
@@ -129,6 +130,7 @@ impl Node {
             cluster_id: CLUSTER,
             state_version,
             voters: 1,
+            first_admin: None,
             admission: AdmissionConfig {
                 publish_bytes_max: 1 << 20,
                 reserved_bytes_max: 1 << 20,
@@ -156,8 +158,9 @@ impl Node {
             replica.bootstrap(members).await.unwrap();
             Ok::<_, ticketrail_raft::StartError>(replica)
         });
+        let broker = broker.await.unwrap();
         let node = Self {
-            broker: broker.await.unwrap(),
+            broker: broker.on_behalf_of(&broker.own_caller()),
             ear: ear.unwrap(),
             _folder: folder,
             _folders: folders,

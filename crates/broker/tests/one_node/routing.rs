@@ -116,7 +116,7 @@ async fn a_wrong_exchange_is_refused_with_the_one_that_was_meant() {
     let node = Node::with_logs().await;
     let sent = vec![message("log", "kern.error")];
     let published = node.broker.publish("", None, sent, soon()).await.unwrap();
-    let refusal = node.broker.refusal("", &published.refused[0].rejection);
+    let refusal = node.broker.refusal_for("", &published.refused[0].rejection);
     assert_eq!(refusal.reason(), Reason::ExchangeNotFound);
     assert!(refusal.message().contains("did you mean `logs`?"));
     let bound = Binding {

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{Broker, Problem};
+use ticketrail_broker::{OnBehalf, Problem};
 use ticketrail_core::{QueueId, QueueSettings, RetryBackoff};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
@@ -136,7 +136,7 @@ impl Client {
     }
 
     /// Asks a node; the answer may be lost.
-    pub(crate) async fn call<T, F>(&mut self, make: impl FnOnce(Broker, Instant) -> F) -> Told<T>
+    pub(crate) async fn call<T, F>(&mut self, make: impl FnOnce(OnBehalf, Instant) -> F) -> Told<T>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,
@@ -151,7 +151,8 @@ impl Client {
             PATIENCE
         };
         let deadline = Instant::now() + patience;
-        let task = node.life.spawn(make(node.broker.clone(), deadline));
+        let broker = node.broker.on_behalf_of(&node.broker.own_caller());
+        let task = node.life.spawn(make(broker, deadline));
         let answer = tokio::time::timeout_at(deadline + ANSWER_WAIT, task).await;
         let answer = match answer {
             Ok(Ok(answer)) if !self.dice.percent(1) => answer,

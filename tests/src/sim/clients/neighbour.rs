@@ -9,7 +9,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use ticketrail_broker::{
-    Broker, Delivery, KnownBy, MessageFilter, NewMessage, Problem, ReceiveRequest, Urgency,
+    Delivery, KnownBy, MessageFilter, NewMessage, OnBehalf, Problem, ReceiveRequest, Urgency,
 };
 use ticketrail_core::command::{SettleKind, SettleRange, Timing};
 use ticketrail_core::limits::PRIORITY_DEFAULT;
@@ -231,7 +231,7 @@ impl Neighbour {
             }
             let ranges: Vec<_> = deliveries.iter().map(|got| range(got, kind)).collect();
             if !ranges.is_empty() {
-                let settle = |broker: Broker, by| async move {
+                let settle = |broker: OnBehalf, by| async move {
                     broker.settle(ranges, Urgency::Now, by).await
                 };
                 // The next look tells what came of it.
@@ -314,7 +314,7 @@ impl Neighbour {
     }
 
     /// Repeats a call until it is answered. Whoever waits for the neighbour has the deadline.
-    async fn insist<T, F>(&mut self, make: impl Fn(Broker, Instant) -> F) -> Result<T, Violation>
+    async fn insist<T, F>(&mut self, make: impl Fn(OnBehalf, Instant) -> F) -> Result<T, Violation>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,

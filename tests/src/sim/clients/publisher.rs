@@ -1,7 +1,7 @@
 //! Publishes: with sequences, repeated until the outcome is known, by calls and streams; now and
 //! then without.
 
-use ticketrail_broker::{Broker, Confirm, KnownBy, NewMessage, Problem, Producer, Published};
+use ticketrail_broker::{Confirm, KnownBy, NewMessage, OnBehalf, Problem, Producer, Published};
 use ticketrail_core::limits::{DEFAULT_NAMESPACE, PRIORITY_DEFAULT};
 use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{MessageId, Rejection, State};
@@ -350,12 +350,12 @@ fn is_refused(published: &Published, messages: &[NewMessage]) -> bool {
 }
 
 async fn send_all(
-    broker: Broker,
+    broker: OnBehalf,
     producer: Producer,
     mut sequence: u64,
     frames: Vec<Vec<NewMessage>>,
 ) -> Result<Vec<Confirm>, Problem> {
-    let mut stream = broker.publish_stream("", Some(producer));
+    let mut stream = broker.publish_stream("", Some(producer)).await?;
     for frame in frames {
         let count = frame.len() as u64;
         // As a server does with what comes on a stream.

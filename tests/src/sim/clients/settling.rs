@@ -1,6 +1,6 @@
 //! What a client does with what it holds.
 
-use ticketrail_broker::{Broker, Delivery, FailureReasons, Problem, Settled, Urgency};
+use ticketrail_broker::{Delivery, FailureReasons, OnBehalf, Problem, Settled, Urgency};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use tokio::time::Instant;
 
@@ -139,7 +139,7 @@ impl Client {
 
 /// Gives most failures a reason. Offset and fence choose it, so messages share reasons, and a message that fails again gets another one.
 async fn settle(
-    broker: Broker,
+    broker: OnBehalf,
     mut ranges: Vec<SettleRange>,
     urgency: Urgency,
     deadline: Instant,

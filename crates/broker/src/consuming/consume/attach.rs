@@ -16,6 +16,7 @@ use super::detach::{Detach, detach_in_background};
 use super::{Consumer, ConsumerHandle, last_fence};
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Seen;
+use crate::consuming::right::ConsumerRight;
 use crate::consuming::workers::Worker;
 use crate::consuming::workers::entered::EnteredStream;
 use crate::input::namespace::namespace_or_default;
@@ -29,7 +30,7 @@ const EVENTS_SPARE: usize = 1_024;
 pub struct ConsumeRequest {
     /// The queue's namespace; empty: the default one.
     pub namespace: String,
-    /// The queue's name; the joined name for a consumer group.
+    /// The queue's name; the joined name for a consumer group. Empty for a new `exclusive` one: the broker chooses a name.
     pub queue: String,
     /// Most unsettled deliveries.
     pub prefetch: u32,
@@ -56,10 +57,11 @@ pub struct ConsumeRequest {
 }
 
 impl Deliverer {
-    /// Attaches a consumer.
+    /// Attaches a consumer that has this right.
     pub(crate) async fn consume(
         self: &Arc<Self>,
         request: ConsumeRequest,
+        right: ConsumerRight,
         deadline: Instant,
     ) -> Result<Consumer, Problem> {
         let deliverer = Arc::clone(self);
@@ -85,6 +87,7 @@ impl Deliverer {
             client: request.client,
             exclusive: request.exclusive,
             consumer_name: request.consumer_name,
+            user: right.caller.user(),
         };
         // Listening before attaching: the first grants come with the very entry that attaches.
         // The credit may be raised later up to the most; what waits costs memory only when it waits.
@@ -146,6 +149,8 @@ impl Deliverer {
             wait: None,
             ended: false,
             left_in_order: false,
+            right,
+            checked_at: None,
         })
     }
 }

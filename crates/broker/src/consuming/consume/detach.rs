@@ -20,7 +20,7 @@ pub(super) const DETACH_MAX: Duration = Duration::from_secs(10);
 /// How a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Detach {
-    /// Nobody knows the session: it ends.
+    /// Nobody can come back to the session: it ends.
     Release,
     /// Its client said goodbye.
     InOrder,

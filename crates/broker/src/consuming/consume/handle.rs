@@ -50,7 +50,7 @@ impl ConsumerHandle {
     /// Settles ranges of leases.
     ///
     /// # Errors
-    /// As `Broker::settle`.
+    /// As `OnBehalf::settle`.
     pub async fn settle(
         &self,
         ranges: Vec<SettleRange>,
@@ -64,7 +64,7 @@ impl ConsumerHandle {
     /// The same for ranges that name reasons.
     ///
     /// # Errors
-    /// As `Broker::settle`.
+    /// As `OnBehalf::settle`.
     pub async fn settle_with_reasons(
         &self,
         ranges: Vec<SettleRange>,

@@ -4,7 +4,9 @@ use ticketrail_core::command::{
     AttachConsumer, Bootstrap, CreateQueue, DeleteQueue, DetachConsumer, SetVersion,
 };
 use ticketrail_core::limits::{ROWS_PER_HOLD, SESSIONS_MAX};
-use ticketrail_core::{BootId, Command, Entry, Owner, QueueSettings, STATE_VERSION, Stamps, State};
+use ticketrail_core::{
+    BootId, Command, Entry, Owner, QueueSettings, STATE_VERSION, Stamps, State, UserId,
+};
 use tokio::time::advance;
 
 use super::merge::{by_queue, part};
@@ -48,7 +50,11 @@ impl Node {
     fn apply(&mut self, command: Command) {
         self.index += 1;
         let (stamps, commands) = (Stamps::default(), vec![command]);
-        let entry = Entry { stamps, commands };
+        let entry = Entry {
+            stamps,
+            commands,
+            acts: Vec::new(),
+        };
         self.state.apply(self.index, &entry, &()).unwrap();
     }
 
@@ -66,6 +72,7 @@ impl Node {
             exclusive: false,
             consumer_name: String::new(),
             key_prefetch: 1,
+            user: UserId::ANONYMOUS,
         }));
     }
 

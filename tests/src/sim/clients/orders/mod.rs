@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::future::{join, join_all};
-use ticketrail_broker::{Broker, MessageFilter, NewMessage, Problem};
+use ticketrail_broker::{MessageFilter, NewMessage, OnBehalf, Problem};
 use ticketrail_core::{JobTask, MessageId, Offset, OnKeyFailure, QueueSettings, State};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::stored::decode_message;
@@ -165,7 +165,7 @@ impl Client {
     }
 
     /// Repeats a call until it is answered. Whoever waits for these clients has the deadline.
-    async fn until_answered<T, F>(&mut self, make: impl Fn(Broker, Instant) -> F) -> T
+    async fn until_answered<T, F>(&mut self, make: impl Fn(OnBehalf, Instant) -> F) -> T
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,

@@ -11,7 +11,7 @@ use std::future::Future;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use ticketrail_broker::{Broker, Place, Problem};
+use ticketrail_broker::{OnBehalf, Place, Problem};
 use ticketrail_core::{DeadLetter, OnReject, QueueKind, QueueSettings, StreamPosition, WallTime};
 use ticketrail_proto::error::Reason;
 use tokio::time::Instant;
@@ -65,7 +65,7 @@ impl Client {
             max_age_ms: Some(self.dice.between(2_000, 8_000)),
             ..QueueSettings::default()
         };
-        let declare = |broker: Broker, by| async move {
+        let declare = |broker: OnBehalf, by| async move {
             broker.create_namespace(NAMESPACE, by).await?;
             broker.create_queue(NAMESPACE, STREAM, settings, by).await?;
             let plain = plain_settings();
@@ -87,7 +87,7 @@ impl Client {
     /// Asks a node. A refusal must be one of these, or one that trouble explains.
     async fn ask<T, F>(
         &mut self,
-        make: impl FnOnce(Broker, Instant) -> F,
+        make: impl FnOnce(OnBehalf, Instant) -> F,
         refusals: &[Reason],
     ) -> Option<T>
     where

@@ -1,6 +1,6 @@
 //! Whom the stream belongs to: moves a group, changes the retention, purges, sends dead letters back, and has a group for a while.
 
-use ticketrail_broker::{Broker, MessageFilter};
+use ticketrail_broker::{MessageFilter, OnBehalf};
 use ticketrail_core::{JobTask, QueueChanges, join_group};
 use ticketrail_proto::error::Reason;
 
@@ -50,7 +50,7 @@ impl Client {
             max_bytes: limit(500, 3_000),
             ..QueueChanges::default()
         };
-        let change = |broker: Broker, by| async move {
+        let change = |broker: OnBehalf, by| async move {
             broker
                 .update_queue(NAMESPACE, STREAM, changes, None, by)
                 .await

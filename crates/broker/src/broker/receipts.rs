@@ -1,0 +1,213 @@
+//! Who may settle what: a receipt must be the caller's own, and the caller must still be allowed to consume its queue.
+//!
+//! Anybody can make a plain receipt, with any name in it. So a right is always checked for the queue whose *id* a receipt has.
+
+use ticketrail_core::command::SettleRange;
+use ticketrail_core::limits::EXCLUSIVE_PREFIX;
+use ticketrail_core::{QueueId, QueueView, Right, State, UserRow, pattern_matches, split_group};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::receipt::{Receipt, ReceiptKey};
+use tokio::time::Instant;
+
+use super::on_behalf::OnBehalf;
+use crate::access::On;
+use crate::consuming::receipts::Receipts;
+use crate::input::namespace::namespace_or_default;
+
+/// No queue has this id.
+const NO_QUEUE: QueueId = QueueId(0);
+
+/// Whether a user may settle in a queue, as far as this node knows.
+enum Verdict {
+    Allowed,
+    /// The queue is gone, or this node has not heard of it yet.
+    Unknown,
+    /// With the namespace and the joined name of the queue.
+    Refused(String, String),
+}
+
+impl OnBehalf {
+    /// For the deliveries of a queue to the caller. Those of a group name its stream.
+    #[must_use]
+    pub fn receipts(&self, cluster_id: u128, namespace: &str, queue: &str) -> Receipts {
+        Receipts::new(cluster_id, self.caller().key(), namespace, queue)
+    }
+
+    /// Reads a receipt of any queue that the caller gave in `field`. One that was made without a login is good for a user, too, while
+    /// `anonymous` may consume its queue: a program that begins to log in finishes its work.
+    ///
+    /// # Errors
+    /// It is none of this cluster, or another user's.
+    pub fn read_receipt(
+        &self,
+        cluster_id: u128,
+        receipt: &[u8],
+        field: impl Fn() -> String,
+    ) -> Result<Receipt, Problem> {
+        let plain = || Receipt::decode(cluster_id, receipt).ok();
+        let (read, must) = match self.caller().key() {
+            None => (plain(), "the receipt of a delivery, unchanged"),
+            Some(key) => {
+                let signed = Receipt::decode_signed(ReceiptKey::new(cluster_id, key), receipt);
+                let open = || plain().filter(|plain| self.is_open(plain.queue));
+                let must = "the receipt of a delivery to this user, unchanged";
+                (signed.ok().or_else(open), must)
+            }
+        };
+        read.ok_or_else(|| Problem::invalid_field(field(), must))
+    }
+
+    /// The same for the queue of `receipts`.
+    ///
+    /// # Errors
+    /// It is none of this cluster, another user's, or of another queue.
+    pub fn read_receipt_of(
+        &self,
+        receipts: &Receipts,
+        receipt: &[u8],
+        field: impl Fn() -> String,
+    ) -> Result<Receipt, Problem> {
+        let receipt = self.read_receipt(receipts.cluster_id, receipt, &field)?;
+        if receipt.queue_tag != receipts.queue_tag {
+            let must = "the receipt of a delivery of the named queue, it is of another";
+            return Err(Problem::invalid_field(field(), must));
+        }
+        Ok(receipt)
+    }
+
+    /// The same on a stream that consumes the queue `own`. A receipt may be of another group, or of a queue that had the name before.
+    /// The stream's right says nothing about these.
+    ///
+    /// # Errors
+    /// As [`Self::read_receipt_of`]; the caller may not consume its queue.
+    pub fn read_receipt_on_stream(
+        &self,
+        receipts: &Receipts,
+        own: QueueId,
+        receipt: &[u8],
+        field: impl Fn() -> String,
+    ) -> Result<Receipt, Problem> {
+        let mut receipt = self.read_receipt_of(receipts, receipt, field)?;
+        if receipt.queue == own || self.caller().is_admin() {
+            return Ok(receipt);
+        }
+        let user = self.caller().row();
+        let judge = |state: &State| verdict(state, &user, receipt.queue);
+        match self.replica().with_state(judge) {
+            Verdict::Allowed => {}
+            // A stream does not wait to find out. It is answered as for a queue that is gone.
+            Verdict::Unknown => receipt.queue = NO_QUEUE,
+            Verdict::Refused(namespace, queue) => self.check_consumer(&namespace, &queue)?,
+        }
+        Ok(receipt)
+    }
+
+    /// Refuses a caller who can settle nothing in this queue or stream, before it is looked for. Without a queue it says whether a caller
+    /// whose receipts cannot be read lacks the right, too, which he is told first; then an empty namespace is any.
+    ///
+    /// # Errors
+    /// The caller may not consume there.
+    pub async fn require_to_settle(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
+        let caller = self.caller();
+        let is_anywhere = namespace.is_empty() && queue.is_empty();
+        let namespace = namespace_or_default(namespace);
+        // A settlement names no group, so the right for any group will do here.
+        let may = || {
+            let user = caller.row();
+            let may_have_answers = queue.starts_with(EXCLUSIVE_PREFIX);
+            user.permissions.iter().any(|permission| {
+                let is_for_queue = match permission.right {
+                    Right::Admin => true,
+                    Right::Consume => queue.is_empty() || pattern_matches(&permission.name, queue),
+                    Right::Publish => may_have_answers,
+                    _ => false,
+                };
+                is_for_queue && (is_anywhere || pattern_matches(&permission.namespace, namespace))
+            })
+        };
+        if caller.is_admin() || may() {
+            return Ok(());
+        }
+        let required = match queue {
+            "" => caller.require_somewhere(Right::Consume, namespace).await,
+            _ => (caller.require(Right::Consume, On::name(namespace, queue))).await,
+        };
+        // This node has caught up meanwhile.
+        required.or_else(|problem| may().then_some(()).ok_or(problem))
+    }
+
+    /// Refuses ranges of which one is in a queue that the caller may not consume.
+    pub(crate) async fn require_leases(
+        &self,
+        ranges: &[SettleRange],
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        if self.caller().is_admin() || matches!(self.worst(ranges), Verdict::Allowed) {
+            return Ok(());
+        }
+        self.log().read_barrier(deadline).await?;
+        match self.worst(ranges) {
+            // The queue is gone, which the state machine tells.
+            Verdict::Allowed | Verdict::Unknown => Ok(()),
+            Verdict::Refused(namespace, queue) => self.check_consumer(&namespace, &queue),
+        }
+    }
+
+    fn worst(&self, ranges: &[SettleRange]) -> Verdict {
+        let user = self.caller().row();
+        self.replica().with_state(|state| {
+            let mut worst = Verdict::Allowed;
+            for neighbours in ranges.chunk_by(|one, next| one.queue == next.queue) {
+                match verdict(state, &user, neighbours[0].queue) {
+                    Verdict::Allowed => {}
+                    Verdict::Unknown => worst = Verdict::Unknown,
+                    refused @ Verdict::Refused(..) => return refused,
+                }
+            }
+            worst
+        })
+    }
+
+    /// A user knows the queue of a receipt that he got. Without a login, receipts with one id after the other would spell out all names.
+    fn check_consumer(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
+        let (caller, on) = (self.caller(), On::queue(namespace, queue));
+        if !caller.is_anonymous() || caller.may(Right::Watch, on) {
+            return caller.check(Right::Consume, on);
+        }
+        let message = "a client without a login may not consume the queue of this receipt; log in as a user who may";
+        Err(Problem::new(Reason::NotLoggedIn, message).with("login", "missing"))
+    }
+
+    /// Whether anybody may consume a queue, without a login.
+    fn is_open(&self, queue: QueueId) -> bool {
+        let names = self
+            .replica()
+            .with_state(|state| state.queue_by_id(queue).as_ref().map(names));
+        names.is_some_and(|(namespace, queue)| {
+            let on = On::queue(&namespace, &queue);
+            self.caller().anonymous_may(Right::Consume, on)
+        })
+    }
+}
+
+fn verdict(state: &State, user: &UserRow, queue: QueueId) -> Verdict {
+    let Some(view) = state.queue_by_id(queue) else {
+        return Verdict::Unknown;
+    };
+    let (name, group) = split_group(view.name);
+    let has_answers = || {
+        name.starts_with(EXCLUSIVE_PREFIX)
+            && user.may_somewhere(Right::Publish, view.namespace)
+            && (state.sessions_of(queue)).any(|session| session.user == user.id)
+    };
+    let group = group.unwrap_or_default();
+    if user.may(Right::Consume, view.namespace, name, group) || has_answers() {
+        return Verdict::Allowed;
+    }
+    let (namespace, queue) = names(&view);
+    Verdict::Refused(namespace, queue)
+}
+
+fn names(view: &QueueView<'_>) -> (String, String) {
+    (view.namespace.to_owned(), view.name.to_owned())
+}

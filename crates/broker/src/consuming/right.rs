@@ -1,0 +1,81 @@
+//! The right that a consumer needs, for as long as it consumes.
+
+use ticketrail_core::Right;
+use ticketrail_core::limits::EXCLUSIVE_PREFIX;
+use ticketrail_proto::error::Problem;
+
+use crate::access::{Caller, On};
+use crate::input::namespace::namespace_or_default;
+
+/// What a stream needs to get the messages of one queue or group.
+#[derive(Clone)]
+pub(crate) struct ConsumerRight {
+    pub(crate) caller: Caller,
+    pub(crate) namespace: String,
+    /// The joined name for a consumer group.
+    pub(crate) queue: String,
+    /// The queue is one that the broker named for this consumer. Whoever may publish somewhere may have such a queue, for the answers.
+    is_for_answers: bool,
+}
+
+impl ConsumerRight {
+    /// For a queue that the caller names.
+    pub(crate) fn on(caller: &Caller, namespace: &str, queue: &str) -> Self {
+        Self {
+            caller: caller.clone(),
+            namespace: namespace_or_default(namespace).to_owned(),
+            queue: queue.to_owned(),
+            is_for_answers: false,
+        }
+    }
+
+    /// For a name that the broker has just chosen, or for the queue of a session that the caller comes back to. The state machine gives
+    /// neither of them to another user.
+    pub(crate) fn on_own(caller: &Caller, namespace: &str, queue: &str) -> Self {
+        Self {
+            is_for_answers: queue.starts_with(EXCLUSIVE_PREFIX),
+            ..Self::on(caller, namespace, queue)
+        }
+    }
+
+    pub(crate) fn target(&self) -> On<'_> {
+        On::queue(&self.namespace, &self.queue)
+    }
+
+    /// Whether the caller has it now. Nothing is noted.
+    pub(crate) fn holds(&self) -> bool {
+        let caller = &self.caller;
+        caller.may(Right::Consume, self.target())
+            || self.is_for_answers && caller.may_somewhere(Right::Publish, &self.namespace)
+    }
+
+    /// Before a consumer is attached.
+    pub(crate) async fn require(&self) -> Result<(), Problem> {
+        let caller = &self.caller;
+        if self.is_for_answers && !caller.may(Right::Consume, self.target()) {
+            let namespace = &self.namespace;
+            return caller.require_somewhere(Right::Publish, namespace).await;
+        }
+        caller.require(Right::Consume, self.target()).await
+    }
+
+    /// While it is attached.
+    pub(crate) fn check(&self) -> Result<(), Problem> {
+        match (self.holds(), self.is_for_answers) {
+            (true, _) => Ok(()),
+            (false, true) => (self.caller).check(Right::Publish, On::name(&self.namespace, "")),
+            (false, false) => self.caller.check(Right::Consume, self.target()),
+        }
+    }
+
+    /// Resolves when the caller has lost it.
+    pub(crate) async fn lost(self) -> Problem {
+        loop {
+            let revision = self.caller.revision();
+            if let Err(problem) = self.check() {
+                return problem;
+            }
+            self.caller.changed(revision).await;
+        }
+    }
+}

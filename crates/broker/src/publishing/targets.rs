@@ -1,0 +1,195 @@
+//! The right to publish. A message needs it on its exchange, and without one on the queue that its key names.
+
+use std::time::Duration;
+
+use ticketrail_core::Right;
+use ticketrail_core::limits::EXCLUSIVE_PREFIX;
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
+
+use crate::access::{Caller, On};
+use crate::input::batch::BatchPart;
+use crate::input::message::NewMessage;
+use crate::input::namespace::namespace_or_default;
+
+/// A stream asks again after so long though nothing has changed, so that it stays in the list of those who come without a login.
+const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// The name on which a message needs its right. It is empty for a message that is stored nowhere and only uses up a producer's sequence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Target<'a> {
+    name: &'a str,
+    is_exchange: bool,
+}
+
+impl<'a> Target<'a> {
+    fn of(message: &'a NewMessage) -> Self {
+        let is_exchange = !message.exchange.is_empty();
+        let name = match is_exchange {
+            true => &message.exchange,
+            false => &message.routing_key,
+        };
+        Self { name, is_exchange }
+    }
+
+    /// Whether it needs no right on its own name: it goes nowhere, or it is an answer. Only who was told can know the name of a queue for answers.
+    fn is_free(self, caller: &Caller, namespace: &str) -> bool {
+        match self.name {
+            _ if self.is_exchange => false,
+            "" => caller.may_somewhere(Right::Publish, namespace),
+            name => {
+                name.starts_with(EXCLUSIVE_PREFIX)
+                    && caller.may_somewhere(Right::Consume, namespace)
+            }
+        }
+    }
+
+    fn check(self, caller: &Caller, namespace: &str) -> Result<(), Problem> {
+        match self.is_free(caller, namespace) {
+            true => Ok(()),
+            false => caller.check(Right::Publish, On::name(namespace, self.name)),
+        }
+    }
+
+    async fn require(self, caller: &Caller, namespace: &str) -> Result<(), Problem> {
+        if self.is_free(caller, namespace) {
+            return Ok(());
+        }
+        match caller
+            .require(Right::Publish, On::name(namespace, self.name))
+            .await
+        {
+            // This node has caught up meanwhile.
+            Err(_) if self.is_free(caller, namespace) => Ok(()),
+            required => required,
+        }
+    }
+}
+
+/// Refuses a batch for the first message that the caller may not publish. It asks once for neighbours with the same target.
+pub(super) async fn require_all(
+    caller: &Caller,
+    namespace: &str,
+    messages: &[NewMessage],
+) -> Result<(), Problem> {
+    let namespace = namespace_or_default(namespace);
+    let mut allowed = None;
+    for (place, message) in messages.iter().enumerate() {
+        let target = Target::of(message);
+        if allowed.replace(target) != Some(target) {
+            let required = target.require(caller, namespace).await;
+            required.map_err(|problem| problem.with("items", place))?;
+        }
+    }
+    Ok(())
+}
+
+/// Resolves when the caller may publish nothing in the namespace any more.
+pub(super) async fn all_lost(caller: Caller, namespace: String) -> Problem {
+    let anywhere = Target {
+        name: "",
+        is_exchange: false,
+    };
+    loop {
+        let revision = caller.revision();
+        if let Err(problem) = anywhere.check(&caller, &namespace) {
+            return problem;
+        }
+        caller.changed(revision).await;
+    }
+}
+
+/// The rights of one stream. It remembers the last target that was allowed, until rights change.
+pub(super) struct StreamRights {
+    caller: Caller,
+    namespace: String,
+    /// The buffer is kept, so that another target allocates nothing.
+    name: String,
+    /// Whether `name` is an exchange; `None`: nothing is remembered.
+    is_exchange: Option<bool>,
+    revision: u64,
+    asked_at: Instant,
+}
+
+impl StreamRights {
+    pub(super) fn new(caller: &Caller, namespace: &str) -> Self {
+        Self {
+            caller: caller.clone(),
+            namespace: namespace_or_default(namespace).to_owned(),
+            name: String::new(),
+            is_exchange: None,
+            revision: caller.revision(),
+            asked_at: Instant::now(),
+        }
+    }
+
+    /// The parts of a frame, in which each message that the caller may not publish stands alone as wrong.
+    pub(super) async fn sort_out(
+        &mut self,
+        parts: Vec<BatchPart>,
+    ) -> Result<Vec<BatchPart>, Problem> {
+        let (revision, now) = (self.caller.revision(), Instant::now());
+        if revision != self.revision || now >= self.asked_at + ASK_AGAIN_AFTER {
+            (self.is_exchange, self.revision, self.asked_at) = (None, revision, now);
+        }
+        let Some(refused) = self.first_refused(&parts) else {
+            return Ok(parts);
+        };
+        // This node catches up once for a frame, so that a right that was just given works here.
+        match Box::pin(refused.require(&self.caller, &self.namespace)).await {
+            Err(problem) if problem.reason() == Reason::NoLeader => return Err(problem),
+            Ok(()) | Err(_) => {}
+        }
+        let mut sorted = Vec::new();
+        for part in parts {
+            match part {
+                BatchPart::Messages(messages) => self.split(messages, &mut sorted),
+                wrong @ BatchPart::Wrong(_) => sorted.push(wrong),
+            }
+        }
+        Ok(sorted)
+    }
+
+    fn first_refused<'a>(&mut self, parts: &'a [BatchPart]) -> Option<Target<'a>> {
+        for part in parts {
+            let BatchPart::Messages(messages) = part else {
+                continue;
+            };
+            let mut targets = messages.iter().map(Target::of);
+            let refused = targets.find(|target| !self.is_known(*target) && !self.learn(*target));
+            if refused.is_some() {
+                return refused;
+            }
+        }
+        None
+    }
+
+    fn is_known(&self, target: Target<'_>) -> bool {
+        self.is_exchange == Some(target.is_exchange) && self.name == target.name
+    }
+
+    /// Remembers a target if it is allowed. A refusal is not noted yet.
+    fn learn(&mut self, target: Target<'_>) -> bool {
+        let (caller, namespace) = (&self.caller, self.namespace.as_str());
+        let may = target.is_free(caller, namespace)
+            || caller.may(Right::Publish, On::name(namespace, target.name));
+        // The check notes a use without a login.
+        let is_allowed = may && target.check(caller, namespace).is_ok();
+        if is_allowed {
+            target.name.clone_into(&mut self.name);
+            self.is_exchange = Some(target.is_exchange);
+        }
+        is_allowed
+    }
+
+    fn split(&self, messages: Vec<NewMessage>, sorted: &mut Vec<BatchPart>) {
+        for message in messages {
+            let checked = Target::of(&message).check(&self.caller, &self.namespace);
+            match (checked, sorted.last_mut()) {
+                (Ok(()), Some(BatchPart::Messages(good))) => good.push(message),
+                (Ok(()), _) => sorted.push(BatchPart::Messages(vec![message])),
+                (Err(problem), _) => sorted.push(BatchPart::Wrong(problem)),
+            }
+        }
+    }
+}
