@@ -3,8 +3,7 @@ use std::time::Duration;
 
 use ticketrail_broker::limits::SETTLE_ITEMS_MAX;
 use ticketrail_broker::{
-    Bound, FailureReasons, Receipts, ReceiveRequest, Urgency, check, namespace_or_default,
-    read_receipt,
+    Bound, FailureReasons, ReceiveRequest, Urgency, check, namespace_or_default,
 };
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{SettleStatus, limits as core};
@@ -15,7 +14,7 @@ use ticketrail_proto::v1::consumer_service_server::ConsumerService;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::call::{AnswerShare, Deadline, MessageShares, caller, client_of};
+use super::call::{AnswerShare, MessageShares, caller, client_of};
 use super::convert::{self, Checked, duration_to_proto};
 use super::stream::{Frames, Outbox};
 use super::{consume_stream, consumer_list};
@@ -52,11 +51,12 @@ impl ConsumerService for Consumer {
     ) -> Result<Response<Self::ConsumeStream>, Status> {
         self.0.check_forward(&request)?;
         self.0.check_serving()?;
+        let broker = self.0.on_behalf(&request)?;
         let place = self.0.broker.admission().place(Bound::Consumers)?;
         let (client, shares) = (Connected::of(&request), MessageShares::of(&request));
         let (outbox, frames) = Outbox::new();
         let (node, request) = (self.0.clone(), request.into_inner());
-        let serve = consume_stream::serve(node, client, request, shares, outbox);
+        let serve = consume_stream::serve(node, broker, client, request, shares, outbox);
         self.0.streams.spawn(async move {
             serve.await;
             drop(place);
@@ -89,8 +89,8 @@ impl ConsumerService for Consumer {
         &self,
         request: Request<v1::ListConsumersRequest>,
     ) -> Result<Response<v1::ListConsumersResponse>, Status> {
-        let (request, deadline) = self.0.taken(request)?;
-        Ok(consumer_list::list(&self.0, &request, deadline).await?)
+        let (request, deadline, broker) = self.0.taken_by(request)?;
+        Ok(consumer_list::list(&self.0, &broker, &request, deadline).await?)
     }
 }
 
@@ -99,15 +99,14 @@ impl Consumer {
         &self,
         request: Request<v1::ReceiveRequest>,
     ) -> Checked<Response<v1::ReceiveResponse>> {
-        self.0.check_forward(&request)?;
-        let (deadline, client) = (Deadline::of(&request), Connected::of(&request));
-        let request = request.into_inner();
+        let client = Connected::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let asked = receive_request(&request, client)?;
         // Those of a group name its stream, as a settlement does.
-        let receipts = Receipts::new(self.0.cluster_id, &request.namespace, &request.queue);
+        let receipts = broker.receipts(self.0.cluster_id, &request.namespace, &request.queue);
         self.0.check_serving()?;
         let _place = self.0.broker.admission().place(Bound::LongPolls)?;
-        let (position, deliveries) = self.0.broker.receive(asked, deadline).await?;
+        let (position, deliveries) = broker.receive(asked, deadline).await?;
         let found = !deliveries.is_empty();
         let (deliveries, share) = deliveries.into_parts();
         let deliveries = convert::deliveries(&receipts, deliveries, 0)?;
@@ -125,32 +124,37 @@ impl Consumer {
         &self,
         request: Request<v1::SettleRequest>,
     ) -> Checked<v1::SettleResponse> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::SettleRequest {
             namespace,
             queue,
             items,
-        } = request.into_inner();
+        } = request;
         check::namespace(&namespace)?;
         let cluster_id = self.0.cluster_id;
         let batch = if queue.is_empty() {
-            let read =
-                |receipt: &[u8], field: String| read_receipt(cluster_id, receipt, || field.clone());
-            let batch = SettleBatch::new(&items, read)?;
+            let read = |receipt: &[u8], field: String| {
+                broker.read_receipt(cluster_id, receipt, || field.clone())
+            };
+            let batch = SettleBatch::new(&items, read);
+            if batch.is_err() && !items.is_empty() {
+                broker.require_to_settle(&namespace, "").await?;
+            }
+            let batch = batch?;
             self.check_namespace(&namespace, &batch)?;
             batch
         } else {
             check::name(&queue, "queue")?;
-            let receipts = Receipts::new(cluster_id, &namespace, &queue);
-            let read = |receipt: &[u8], field: String| receipts.read(receipt, || field.clone());
+            broker.require_to_settle(&namespace, &queue).await?;
+            let receipts = broker.receipts(cluster_id, &namespace, &queue);
+            let read = |receipt: &[u8], field: String| {
+                broker.read_receipt_of(&receipts, receipt, || field.clone())
+            };
             let batch = SettleBatch::new(&items, read)?;
             self.check_queue(&namespace, &queue, deadline).await?;
             batch
         };
-        let settled = self
-            .0
-            .broker
+        let settled = broker
             .settle_with_reasons(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline)
             .await?;
         Ok(v1::SettleResponse {

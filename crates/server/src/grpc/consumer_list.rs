@@ -3,9 +3,9 @@
 use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES};
 use ticketrail_broker::{
-    QueueWorkers, Worker, WorkerQuery, WorkerScope, check, namespace_or_default,
+    OnBehalf, QueueWorkers, Worker, WorkerQuery, WorkerScope, check, namespace_or_default,
 };
-use ticketrail_core::{QueueView, State};
+use ticketrail_core::{QueueView, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -16,15 +16,16 @@ use super::convert::{self, Checked};
 use crate::limits;
 use crate::node::Node;
 
-/// Who works on the queues that a request names.
+/// Who works on the queues that a request names, as far as the caller may watch them.
 pub(super) async fn list(
     node: &Node,
+    broker: &OnBehalf,
     request: &v1::ListConsumersRequest,
     deadline: Instant,
 ) -> Checked<Response<v1::ListConsumersResponse>> {
     let name = name(request)?;
     let asked = asked_per_queue(request)?;
-    let scope = scope(node, request, &name, deadline).await?;
+    let scope = scope(broker, request, &name, deadline).await?;
     let is_one = matches!(scope, WorkerScope::Queue(_));
     let per_queue = asked.unwrap_or(match is_one {
         true => limits::CONSUMERS_LISTED_MAX,
@@ -64,7 +65,7 @@ pub(super) async fn list(
         }
         fits
     };
-    let is_complete = node.broker.merge_workers(&query, reports, take).await;
+    let is_complete = broker.merge_workers(&query, reports, take).await;
     answer.truncated = !is_complete;
     if is_one && answer.queues.is_empty() {
         // It was deleted while the nodes were asked.
@@ -100,7 +101,7 @@ fn asked_per_queue(request: &v1::ListConsumersRequest) -> Checked<Option<u32>> {
 
 /// The queues that are meant. Afterwards this node's state has every session that was opened before the call.
 async fn scope(
-    node: &Node,
+    broker: &OnBehalf,
     request: &v1::ListConsumersRequest,
     name: &str,
     deadline: Instant,
@@ -112,7 +113,7 @@ async fn scope(
                 return Err(Problem::invalid_field(field, "empty with `all_namespaces`"));
             }
         }
-        return node.broker.read(deadline, |_| WorkerScope::All).await;
+        return broker.read(deadline, |_| WorkerScope::All).await;
     }
     if !queue.is_empty() {
         let scope = |_: &State, view: QueueView<'_>| match view.stream {
@@ -120,19 +121,14 @@ async fn scope(
             Some(_) => WorkerScope::Namespace(view.namespace.to_owned()),
             None => WorkerScope::Queue(view.id),
         };
-        return node
-            .broker
-            .read_queue(namespace, name, deadline, scope)
+        return broker
+            .read_queue_as(Right::Watch, namespace, name, deadline, scope)
             .await;
     }
     check::namespace(namespace)?;
     let namespace = namespace_or_default(namespace);
-    let exists = node
-        .broker
-        .read(deadline, |state| state.has_namespace(namespace));
-    if !exists.await? {
-        return Err(Problem::namespace_not_found(namespace));
-    }
+    let exists = broker.read_namespace(namespace, deadline, |_, _| ());
+    exists.await?;
     Ok(WorkerScope::Namespace(namespace.to_owned()))
 }
 

@@ -1,4 +1,4 @@
-use ticketrail_broker::{Bound, check, namespace_or_default};
+use ticketrail_broker::{Bound, check};
 use ticketrail_core::MessageId;
 use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
 use ticketrail_proto::error::Problem;
@@ -6,7 +6,7 @@ use ticketrail_proto::v1;
 use ticketrail_proto::v1::publisher_service_server::PublisherService;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::call::{Deadline, MessageShares, caller};
+use super::call::{MessageShares, caller};
 use super::convert::{self, Checked};
 use super::publish_stream;
 use super::removal::Removal;
@@ -35,13 +35,13 @@ impl PublisherService for Publisher {
     ) -> Result<Response<Self::PublishStreamStream>, Status> {
         self.0.check_forward(&request)?;
         self.0.check_serving()?;
+        let broker = self.0.on_behalf(&request)?;
         let place = self.0.broker.admission().place(Bound::PublishStreams)?;
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let (outbox, frames) = Outbox::new();
         let node = self.0.clone();
-        let client = caller(&request);
-        let serve =
-            publish_stream::serve(node, client, trace, request.into_inner(), shares, outbox);
+        let (client, request) = (caller(&request), request.into_inner());
+        let serve = publish_stream::serve(node, broker, client, trace, request, shares, outbox);
         self.0.streams.spawn(async move {
             serve.await;
             drop(place);
@@ -53,22 +53,19 @@ impl PublisherService for Publisher {
         &self,
         request: Request<v1::OpenProducerRequest>,
     ) -> Result<Response<v1::OpenProducerResponse>, Status> {
-        self.0.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::OpenProducerRequest {
             namespace,
             name,
             expected,
-        } = request.into_inner();
+        } = request;
         check::namespace(&namespace)?;
         let name = (!name.is_empty()).then_some(name);
         if let Some(name) = &name {
             check::new_name(name, "name")?;
         }
         let expected = convert::expectation(expected, name.is_some())?;
-        let written = self
-            .0
-            .broker
+        let written = broker
             .open_producer(&namespace, name, expected, deadline)
             .await?;
         let (producer, last_sequence) = written.value;
@@ -85,22 +82,16 @@ impl PublisherService for Publisher {
         &self,
         request: Request<v1::ListProducersRequest>,
     ) -> Result<Response<v1::ListProducersResponse>, Status> {
-        let (request, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         check::namespace(&request.namespace)?;
         let size = convert::page_size(request.page_size, limits::PAGE_DEFAULT)?;
         let after = convert::page_token(&request.page_token)?;
-        let namespace = namespace_or_default(&request.namespace);
-        let read = self.0.broker.read(deadline, |state| {
-            let prefix = request.name_prefix.as_str();
-            state.has_namespace(namespace).then(|| {
-                let producers = state.named_producers(namespace, prefix, after);
-                let producers = producers.map(convert::named_producer);
-                topology::page(producers, size, |producer| producer.name.as_str())
-            })
+        let from = (request.name_prefix.as_str(), after);
+        let read = broker.named_producers(&request.namespace, from, deadline, |producers| {
+            let producers = producers.map(convert::named_producer);
+            topology::page(producers, size, |producer| producer.name.as_str())
         });
-        let found = read.await?;
-        let found = found.ok_or_else(|| Problem::namespace_not_found(namespace))?;
-        let (producers, next_page_token) = found;
+        let (producers, next_page_token) = read.await?;
         Ok(Response::new(v1::ListProducersResponse {
             producers,
             next_page_token,
@@ -111,10 +102,11 @@ impl PublisherService for Publisher {
         &self,
         request: Request<v1::DeleteProducerRequest>,
     ) -> Result<Response<v1::DeleteProducerResponse>, Status> {
-        let (v1::DeleteProducerRequest { namespace, name }, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
+        let v1::DeleteProducerRequest { namespace, name } = request;
         check::namespace(&namespace)?;
         check::name(&name, "name")?;
-        let deleted = self.0.broker.delete_producer(&namespace, name, deadline);
+        let deleted = broker.delete_producer(&namespace, name, deadline);
         Ok(Response::new(v1::DeleteProducerResponse {
             position: deleted.await?.position.map(convert::commit_position),
         }))
@@ -125,7 +117,7 @@ impl PublisherService for Publisher {
         request: Request<v1::CancelDelayedRequest>,
     ) -> Result<Response<v1::CancelDelayedResponse>, Status> {
         let removal = Removal::by(&request, "cancelled delayed messages");
-        let (request, deadline) = self.0.taken(request)?;
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         let v1::CancelDelayedRequest {
             namespace,
             queue,
@@ -139,10 +131,7 @@ impl PublisherService for Publisher {
         let ids = cancelled(message_ids)?;
         let asked = ids.len();
         let mut removal = removal.of(&namespace, queue.as_deref());
-        let cancelling = self
-            .0
-            .broker
-            .cancel_delayed(&namespace, queue, ids, deadline);
+        let cancelling = broker.cancel_delayed(&namespace, queue, ids, deadline);
         let written = removal.outcome(cancelling).await?;
         let messages = asked.saturating_sub(written.value.len()) as u64;
         if messages > 0 {
@@ -161,10 +150,8 @@ impl Publisher {
         &self,
         request: Request<v1::PublishRequest>,
     ) -> Checked<v1::PublishResponse> {
-        self.0.check_forward(&request)?;
-        let (deadline, trace) = (Deadline::of(&request), convert::trace(&request));
-        let client = caller(&request);
-        let request = request.into_inner();
+        let (client, trace) = (caller(&request), convert::trace(&request));
+        let (request, deadline, broker) = self.0.taken_by(request)?;
         check::namespace(&request.namespace)?;
         if let Some(client) = client {
             client.sends(&request.namespace, &request.items);
@@ -175,9 +162,7 @@ impl Publisher {
         let messages = limits.batch(convert::messages(request.items, limits, &trace))?;
         let count = messages.len();
         publishing.handed_over();
-        let published = self
-            .0
-            .broker
+        let published = broker
             .publish(&request.namespace, known_by, messages, deadline)
             .await;
         publishing.done(published.as_ref());
@@ -186,7 +171,7 @@ impl Publisher {
         full_queues.count(&request.namespace, &published.refused);
         Ok(v1::PublishResponse {
             results: convert::item_results(&published, count, |rejection| {
-                self.0.broker.refusal(&request.namespace, rejection)
+                broker.refusal_for(&request.namespace, rejection)
             })?,
             position: Some(convert::commit_position(published.position)),
         })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_broker::{FailureReasons, Transaction, check, namespace_or_default, read_receipt};
+use ticketrail_broker::{FailureReasons, OnBehalf, Transaction, check, namespace_or_default};
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::limits::TRANSACTION_SETTLEMENTS_MAX;
 use ticketrail_proto::error::Problem;
@@ -32,8 +32,14 @@ impl Transactions {
     async fn commit(&self, request: Request<v1::TransactRequest>) -> Checked<v1::TransactResponse> {
         let node = &self.0;
         let (trace, client) = (convert::trace(&request), caller(&request));
-        let (request, deadline) = node.taken(request)?;
-        let mut transaction = self.without_messages(&request)?;
+        let (request, deadline, broker) = node.taken_by(request)?;
+        check::namespace(&request.namespace)?;
+        let transaction = self.without_messages(&broker, &request);
+        if transaction.is_err() && !request.settlements.is_empty() {
+            let namespace = namespace_or_default(&request.namespace);
+            broker.require_to_settle(namespace, "").await?;
+        }
+        let mut transaction = transaction?;
         let (namespace, items) = (request.namespace, request.items);
         let (count, mut spans) = (items.len(), node.spans.publishing(&items, &trace));
         if !items.is_empty() {
@@ -44,15 +50,12 @@ impl Transactions {
             transaction.messages = node.limits.batch(messages)?;
         }
         spans.handed_over();
-        let transacted = node
-            .broker
-            .transact(&namespace, transaction, deadline)
-            .await;
+        let transacted = broker.transact(&namespace, transaction, deadline).await;
         node.calls.transactions.count(transacted.as_ref());
         let transacted = transacted.and_then(|transacted| {
             let refused = &transacted.published.refused;
             node.calls.full_queues.count(&namespace, refused);
-            let refusal = node.broker.transaction_refusal(&namespace, &transacted);
+            let refusal = broker.transaction_refusal(&namespace, &transacted);
             refusal.map_or(Ok(transacted), Err)
         });
         spans.done(transacted.as_ref().map(|done| &done.published));
@@ -64,9 +67,12 @@ impl Transactions {
         })
     }
 
-    /// Checks all of a request except its messages.
-    fn without_messages(&self, request: &v1::TransactRequest) -> Checked<Transaction> {
-        check::namespace(&request.namespace)?;
+    /// Checks all of a request except its namespace and its messages.
+    fn without_messages(
+        &self,
+        broker: &OnBehalf,
+        request: &v1::TransactRequest,
+    ) -> Checked<Transaction> {
         let id_bytes = request.request_id.len();
         check::at_most(id_bytes, limits::REQUEST_ID_BYTES_MAX, "request_id")?;
         let count = request.settlements.len();
@@ -80,7 +86,7 @@ impl Transactions {
         let mut reasons = FailureReasons::default();
         let (mut settlements, mut places) = (Vec::with_capacity(count), BTreeMap::new());
         for (place, item) in request.settlements.iter().enumerate() {
-            let range = settlement(item, self.0.cluster_id, &mut reasons);
+            let range = settlement(broker, item, self.0.cluster_id, &mut reasons);
             let range =
                 range.map_err(|problem| problem.inside(&format!("settlements[{place}]")))?;
             if let Some(first) = places.insert((range.queue, range.first_offset), place) {
@@ -115,6 +121,7 @@ impl Transactions {
 
 /// One settlement, with paths from the item on.
 fn settlement(
+    broker: &OnBehalf,
     item: &v1::SettleItem,
     cluster_id: u128,
     reasons: &mut FailureReasons,
@@ -129,7 +136,7 @@ fn settlement(
     let (delay, lease) = (item.delay.as_ref(), item.lease_duration.as_ref());
     let kind = convert::kind(item.kind, delay, lease, "")?;
     let reason = convert::failure_reason(&item.failure_reason, kind, "")?;
-    let receipt = read_receipt(cluster_id, &item.receipt, || "receipt".to_owned())?;
+    let receipt = broker.read_receipt(cluster_id, &item.receipt, || "receipt".to_owned())?;
     Ok(SettleRange {
         queue: receipt.queue,
         first_offset: receipt.offset,

@@ -5,6 +5,7 @@
 
 mod open;
 mod phase;
+mod revoked;
 mod settle;
 
 use std::future::poll_fn;
@@ -15,8 +16,8 @@ use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
 use ticketrail_broker::delivery_ids::{Gathered, Settlements};
 use ticketrail_broker::{
-    Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle, Delivery, MessageShare, Receipts,
-    Urgency, namespace_or_default,
+    Consumer, ConsumerEnd, ConsumerEvent, ConsumerHandle, Delivery, MessageShare, OnBehalf,
+    Receipts, Urgency, namespace_or_default,
 };
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits as core;
@@ -28,6 +29,7 @@ use tonic::Streaming;
 
 use self::open::{open, prefetch, prefetch_bytes};
 use self::phase::{Done, Phase};
+use self::revoked::is_revocation;
 use self::settle::tell_settled;
 use super::call::MessageShares;
 use super::consumer::Connected;
@@ -44,13 +46,14 @@ type Out = Outbox<v1::ConsumeResponse>;
 /// Serves one stream, of a client that connects from there, to its end.
 pub(super) async fn serve(
     node: SharedNode,
+    broker: OnBehalf,
     client: Connected,
     mut frames: Frames,
     shares: MessageShares,
     mut outbox: Out,
 ) {
     let opened = tokio::select! {
-        opened = open(&node, client, &mut frames) => opened,
+        opened = open(&node, broker, client, &mut frames) => opened,
         () = node.stopping.drains() => Err(node.shutting_down()),
         () = outbox.gone() => return,
     };
@@ -99,6 +102,7 @@ struct Session {
     consumer: Consumer,
     handle: ConsumerHandle,
     node: SharedNode,
+    broker: OnBehalf,
     receipts: Receipts,
     name: QueueName,
     auto_ack: bool,
@@ -131,6 +135,7 @@ impl Session {
     fn new(
         consumer: Consumer,
         node: SharedNode,
+        broker: OnBehalf,
         receipts: Receipts,
         name: QueueName,
         (credit, auto_ack, settles_in_order): (Credit, bool, bool),
@@ -143,6 +148,7 @@ impl Session {
             has_keys: false,
             consumer,
             node,
+            broker,
             receipts,
             name,
             auto_ack,
@@ -164,6 +170,7 @@ impl Session {
         let mut ends = WhenWoken::new(stopping.ends());
         let mut drains = WhenWoken::new(stopping.drains());
         let mut is_alone = WhenWoken::new(alone.begins());
+        let mut revoked = WhenWoken::new(self.consumer.revoked());
         loop {
             // Who acknowledges by taking may close its side and go on reading.
             let done = !open && (!self.auto_ack || self.phase.is_drained());
@@ -188,6 +195,7 @@ impl Session {
                 biased;
                 () = &mut ends => return Err(self.node.cut_off().into()),
                 () = &mut is_alone => return Err(self.node.lost_quorum().into()),
+                problem = &mut revoked => return Err(self.revoked(problem, outbox).await),
                 () = &mut drains, if self.phase == Phase::Delivering => self.leave_node(),
                 sent = outbox.advance() => sent?,
                 Some(did) = self.commands.next(), if !outbox.is_full() => self.did(did?, outbox),
@@ -202,6 +210,9 @@ impl Session {
                     }
                 },
                 event = next_event(&mut self.consumer, last), if delivers => match event {
+                    Some(ConsumerEvent::Ended(ConsumerEnd::Failed(problem))) if is_revocation(&problem) => {
+                        return Err(self.revoked(problem, outbox).await);
+                    }
                     Some(event) => self.tell(event, outbox)?,
                     None => self.drained(None, outbox),
                 },
@@ -284,15 +295,17 @@ impl Session {
                     outbox.push(frame(consume_response::Frame::LeaseLost(lost)));
                 }
             }
-            ConsumerEvent::Ended(end) => {
-                let problem = self.ended(end);
-                let refusal = Some(problem.clone().into_refusal());
-                let cancelled = v1::ConsumeCancelled { refusal };
-                outbox.push(frame(consume_response::Frame::Cancelled(cancelled)));
-                return Err(problem.into());
-            }
+            ConsumerEvent::Ended(end) => return Err(Self::cancel(self.ended(end), outbox)),
         }
         Ok(())
+    }
+
+    /// The last frame, and the status behind it.
+    fn cancel(problem: Problem, outbox: &mut Out) -> End {
+        let refusal = Some(problem.clone().into_refusal());
+        let cancelled = v1::ConsumeCancelled { refusal };
+        outbox.push(frame(consume_response::Frame::Cancelled(cancelled)));
+        problem.into()
     }
 
     fn deliver(&mut self, deliveries: Vec<Delivery>, outbox: &mut Out) -> Checked<()> {
@@ -372,7 +385,11 @@ impl Session {
             };
             let understood = |kind| self.node.broker.understood_settlement(kind);
             let ranges = convert::ranges(&settlement, understood);
-            let items = convert::items(&settlement, self.receipts, understood);
+            let (broker, receipts, own) = (&self.broker, &self.receipts, self.handle.queue());
+            let field = || "receipt".to_owned();
+            let read =
+                |receipt: &[u8]| broker.read_receipt_on_stream(receipts, own, receipt, field);
+            let items = convert::items(&settlement, read, understood);
             self.settlements
                 .gather(ranges, items, "settlement", &mut gathered);
             for range in &settlement.ranges {

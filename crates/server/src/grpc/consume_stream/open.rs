@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use ticketrail_broker::{ConsumeRequest, Receipts, check};
-use ticketrail_core::view::QueueView;
-use ticketrail_core::{QueueId, Rejection, State, limits as core};
+use ticketrail_broker::{ConsumeRequest, OnBehalf, check};
+use ticketrail_core::{QueueId, Rejection, limits as core};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::{self, consume_request};
 use tokio::time::{Instant, timeout};
@@ -19,6 +18,7 @@ use crate::node::SharedNode;
 /// Takes the first frame and attaches the consumer.
 pub(super) async fn open(
     node: &SharedNode,
+    broker: OnBehalf,
     client: Connected,
     frames: &mut Frames,
 ) -> Checked<(Session, v1::ConsumeOpened)> {
@@ -31,15 +31,14 @@ pub(super) async fn open(
         let must = "empty with `exclusive`, which creates a work queue; for a temporary group set its `idle_expiry`";
         return Err(Problem::invalid_field("open.group", must));
     }
-    if open.exclusive && (open.queue.is_empty() || !open.session_id.is_empty()) {
+    if open.exclusive && !open.session_id.is_empty() {
         // A session that has ended is told so, not that its queue is gone with it.
-        let own = exclusive_queue(node, &open).await?;
+        let own = queue_of_session(&broker, &open).await?;
         if open.queue.is_empty() {
             open.queue = own;
         }
     }
     let mut request = consume_request(&open, client).map_err(|problem| problem.inside("open"))?;
-    let receipts = Receipts::new(node.cluster_id, &open.namespace, &open.queue);
     let credit = Credit {
         messages: request.prefetch,
         bytes: request.prefetch_bytes,
@@ -48,23 +47,22 @@ pub(super) async fn open(
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
     if let Some(session) = asked_session {
         // Asked first, because attaching would make it, and hand it messages.
-        let find = |state: &State, _: QueueView<'_>| state.session(session);
-        let read = node
-            .broker
-            .read_queue(&open.namespace, &request.queue, deadline, find);
-        let Some(found) = read.await? else {
-            return Err(Problem::from(&Rejection::SessionNotFound));
-        };
+        let found = broker.own_session(&open.namespace, &request.queue, session, deadline);
+        let found = found.await?;
         // The state grants by the value of the first stream.
         request.key_prefetch = found.key_prefetch;
     }
     let settles_in_order = request.key_prefetch > 1;
-    let consumer = node.broker.consume(request, deadline).await?;
+    let consumer = broker.consume(request, deadline).await?;
     if asked_session.is_some() && !consumer.resumed {
         // It ended in between and was made just now: it holds nothing that anyone has seen.
         consumer.handle.close(deadline).await?;
         return Err(Problem::from(&Rejection::SessionNotFound));
     }
+    if open.queue.is_empty() {
+        consumer.queue_name().clone_into(&mut open.queue);
+    }
+    let receipts = broker.receipts(node.cluster_id, &open.namespace, &open.queue);
     let queue = consumer.handle.queue();
     let lease = asked_lease
         .or_else(|| queue_lease(node, queue))
@@ -87,6 +85,7 @@ pub(super) async fn open(
     let session = Session::new(
         consumer,
         node.clone(),
+        broker,
         receipts,
         name,
         (credit, open.auto_ack, settles_in_order),
@@ -94,20 +93,12 @@ pub(super) async fn open(
     Ok((session, opened))
 }
 
-/// The name of a queue that a consumer has for itself, where it has no name of its own: a new one, or that of the session.
-async fn exclusive_queue(node: &SharedNode, open: &v1::ConsumeOpen) -> Checked<String> {
-    if open.session_id.is_empty() {
-        return Ok(node.broker.exclusive_name());
-    }
+/// The name of the queue that a session has for itself.
+async fn queue_of_session(broker: &OnBehalf, open: &v1::ConsumeOpen) -> Checked<String> {
     let session = convert::session_id(&open.session_id, "open.session_id")?;
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
-    let name = node.broker.read(deadline, |state| {
-        let queue = state.session(session)?.queue;
-        let (name, _) = convert::queue_and_group(state.queue_by_id(queue)?.name);
-        Some(name)
-    });
-    name.await?
-        .ok_or_else(|| Problem::from(&Rejection::SessionNotFound))
+    let name = broker.queue_of_session(session, deadline).await?;
+    Ok(convert::queue_and_group(&name).0)
 }
 
 fn queue_lease(node: &SharedNode, queue: QueueId) -> Option<Duration> {
@@ -119,7 +110,11 @@ fn queue_lease(node: &SharedNode, queue: QueueId) -> Option<Duration> {
 }
 
 fn consume_request(open: &v1::ConsumeOpen, client: Connected) -> Checked<ConsumeRequest> {
-    let queue = check::queue_or_group(&open.namespace, &open.queue, &open.group)?;
+    let queue = match open.exclusive && open.queue.is_empty() {
+        // The broker chooses the name.
+        true => check::namespace(&open.namespace).map(|()| String::new())?,
+        false => check::queue_or_group(&open.namespace, &open.queue, &open.group)?,
+    };
     let name_bytes = open.consumer_name.len();
     check::at_most(name_bytes, limits::CONSUMER_NAME_BYTES_MAX, "consumer_name")?;
     // Frames never wait to be filled here, which is within every wait that may be asked for.

@@ -184,7 +184,7 @@ mod tests {
         let all = vec![large(); 3];
         let counted: usize = all.iter().map(Delivery::answer_bytes).sum();
         let position = commit_position(all[0].position);
-        let receipts = Receipts::new(u128::MAX, "default", "orders");
+        let receipts = Receipts::new(u128::MAX, Some(1), "default", "orders");
         let answer = v1::ReceiveResponse {
             deliveries: deliveries(&receipts, all, u64::MAX - 3).unwrap(),
             receive_attempt_id: "x".repeat(128),

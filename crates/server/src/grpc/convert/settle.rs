@@ -1,7 +1,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_broker::Receipts;
 use ticketrail_broker::delivery_ids::{
     Answer, DeliveryRange, Exception, Named, ReceiptItem, Wrong,
 };
@@ -9,6 +8,7 @@ use ticketrail_core::SettleStatus;
 use ticketrail_core::command::SettleKind;
 use ticketrail_core::limits as core;
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::v1;
 
 use super::{Checked, commit_position, millis};
@@ -114,7 +114,7 @@ pub(crate) fn ranges(
 /// The items of a settlement frame, likewise.
 pub(crate) fn items(
     settlement: &v1::ConsumeSettlement,
-    receipts: Receipts,
+    read_receipt: impl Fn(&[u8]) -> Checked<Receipt>,
     understood: impl Fn(SettleKind) -> Checked<()>,
 ) -> impl ExactSizeIterator<Item = Result<ReceiptItem<'_>, Wrong>> {
     let items = settlement.items.iter().enumerate();
@@ -124,7 +124,7 @@ pub(crate) fn items(
             let kind = kind(item.kind, item.delay.as_ref(), lease, "")?;
             let reason = failure_reason(&item.failure_reason, kind, "")?;
             understood(kind)?;
-            let lease = receipts.read(&item.receipt, || "receipt".to_owned())?;
+            let lease = read_receipt(&item.receipt)?;
             Ok((lease, kind, reason))
         };
         let receipt = item.receipt.clone();

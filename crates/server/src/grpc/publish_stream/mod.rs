@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use ticketrail_broker::{
-    BatchPart, Confirm, MessageShare, Producer, PublishStream, Published, Trace, check,
+    BatchPart, Confirm, MessageShare, OnBehalf, Producer, PublishStream, Published, Trace, check,
     namespace_or_default,
 };
 use ticketrail_core::Rejection;
@@ -34,6 +34,7 @@ type Out = Outbox<v1::PublishStreamResponse>;
 /// Serves one stream to its end.
 pub(super) async fn serve(
     node: SharedNode,
+    broker: OnBehalf,
     client: Option<Arc<Client>>,
     trace: Trace,
     mut frames: Frames,
@@ -41,7 +42,7 @@ pub(super) async fn serve(
     mut outbox: Out,
 ) {
     let opened = tokio::select! {
-        opened = open(&node, &mut frames) => opened,
+        opened = open(&node, &broker, &mut frames) => opened,
         () = node.stopping.drains() => Err(node.shutting_down()),
         () = outbox.gone() => return,
     };
@@ -90,7 +91,11 @@ struct Stream {
     next_sequence: NextSequence,
 }
 
-async fn open(node: &SharedNode, frames: &mut Frames) -> Checked<(Stream, v1::PublishOpened)> {
+async fn open(
+    node: &SharedNode,
+    broker: &OnBehalf,
+    frames: &mut Frames,
+) -> Checked<(Stream, v1::PublishOpened)> {
     let first = timeout(limits::OPEN_WAIT_MAX, next_frame(frames)).await;
     let first = first.unwrap_or_else(|_| Err(first_frame_missing()))?;
     let Some(publish_stream_request::Frame::Open(open)) = first.and_then(|first| first.frame)
@@ -99,7 +104,8 @@ async fn open(node: &SharedNode, frames: &mut Frames) -> Checked<(Stream, v1::Pu
     };
     check::namespace(&open.namespace).map_err(|problem| problem.inside("open"))?;
     let producer = producer(&open)?;
-    let last_sequence = last_sequence(node, &open.namespace, producer).await?;
+    let stream = broker.publish_stream(&open.namespace, producer).await?;
+    let last_sequence = last_sequence(broker, &open.namespace, producer).await?;
     let opened = v1::PublishOpened {
         last_sequence,
         credit_messages: limits::STREAM_CREDIT_MESSAGES,
@@ -113,7 +119,7 @@ async fn open(node: &SharedNode, frames: &mut Frames) -> Checked<(Stream, v1::Pu
         open: None,
     };
     let stream = Stream {
-        stream: node.broker.publish_stream(&open.namespace, producer),
+        stream,
         namespace: open.namespace,
         next_sequence,
     };
@@ -140,15 +146,15 @@ fn producer(open: &v1::PublishOpen) -> Checked<Option<Producer>> {
     }))
 }
 
-/// Where the producer stands; 0 without one. Says at once whether it is known and not fenced.
+/// Where the producer stands; 0 without one. Says at once whether it is known, not fenced, and the caller's own.
 async fn last_sequence(
-    node: &SharedNode,
+    broker: &OnBehalf,
     namespace: &str,
     producer: Option<Producer>,
 ) -> Checked<u64> {
     let deadline = Instant::now() + limits::DEADLINE_DEFAULT;
     let namespace = namespace_or_default(namespace);
-    let read = node.broker.read(deadline, |state| {
+    let read = broker.read(deadline, |state| {
         let known = producer.map(|producer| state.producer(namespace, producer.id));
         (state.has_namespace(namespace), known)
     });
@@ -163,6 +169,9 @@ async fn last_sequence(
             Err(Problem::from(&Rejection::ProducerFenced {
                 current_epoch: known.epoch,
             }))
+        }
+        (Some(_), Some(Some(known))) if known.user != broker.caller().user() => {
+            Err(Problem::from(&Rejection::UnknownProducer))
         }
         (Some(mine), Some(Some(known))) if mine.epoch > known.epoch => Err(Problem::invalid_field(
             "open.epoch",
@@ -252,6 +261,7 @@ impl Session {
         let mut ends = WhenWoken::new(stopping.ends());
         let mut drains = WhenWoken::new(stopping.drains());
         let mut is_alone = WhenWoken::new(quorum_loss.begins());
+        let mut revoked = WhenWoken::new(self.stream.revoked());
         loop {
             if let Some(told) = self.refuse() {
                 outbox.push(frame(publish_stream_response::Frame::Confirm(told)));
@@ -272,6 +282,8 @@ impl Session {
                     // What is not read by now is never taken.
                     (open, leaving) = (false, true);
                 }
+                // What was taken before is confirmed first, so the refusal is true of all other messages.
+                problem = &mut revoked, if open => (open, refused) = (false, Some(problem)),
                 sent = outbox.advance() => sent?,
                 flow = self.flow.next(), if !outbox.is_full() => {
                     outbox.push(frame(publish_stream_response::Frame::Flow(flow)));
@@ -280,7 +292,12 @@ impl Session {
                 // is taken from it then, so that at most a window of confirms waits.
                 Some(confirm) = self.stream.next() => self.confirm(confirm, outbox)?,
                 frame = next_frame(&mut frames), if takes => {
-                    match frame.and_then(|frame| frame.map(|frame| self.take(frame)).transpose()) {
+                    let taken = match frame {
+                        Ok(Some(frame)) => self.take(frame).await.map(Some),
+                        Ok(None) => Ok(None),
+                        Err(problem) => Err(problem),
+                    };
+                    match taken {
                         Ok(Some(())) => {}
                         Ok(None) => open = false,
                         // What was taken before is confirmed first, so that the client knows which frame it was.
@@ -300,7 +317,7 @@ impl Session {
         Err(self.node.shutting_down().into())
     }
 
-    fn take(&mut self, frame: v1::PublishStreamRequest) -> Checked<()> {
+    async fn take(&mut self, frame: v1::PublishStreamRequest) -> Checked<()> {
         let share = self.shares.next();
         let Some(publish_stream_request::Frame::Batch(batch)) = frame.frame else {
             return Err(match frame.frame {
@@ -313,11 +330,8 @@ impl Session {
         }
         let count = batch.items.len() as u64;
         let mut publishing = self.node.spans.publishing(&batch.items, &self.trace);
-        let (limits, broker) = (&self.node.limits, &self.node.broker);
-        let messages = convert::messages(batch.items, limits, &self.trace);
-        let messages = messages.map(|message| broker.understood(message?));
-        let parts = limits.parts(messages);
-        let parts = parts.map_err(|problem| problem.inside("batch"))?;
+        let parts = self.parts(batch.items)?;
+        let parts = self.stream.allowed(parts).await?;
         self.next_sequence.take(batch.first_sequence, count)?;
         self.hold_to_credit(count, parts.iter().map(BatchPart::bytes).sum())?;
         publishing.handed_over();
@@ -350,6 +364,15 @@ impl Session {
             last.share = share;
         }
         Ok(())
+    }
+
+    /// The messages of a frame, of which each that is wrong in itself stands alone.
+    fn parts(&self, items: Vec<v1::PublishItem>) -> Checked<Vec<BatchPart>> {
+        let (limits, broker) = (&self.node.limits, &self.node.broker);
+        let messages = convert::messages(items, limits, &self.trace);
+        let messages = messages.map(|message| broker.understood(message?));
+        let parts = limits.parts(messages);
+        parts.map_err(|problem| problem.inside("batch"))
     }
 
     /// Holds the client to its credit, which is within what the broker's stream may have unconfirmed.
