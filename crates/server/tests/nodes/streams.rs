@@ -3,13 +3,16 @@
 use std::mem;
 
 use crate::support::{Cluster, PATIENCE, bodies, item};
+use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
+use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::{
     self, consume_request, consume_response, publish_stream_request, publish_stream_response,
 };
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
 
 pub(crate) struct Consume {
     pub(crate) frames: mpsc::Sender<v1::ConsumeRequest>,
@@ -24,23 +27,29 @@ impl Consume {
         place: usize,
         open: v1::ConsumeOpen,
     ) -> (Self, v1::ConsumeOpened) {
+        Self::open_on(cluster.channel(place), open).await.unwrap()
+    }
+
+    /// The same on a connection of the test's choice, where it may be refused.
+    pub(crate) async fn open_on(
+        channel: Channel,
+        open: v1::ConsumeOpen,
+    ) -> Result<(Self, v1::ConsumeOpened), Status> {
         let (frames, requests) = mpsc::channel(16);
         let open = v1::ConsumeRequest {
             frame: Some(consume_request::Frame::Open(open)),
         };
         frames.send(open).await.unwrap();
-        let answers = cluster
-            .consumer(place)
-            .consume(ReceiverStream::new(requests))
-            .await
-            .unwrap();
+        let mut client = ConsumerServiceClient::new(channel);
+        let answers = client.consume(ReceiverStream::new(requests)).await?;
         let mut consume = Self {
             frames,
             answers: answers.into_inner(),
             early: Vec::new(),
         };
-        match consume.next().await {
-            consume_response::Frame::Opened(opened) => (consume, opened),
+        let first = timeout(PATIENCE, consume.answers.message()).await;
+        match first.unwrap()?.and_then(|first| first.frame) {
+            Some(consume_response::Frame::Opened(opened)) => Ok((consume, opened)),
             other => panic!("not opened but {other:?}"),
         }
     }
@@ -93,6 +102,19 @@ impl Consume {
             ranges: vec![range],
             items: vec![],
         };
+        self.settled(settlement).await
+    }
+
+    /// Settles by a receipt.
+    pub(crate) async fn settle_item(&mut self, item: v1::SettleItem) -> v1::ConsumeSettled {
+        let settlement = v1::ConsumeSettlement {
+            ranges: vec![],
+            items: vec![item],
+        };
+        self.settled(settlement).await
+    }
+
+    async fn settled(&mut self, settlement: v1::ConsumeSettlement) -> v1::ConsumeSettled {
         self.send(consume_request::Frame::Settlement(settlement))
             .await;
         loop {
@@ -124,17 +146,26 @@ impl Publish {
         place: usize,
         open: v1::PublishOpen,
     ) -> (Self, v1::PublishOpened) {
+        Self::open_on(cluster.channel(place), open).await.unwrap()
+    }
+
+    /// The same on a connection of the test's choice, where it may be refused.
+    pub(crate) async fn open_on(
+        channel: Channel,
+        open: v1::PublishOpen,
+    ) -> Result<(Self, v1::PublishOpened), Status> {
         let (frames, requests) = mpsc::channel(64);
         let publish = Self::send_to(&frames, publish_stream_request::Frame::Open(open));
         publish.await;
-        let mut client = cluster.publisher(place);
+        let mut client = PublisherServiceClient::new(channel);
         let answers = client.publish_stream(ReceiverStream::new(requests));
         let mut publish = Self {
             frames,
-            answers: answers.await.unwrap().into_inner(),
+            answers: answers.await?.into_inner(),
         };
-        match publish.next().await {
-            publish_stream_response::Frame::Opened(opened) => (publish, opened),
+        let first = timeout(PATIENCE, publish.answers.message()).await;
+        match first.unwrap()?.and_then(|first| first.frame) {
+            Some(publish_stream_response::Frame::Opened(opened)) => Ok((publish, opened)),
             other => panic!("not opened but {other:?}"),
         }
     }
@@ -153,6 +184,10 @@ impl Publish {
         let items = bodies
             .map(|body| item("orders", body.to_string()))
             .collect();
+        self.items(first_sequence, items).await;
+    }
+
+    pub(crate) async fn items(&self, first_sequence: u64, items: Vec<v1::PublishItem>) {
         let batch = v1::PublishBatch {
             first_sequence,
             items,
