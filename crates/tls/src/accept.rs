@@ -21,6 +21,7 @@ use crate::limits;
 use crate::provider::{HAS_THE_VERSIONS, provider};
 use crate::settings::{BetweenNodes, Checked};
 use crate::stream::{ReadAhead, Stream};
+use crate::verify::AnyClient;
 
 /// What a node sends when it has accepted the certificate of another. In TLS 1.3 the handshake ends before that is known.
 const WELCOME: u8 = 1;
@@ -85,9 +86,14 @@ impl Configs {
         let for_clients = |protocol: ClientProtocol| {
             let config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
-                .expect(HAS_THE_VERSIONS)
-                .with_no_client_auth()
-                .with_cert_resolver(by_name.clone());
+                .expect(HAS_THE_VERSIONS);
+            // A browser that is asked would ask its user.
+            let asks = protocol == ClientProtocol::Grpc && checked.trust_of_clients().is_some();
+            let config = match asks {
+                true => config.with_client_cert_verifier(Arc::new(AnyClient)),
+                false => config.with_no_client_auth(),
+            };
+            let config = config.with_cert_resolver(by_name.clone());
             serving(config, &[protocol.alpn()])
         };
         Self {

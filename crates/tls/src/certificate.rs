@@ -12,6 +12,7 @@ use crate::limits;
 const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 const DNS_NAME: u8 = 0x82;
+const URI: u8 = 0x86;
 const IP_ADDRESS: u8 = 0x87;
 const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
@@ -34,6 +35,8 @@ pub struct Certificate {
     pub not_after: SystemTime,
     /// It may issue certificates.
     pub is_ca: bool,
+    /// Its common name, DNS names and URIs, with nothing left out or replaced.
+    pub(crate) login_names: Vec<String>,
     pub(crate) public_key: Vec<u8>,
     pub(crate) der: CertificateDer<'static>,
 }
@@ -53,15 +56,22 @@ impl Certificate {
             let found = all.find(|one| one.inner().next().is_some_and(|own| own.content == id))?;
             found.inner().last()?.inner().next()
         };
-        let names = extension(ALTERNATIVE_NAMES)
-            .into_iter()
-            .flat_map(Value::inner);
+        let names = || {
+            let all = extension(ALTERNATIVE_NAMES).into_iter();
+            all.flat_map(Value::inner)
+        };
+        let common_names = attributes(subject).filter(|(id, _)| *id == COMMON_NAME);
+        let texts = names().filter(|name| [DNS_NAME, URI].contains(&name.tag));
+        let login_names = (common_names.map(|(_, name)| name))
+            .chain(texts.map(|name| name.content))
+            .filter_map(|name| String::from_utf8(name.to_vec()).ok());
         let is_ca = extension(BASIC_CONSTRAINTS).and_then(|constraints| constraints.inner().next());
         let serial = serial.strip_prefix(&[0]).unwrap_or(serial);
         Some(Self {
             subject: name_text(subject),
             issuer: name_text(issuer),
-            names: names.filter_map(alternative_name).collect(),
+            login_names: login_names.collect(),
+            names: names().filter_map(alternative_name).collect(),
             serial_number: serial.iter().map(|byte| format!("{byte:02x}")).collect(),
             not_before: time(validity.next()?)?,
             not_after: time(validity.next()?)?,
@@ -102,12 +112,16 @@ pub(crate) fn quoted(names: impl IntoIterator<Item = impl AsRef<str>>) -> String
     }
 }
 
-fn name_text(name: Value<'_>) -> String {
-    let attributes = name.inner().flat_map(Value::inner).filter_map(|attribute| {
+/// The id and the value of each part of a subject.
+fn attributes(name: Value<'_>) -> impl Iterator<Item = (&[u8], &[u8])> {
+    name.inner().flat_map(Value::inner).filter_map(|attribute| {
         let mut parts = attribute.inner();
         Some((parts.next()?.content, parts.next()?.content))
-    });
-    let attributes: Vec<(&[u8], &[u8])> = attributes.collect();
+    })
+}
+
+fn name_text(name: Value<'_>) -> String {
+    let attributes: Vec<(&[u8], &[u8])> = attributes(name).collect();
     match attributes.iter().find(|(id, _)| *id == COMMON_NAME) {
         Some((_, common_name)) => printable(common_name),
         None => {

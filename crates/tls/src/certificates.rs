@@ -156,10 +156,16 @@ impl Certificates {
         self.configs().checked.nodes.is_some()
     }
 
-    /// Connects this node to the port for clients of any node, as a join or its console does.
+    /// Connects this node to the port for clients of any node, as its console does. It shows no certificate.
     #[must_use]
     pub fn connector(&self) -> Connector {
         Connector::of_node(self.clone())
+    }
+
+    /// The same for the node's own calls, such as those of a join. It shows the certificate for nodes.
+    #[must_use]
+    pub fn connector_as_node(&self) -> Connector {
+        Connector::as_node(self.clone())
     }
 
     /// How this node checks another one.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustls::client::{Resumption, WantsClientCert};
 use rustls::pki_types::ServerName;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ConfigBuilder};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
@@ -14,6 +15,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::accept::ClientProtocol;
 use crate::certificates::Certificates;
+use crate::client_certificate::ClientIdentity;
 use crate::error::{Error, HandshakeError, HandshakeFailure};
 use crate::limits;
 use crate::provider::{HAS_THE_VERSIONS, provider};
@@ -23,7 +25,19 @@ use crate::verify::{Verifier, Wanted};
 
 /// Opens encrypted connections to the port for clients. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Connector(Source);
+pub struct Connector {
+    source: Source,
+    shown: Shown,
+}
+
+/// The certificate that it shows when a node asks for one.
+#[derive(Clone, Debug)]
+enum Shown {
+    Nothing,
+    Client(Arc<Mutex<ClientIdentity>>),
+    /// That for other nodes, if the node has one.
+    Node(Certificates),
+}
 
 #[derive(Clone, Debug)]
 enum Source {
@@ -46,11 +60,34 @@ impl Connector {
             None => Wanted::HostOrCluster,
         };
         let verifier = Mutex::new(Verifier { trust, wanted });
-        Ok(Self(Source::Client(Arc::new(verifier))))
+        Ok(Self {
+            source: Source::Client(Arc::new(verifier)),
+            shown: Shown::Nothing,
+        })
     }
 
     pub(crate) fn of_node(certificates: Certificates) -> Self {
-        Self(Source::Node(certificates))
+        Self {
+            source: Source::Node(certificates),
+            shown: Shown::Nothing,
+        }
+    }
+
+    pub(crate) fn as_node(certificates: Certificates) -> Self {
+        Self {
+            shown: Shown::Node(certificates.clone()),
+            source: Source::Node(certificates),
+        }
+    }
+
+    /// A connector with the same trust that shows this certificate to nodes, or none.
+    #[must_use]
+    pub fn with_identity(&self, identity: Option<ClientIdentity>) -> Self {
+        let shown = |identity| Shown::Client(Arc::new(Mutex::new(identity)));
+        Self {
+            source: self.source.clone(),
+            shown: identity.map_or(Shown::Nothing, shown),
+        }
     }
 
     /// Connects to `host:port` within 2 s, and shakes hands for gRPC within 10 s.
@@ -69,7 +106,12 @@ impl Connector {
             Wanted::HostOrCluster => name_of(host).or_else(|_| name_of(limits::CLUSTER_NAME)),
         };
         let name = name.expect("names are checked when they are given");
-        let mut config = without_sessions(builder(verifier).with_no_client_auth());
+        let mut config = without_sessions(match self.certified() {
+            Some(own) => {
+                builder(verifier).with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+            }
+            None => builder(verifier).with_no_client_auth(),
+        });
         config.alpn_protocols = vec![ClientProtocol::Grpc.alpn().to_vec()];
         let handshake = TlsConnector::from(Arc::new(config)).connect(name, ReadAhead::new(stream));
         let shaken = timeout(limits::HANDSHAKE_WAIT_MAX, handshake).await;
@@ -79,8 +121,26 @@ impl Connector {
             .map_err(|error| self.failed(error.into()))
     }
 
+    fn certified(&self) -> Option<Arc<CertifiedKey>> {
+        match &self.shown {
+            Shown::Nothing => None,
+            Shown::Client(shared) => {
+                let mut identity = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                if let Some(renewed) = identity.read_again() {
+                    *identity = renewed;
+                }
+                Some(Arc::clone(&identity.certified))
+            }
+            Shown::Node(certificates) => {
+                let configs = certificates.configs();
+                let nodes = configs.checked.nodes.as_ref()?;
+                Some(Arc::clone(&nodes.identity.certified))
+            }
+        }
+    }
+
     fn verifier(&self) -> Verifier {
-        match &self.0 {
+        match &self.source {
             Source::Client(shared) => shared
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
@@ -92,7 +152,7 @@ impl Connector {
     /// The cluster may have a new CA, which the file has got since it was read.
     fn failed(&self, error: HandshakeError) -> HandshakeError {
         if error.failure() == HandshakeFailure::Untrusted
-            && let Source::Client(shared) = &self.0
+            && let Source::Client(shared) = &self.source
             && let Some(trust) = self.verifier().trust.read_again()
         {
             shared.lock().unwrap_or_else(PoisonError::into_inner).trust = trust;

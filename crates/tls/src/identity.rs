@@ -24,26 +24,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub(crate) fn read(pair: &KeyPair, trust: Option<&Trust>) -> Result<Self, Error> {
-        let mut chain = pair.certificate.certificates()?;
-        let key = pair.key.key()?;
-        let key = provider().key_provider.load_private_key(key).map_err(|_| {
-            pair.key.error(
-                "has a key of a kind that is not supported: use ECDSA P-256 or P-384, Ed25519, or RSA with 2,048 to 4,096 bits",
-            )
-        })?;
-        let is_of_key = |certificate: &Certificate| {
-            key.public_key()
-                .is_some_and(|public| *public == certificate.public_key[..])
-        };
-        let Some(place) = chain.iter().position(is_of_key) else {
-            return Err(Error(format!(
-                "the key in {} is not that of the certificate `{}` in {}: copy the two that were issued together",
-                pair.key.origin(),
-                chain[0].subject,
-                pair.certificate.origin()
-            )));
-        };
-        chain[..=place].rotate_right(1);
+        let (chain, certified) = certified(pair)?;
         if chain[0].names.is_empty() && chain[0].is_ca {
             return Err(pair.certificate.error(&format!(
                 "has the certificate of a CA (`{}`), whose key belongs on no node: give the node a certificate of its own, with DNS names",
@@ -56,12 +37,11 @@ impl Identity {
                 chain[0].subject
             )));
         }
-        let sent = chain.iter().map(|one| one.der.clone()).collect();
         Ok(Self {
             origin: pair.certificate.origin().to_owned(),
             path: path(&chain, trust),
             chain,
-            certified: Arc::new(CertifiedKey::new(sent, key)),
+            certified,
         })
     }
 
@@ -74,6 +54,32 @@ impl Identity {
         let ends = self.path.iter().map(|one| one.not_after);
         ends.min().unwrap_or(self.leaf().not_after)
     }
+}
+
+/// The certificates with that of the key first, and both as rustls wants them.
+pub(crate) fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
+    let mut chain = pair.certificate.certificates()?;
+    let key = pair.key.key()?;
+    let key = provider().key_provider.load_private_key(key).map_err(|_| {
+        pair.key.error(
+            "has a key of a kind that is not supported: use ECDSA P-256 or P-384, Ed25519, or RSA with 2,048 to 4,096 bits",
+        )
+    })?;
+    let is_of_key = |certificate: &Certificate| {
+        key.public_key()
+            .is_some_and(|public| *public == certificate.public_key[..])
+    };
+    let Some(place) = chain.iter().position(is_of_key) else {
+        return Err(Error(format!(
+            "the key in {} is not that of the certificate `{}` in {}: copy the two that were issued together",
+            pair.key.origin(),
+            chain[0].subject,
+            pair.certificate.origin()
+        )));
+    };
+    chain[..=place].rotate_right(1);
+    let sent = chain.iter().map(|one| one.der.clone()).collect();
+    Ok((chain, Arc::new(CertifiedKey::new(sent, key))))
 }
 
 fn path(chain: &[Certificate], trust: Option<&Trust>) -> Vec<Certificate> {

@@ -108,14 +108,36 @@ impl Ca {
         let names = names.iter().map(|name| checked(name.as_ref()));
         let names = names.collect::<Result<Vec<String>, Error>>()?;
         let mut params = CertificateParams::new(names).map_err(failed)?;
-        params.distinguished_name = common_name(subject);
-        (params.not_before, params.not_after) = (valid.start.into(), valid.end.into());
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
+        self.sign(params, subject, valid)
+    }
+
+    /// Issues a certificate with a new key for a client, with `name` as its common name. It can never be that of a node.
+    ///
+    /// # Errors
+    /// The name is empty.
+    pub fn issue_client(&self, name: &str, valid: Range<SystemTime>) -> Result<Issued, Error> {
+        if name.is_empty() {
+            return Err(Error::new("the certificate of a client needs a name"));
+        }
+        let mut params = CertificateParams::default();
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        self.sign(params, name, valid)
+    }
+
+    fn sign(
+        &self,
+        mut params: CertificateParams,
+        subject: &str,
+        valid: Range<SystemTime>,
+    ) -> Result<Issued, Error> {
+        params.distinguished_name = common_name(subject);
+        (params.not_before, params.not_after) = (valid.start.into(), valid.end.into());
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
         let key = new_key()?;
         Ok(Issued {

@@ -11,6 +11,7 @@
 mod accept;
 mod certificate;
 mod certificates;
+mod client_certificate;
 mod connect;
 mod der;
 mod error;
@@ -28,6 +29,7 @@ mod verify;
 pub use accept::{ClientProtocol, NodeProtocol, begins_with_tls};
 pub use certificate::{Certificate, time_text};
 pub use certificates::{Certificates, Reload, Use};
+pub use client_certificate::{ClientIdentity, ShownCertificate};
 pub use connect::{Connector, connect_tcp};
 pub use error::{Error, HandshakeError, HandshakeFailure};
 #[cfg(feature = "issue")]

@@ -31,6 +31,8 @@ pub struct Settings {
     pub for_nodes: Option<KeyPair>,
     /// The CAs that issue the certificates of nodes.
     pub ca: Option<Pem>,
+    /// The CAs that issue the certificates of clients, if these are others.
+    pub client_ca: Option<Pem>,
     /// The name that makes a certificate that of a node. `None` if nodes use no TLS with each other.
     pub node_name: Option<String>,
 }
@@ -40,6 +42,7 @@ pub struct Settings {
 pub(crate) struct Checked {
     pub(crate) for_clients: Identity,
     pub(crate) trust: Option<Trust>,
+    client_trust: Option<Trust>,
     pub(crate) nodes: Option<BetweenNodes>,
 }
 
@@ -69,6 +72,7 @@ impl Settings {
         Ok(Checked {
             for_clients,
             trust,
+            client_trust: self.client_ca.as_ref().map(Trust::read).transpose()?,
             nodes,
         })
     }
@@ -108,6 +112,11 @@ impl Checked {
     fn identities(&self) -> impl Iterator<Item = &Identity> {
         let for_nodes = self.nodes.iter().map(|nodes| &nodes.identity);
         [&self.for_clients].into_iter().chain(for_nodes)
+    }
+
+    /// Who issues the certificates of clients.
+    pub(crate) fn trust_of_clients(&self) -> Option<&Trust> {
+        self.client_trust.as_ref().or(self.trust.as_ref())
     }
 
     /// How a node without TLS between nodes checks the port for clients of another. That has a certificate like its own.

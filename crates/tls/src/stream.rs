@@ -4,6 +4,7 @@ use std::io;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker, ready};
 
+use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsStream;
 
@@ -32,6 +33,14 @@ impl<S> Stream<S> {
     /// Whether it has TLS.
     pub fn is_encrypted(&self) -> bool {
         matches!(self.0, Inner::Tls(_))
+    }
+
+    /// What the other side has shown, its own certificate first.
+    pub(crate) fn peer_certificates(&self) -> Option<&[CertificateDer<'static>]> {
+        match &self.0 {
+            Inner::Plain(_) => None,
+            Inner::Tls(stream) => stream.get_ref().1.peer_certificates(),
+        }
     }
 
     /// The connection beneath.

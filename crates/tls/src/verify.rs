@@ -4,6 +4,7 @@
 //! * A node trusts another node whose certificate its own CA issued for exactly the name of nodes. The rule is the same in both
 //!   directions, so a node's certificate needs only the usage "server authentication", which is all that many CAs grant.
 //!   Dates are lenient here: see [`limits::NODE_GRACE`].
+//! * A node checks the certificate of a client after the handshake: see `client_certificate`.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -149,7 +150,12 @@ fn check_dates(certificate: &Certificate, now: SystemTime) -> Result<(), rustls:
     Ok(())
 }
 
-fn explain(error: &rustls::Error, trust: &Trust, chain: &[Certificate], now: SystemTime) -> String {
+pub(crate) fn explain(
+    error: &rustls::Error,
+    trust: &Trust,
+    chain: &[Certificate],
+    now: SystemTime,
+) -> String {
     let rustls::Error::InvalidCertificate(error) = error else {
         return format!("is not valid: {error}");
     };
@@ -261,6 +267,31 @@ impl ClientCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         self.verify(leaf, others, None, now)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+/// Asks a client for a certificate, and takes none or any whose key it has. `Certificates::shown_by` says whether it is trusted.
+#[derive(Debug)]
+pub(crate) struct AnyClient;
+
+impl ClientCertVerifier for AnyClient {
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        _leaf: &CertificateDer<'_>,
+        _others: &[CertificateDer<'_>],
+        _now: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
         Ok(ClientCertVerified::assertion())
     }
 

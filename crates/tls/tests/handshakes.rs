@@ -60,6 +60,7 @@ fn settings(issued: &Issued, ca: &str) -> Settings {
         for_clients: issued.pair(),
         for_nodes: None,
         ca: Some(Pem::text("`tls.ca`", ca)),
+        client_ca: None,
         node_name: Some(NODE_NAME.to_owned()),
     }
 }
