@@ -14,6 +14,7 @@
 //! | `bodies` | the bytes of messages, from memory or from the disk |
 //! | `hub` | applied entries meet the calls, sessions and long polls that wait for them |
 //! | `log` | the way of a command to the replicated log and back |
+//! | `access` | logins, and the rights of whoever calls ([`Caller`]) |
 //! | `consuming` | deliveries and settlements |
 //! | `cluster` | members, health, upgrades |
 //! | `broker` | [`Broker`], which contains the parts above |
@@ -22,6 +23,7 @@
 //! | `streams` | consumer groups, positions, and reading without a group |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
+//! | `users` | calls on users, their secrets and the audit log |
 //! | `start` | makes the parts and spawns the tasks |
 //!
 //! A protocol reads requests and writes answers; what lies between is here. It says what a call does
@@ -32,6 +34,7 @@
 //! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consuming/consume.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod access;
 mod bodies;
 mod broker;
 mod cluster;
@@ -48,9 +51,16 @@ mod runtime;
 mod start;
 mod streams;
 mod topology;
+mod users;
 
+pub use access::activity::{AccessCount, LoginActivity, SecretUse};
+pub use access::log_in::Credentials;
+pub use access::open_to::OpenTo;
+pub use access::source::Source;
+pub use access::token::{TokenHash, secret_id};
+pub use access::{Caller, On, is_same_secret};
 pub use bodies::Strain;
-pub use broker::Broker;
+pub use broker::{Broker, OnBehalf};
 pub use broker::figures::BrokerFigures;
 pub use broker::state::Written;
 pub use cluster::health::{Health, Unwell, has_quorum};
@@ -62,7 +72,7 @@ pub use consuming::consume::{
 pub use consuming::deliver::{Deliveries, Delivery};
 pub use consuming::delivery_ids;
 pub use consuming::reasons::FailureReasons;
-pub use consuming::receipts::{Receipts, read_receipt};
+pub use consuming::receipts::Receipts;
 pub use consuming::receive::ReceiveRequest;
 pub use consuming::settle::{SETTLE_MESSAGES_MAX, Settled};
 pub use consuming::workers::{
@@ -86,6 +96,7 @@ pub use input::{check, limits};
 pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};
+pub use log::sight::Sight;
 pub use needed_version::needed_version;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
@@ -106,3 +117,7 @@ pub use topology::{
     ApplyOptions, ChangeKind, DeclaredGroup, DeclaredTopology, DeletedQueue, QueueInfo,
     SettingChange, Subject, TopologyChange,
 };
+pub use users::audit::{AuditPage, AuditQuery};
+pub use users::changes::{ChangedUser, NewUser};
+pub use users::explain::ExplainedAccess;
+pub use users::secrets::{SecretRequest, WantedSecret};

@@ -1,6 +1,7 @@
 //! Why something was refused: one stable [`Reason`], and [`Problem`], which says it as a gRPC status or
 //! as the [`Refusal`](crate::v1::Refusal) of one item.
 
+mod access;
 mod capacity;
 mod nearest;
 mod problem;
@@ -11,6 +12,7 @@ mod streams;
 mod transaction;
 mod users;
 
+pub use access::Wanted;
 pub use nearest::{edits, nearest_name};
 pub use problem::{Problem, reason_of, retry_after_of};
 pub use problems::Problems;

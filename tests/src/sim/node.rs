@@ -341,6 +341,7 @@ impl SimNode {
             state_version: self.knows,
             cluster_id: CLUSTER,
             voters: options.nodes as usize,
+            first_admin: None,
             admission: AdmissionConfig {
                 publish_bytes_max: WAITING_BYTES_MAX,
                 connection_bytes_max: WAITING_BYTES_MAX,

@@ -3,10 +3,16 @@
 //! The calls here pass on to a part (`consuming`, `workers`, `cluster`, `figures`), or read and write the state (`state`). The folders after this one have no
 //! state of their own. They add their calls to [`Broker`], and build them from those in `state`.
 
+mod acts;
+mod backup;
 mod cluster;
 mod consuming;
 pub(crate) mod figures;
+mod receipts;
+mod logins;
+pub(crate) mod on_behalf;
 pub(crate) mod state;
+pub(crate) mod wants;
 mod workers;
 
 use std::sync::Arc;
@@ -14,6 +20,8 @@ use std::sync::Arc;
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::task::JoinSet;
 
+pub use self::on_behalf::OnBehalf;
+use crate::access::Access;
 use crate::bodies::{Bodies, Strain};
 use crate::cluster::Cluster;
 use crate::consuming::Deliverer;
@@ -30,6 +38,7 @@ pub struct Broker {
 /// The parts of a broker. A stream or a task keeps only those that it needs.
 pub(crate) struct Parts {
     pub(crate) log: Arc<Log>,
+    pub(crate) access: Arc<Access>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) deliverer: Arc<Deliverer>,
     pub(crate) cluster: Arc<Cluster>,
@@ -46,6 +55,10 @@ impl Broker {
 
     pub(crate) fn log(&self) -> &Arc<Log> {
         &self.parts.log
+    }
+
+    pub(crate) fn access(&self) -> &Arc<Access> {
+        &self.parts.access
     }
 
     /// Messages that somebody looks at or works on.

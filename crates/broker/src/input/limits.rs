@@ -70,7 +70,29 @@ pub const SETTLEMENT_PROBLEMS_TOLD_MAX: usize = 100;
 /// Settlements that are taken together when they are there at once.
 pub const SETTLEMENTS_TOGETHER_MAX: usize = 64;
 
+pub(crate) use core::USER_NAME_BYTES_MAX;
+/// The shortest password.
+pub const PASSWORD_BYTES_MIN: usize = 8;
+/// The longest one.
+pub const PASSWORD_BYTES_MAX: usize = 1_024;
+/// Passwords that a node hashes at once. Each takes 19 MiB.
+pub const PASSWORD_HASHES_MAX: usize = 2;
+/// Passwords that are hashed or wait for that on a node. More are told to come again.
+pub const PASSWORDS_WAITING_MAX: usize = 64;
+/// So many of them may be of one host.
+pub const PASSWORDS_OF_HOST_MAX: usize = 16;
+/// After so many wrong passwords for one name, a host must pause: for a second, and twice as long after each further one.
+pub const WRONG_PASSWORDS_FREE: u32 = 5;
+/// The longest such pause.
+pub const WRONG_PASSWORD_PAUSE_MAX: std::time::Duration = std::time::Duration::from_secs(60);
+/// How long a token may work that a user gives itself.
+pub const OWN_TOKEN_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
+/// Items of each list in a node's report on logins.
+pub const ACTIVITY_ITEMS_MAX: usize = 1_000;
+
 const _: () = {
+    assert!(PASSWORD_HASHES_MAX <= PASSWORDS_OF_HOST_MAX);
+    assert!(PASSWORDS_OF_HOST_MAX < PASSWORDS_WAITING_MAX);
     assert!(BODY_BYTES_DEFAULT <= BATCH_BYTES_DEFAULT);
     assert!(HEADER_KEY_BYTES_MAX + HEADER_VALUE_BYTES_MAX <= HEADERS_BYTES_MAX);
 };

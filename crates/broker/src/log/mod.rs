@@ -12,6 +12,7 @@ pub(crate) mod lane;
 pub(crate) mod peers;
 pub(crate) mod proposer;
 pub(crate) mod route;
+pub(crate) mod sight;
 pub(crate) mod submit;
 pub(crate) mod suggestions;
 mod version;
@@ -210,6 +211,7 @@ impl Log {
             origin: None,
             command,
             messages: Vec::new(),
+            act: None,
         };
         let proposal = Proposal {
             forward,

@@ -276,6 +276,7 @@ mod tests {
                     origin: None,
                     command: Command::SetVersion(SetVersion { version: 1 }),
                     messages: Vec::new(),
+                    act: None,
                 }),
                 urgency: Urgency::Now,
                 _share: None,

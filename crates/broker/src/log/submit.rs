@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_core::{Command, Outcome, Position, Rejection};
+use ticketrail_core::{Act, Command, Outcome, Position, Rejection};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Origin, StoredCommand};
 use tokio::time::Instant;
@@ -13,6 +13,7 @@ use super::Log;
 use super::lane::Lane;
 use super::route::{Outgoing, Urgency};
 use crate::hub::waiters::{Answer, AppliedCommand};
+use crate::needed_version::needed_version;
 
 /// Pause before a command that is known to be lost is proposed again, unless a leader shows up
 /// earlier.
@@ -42,7 +43,22 @@ impl Log {
             .await
     }
 
-    /// The same, perhaps not at once.
+    /// The same; the audit log gets `act` in the same entry, unless the command is rejected.
+    pub(crate) async fn submit_audited(
+        &self,
+        act: Option<&Act>,
+        command: &Command,
+        messages: &[Bytes],
+        deadline: Instant,
+    ) -> Result<(Position, Outcome), Problem> {
+        let applied = self.applied_audited(act, command, messages, Urgency::Now, deadline);
+        match applied.await? {
+            (_, Outcome::Rejected(rejection)) => Err(self.problem(&rejection)),
+            applied => Ok(applied),
+        }
+    }
+
+    /// As [`Self::submit`], perhaps not at once.
     pub(crate) async fn submit_with(
         &self,
         command: &Command,
@@ -57,8 +73,20 @@ impl Log {
     }
 
     /// The same for a caller that has its own words for a rejection, which is an outcome here.
-    pub(crate) async fn applied(
+    pub(crate) fn applied(
         &self,
+        command: &Command,
+        messages: &[Bytes],
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<(Position, Outcome), Problem>> {
+        self.applied_audited(None, command, messages, urgency, deadline)
+    }
+
+    /// The same with an act. This node's log gets it too, and only that while the cluster is being upgraded.
+    pub(crate) async fn applied_audited(
+        &self,
+        act: Option<&Act>,
         command: &Command,
         messages: &[Bytes],
         urgency: Urgency,
@@ -66,6 +94,7 @@ impl Log {
     ) -> Result<(Position, Outcome), Problem> {
         let since = Instant::now();
         self.await_version(command, deadline).await?;
+        let kept = act.filter(|_| self.keeps_acts());
         let mut is_in_doubt = false;
         // What one attempt may have done, no later one takes back.
         let told = |problem: Problem, is_in_doubt| match problem.reason() {
@@ -73,11 +102,16 @@ impl Log {
             _ => problem,
         };
         loop {
-            let attempt = self.attempt(command, messages, urgency, deadline).await;
+            let attempt = self
+                .attempt_with(kept, command, messages, urgency, deadline)
+                .await;
             match attempt.map_err(|problem| told(problem, is_in_doubt))? {
                 Attempt::Applied(AppliedCommand { position, outcome }) => {
                     if !matches!(outcome, Outcome::Rejected(_)) {
                         self.hub.counts().note_confirm(command, since);
+                    }
+                    if let Some(act) = act.filter(|_| command.took_effect(&outcome)) {
+                        tell_act(act);
                     }
                     return Ok((position, outcome));
                 }
@@ -111,9 +145,25 @@ impl Log {
         Ok(())
     }
 
+    /// Whether all nodes understand an act beside a command.
+    pub(crate) fn keeps_acts(&self) -> bool {
+        self.state_version() >= needed_version(&Command::Note)
+    }
+
     /// One attempt.
-    pub(crate) async fn attempt(
+    pub(crate) fn attempt(
         &self,
+        command: &Command,
+        messages: &[Bytes],
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<Attempt, Problem>> {
+        self.attempt_with(None, command, messages, urgency, deadline)
+    }
+
+    async fn attempt_with(
+        &self,
+        act: Option<&Act>,
         command: &Command,
         messages: &[Bytes],
         urgency: Urgency,
@@ -128,19 +178,22 @@ impl Log {
         };
         let may_repeat = finds_itself(command);
         let lane = Lane::of(command);
+        let act = act.map(|act| Box::new(act.shortened()));
+        let encoded =
+            stored::encode_command_with_act(command, Some(origin), messages, act.as_deref());
         let decoded = Box::new(StoredCommand {
             origin: Some(origin),
             command: command.clone(),
             messages: messages.to_vec(),
+            act,
         });
-        let command = stored::encode_command(command, Some(origin), messages);
         let waiting = async {
             // Bounds what waits on this node, by bytes; held until the answer, and until the
             // command has left the route's queue if nobody waits for it any more.
-            let share = Arc::new(self.waiting.of(lane).take(command.len()).await);
+            let share = Arc::new(self.waiting.of(lane).take(encoded.len()).await);
             let outgoing = Outgoing {
                 correlation,
-                command,
+                command: encoded,
                 decoded,
                 urgency,
                 _share: Some(Arc::clone(&share)),
@@ -169,6 +222,22 @@ impl Log {
             Err(_) => Err(unknown()),
         }
     }
+}
+
+/// Writes an act to this node's log, where a collector finds it under the target `audit`.
+pub(crate) fn tell_act(act: &Act) {
+    let act = act.shortened();
+    tracing::info!(
+        target: "audit",
+        user = act.user.as_str(),
+        from = act.address.as_str(),
+        action = act.action.as_str(),
+        namespace = act.namespace.as_str(),
+        name = act.name.as_str(),
+        group = act.group.as_str(),
+        detail = act.detail.as_str(),
+        "done"
+    );
 }
 
 /// Whether a command that was applied before, and is applied again, does nothing and answers as it did.

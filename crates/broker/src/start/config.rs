@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ticketrail_core::{BootId, DiskId, NodeId};
 
+use crate::access::token::TokenHash;
 use crate::overload::AdmissionConfig;
 use crate::runtime::{Enclose, Entropy, WallClockSource};
 
@@ -23,6 +24,8 @@ pub struct BrokerConfig {
     pub state_version: u32,
     /// Nodes that vote, as far as known at the start; 0 where not.
     pub voters: usize,
+    /// The token of the user `admin`, if a new cluster is to begin closed.
+    pub first_admin: Option<TokenHash>,
     /// The bounds of what is let in.
     pub admission: AdmissionConfig,
     /// This node's wall clock.

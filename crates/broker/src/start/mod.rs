@@ -3,6 +3,7 @@
 //! [`Broker::start`] names every task that runs for as long as the node does.
 
 mod config;
+mod sinks;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -14,6 +15,9 @@ use ticketrail_raft::{AppliedSink, Replica};
 use tokio::task::JoinSet;
 
 pub use self::config::BrokerConfig;
+use self::sinks::Sinks;
+use crate::access::directory::Directory;
+use crate::access::{Access, end_secrets};
 use crate::bodies::{BROWSED_BYTES_MAX, Bodies};
 use crate::broker::{Broker, Parts};
 use crate::cluster::announce::announce;
@@ -56,10 +60,15 @@ impl Broker {
             connection: 0,
         };
         let hub = Arc::new(Hub::new(owner));
-        let sink: Arc<dyn AppliedSink> = Arc::clone(&hub) as _;
+        let directory = Arc::new(Directory::new());
+        let sink: Arc<dyn AppliedSink> = Arc::new(Sinks {
+            directory: Arc::clone(&directory),
+            hub: Arc::clone(&hub),
+        });
         let replica = start_replica(sink)
             .await
             .map_err(|error| StartError(error.to_string()))?;
+        replica.with_state(|state| directory.replace(state));
         let mut tasks = JoinSet::new();
         let mut spawn = |name: &'static str, task: BoxFuture<'static, ()>| {
             let replica = replica.clone();
@@ -77,6 +86,7 @@ impl Broker {
             &config.admission,
             &mut spawn,
         ));
+        let access = Arc::new(Access::new(Arc::clone(&log), directory, config.first_admin));
         let deliverer = Arc::new(Deliverer::new(
             Arc::clone(&log),
             Arc::clone(&admission),
@@ -97,7 +107,11 @@ impl Broker {
 
         let lost = watch_for_lost_nodes(Arc::clone(&log));
         spawn("watch for lost nodes", lost.boxed());
-        let announcement = announce(Arc::clone(&cluster), Arc::clone(&config.entropy));
+        let announcement = announce(
+            Arc::clone(&cluster),
+            Arc::clone(&access),
+            Arc::clone(&config.entropy),
+        );
         spawn("announcement", announcement.boxed());
         let watch = overload::watch(Arc::clone(&admission), replica.clone());
         spawn("watch over admission", watch.boxed());
@@ -119,9 +133,11 @@ impl Broker {
         spawn("watch over health", looks.boxed());
         let tries = health::try_the_leader(Arc::clone(&cluster), link);
         spawn("watch over the way to the leader", tries.boxed());
+        spawn("end of secrets", end_secrets(Arc::clone(&access)).boxed());
 
         Ok(Self::of(Parts {
             log,
+            access,
             admission,
             deliverer,
             cluster,

@@ -1,0 +1,238 @@
+//! What this node has seen of logins since it started: which secrets are in use, what `anonymous` still does, and who was refused.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering;
+
+use ticketrail_core::{ANONYMOUS, Permission, SecretId, WallTime};
+use ticketrail_proto::error::Wanted;
+use tokio::time::Instant;
+
+use super::lock;
+use super::source::Source;
+use super::tallies::{Recent, Tallies, Tally, Thing};
+use crate::input::limits::ACTIVITY_ITEMS_MAX;
+
+/// The node's log tells of the same refusal once in so many milliseconds.
+const TELL_EVERY_MS: u64 = 60_000;
+/// And of so many different ones.
+const LINES_MAX: u32 = 100;
+/// Secrets whose last use is remembered, besides those that are in use.
+const SECRETS_MAX: usize = 20_000;
+
+/// What a node has seen since its start. Each list has the newest first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoginActivity {
+    /// When it started.
+    pub since: WallTime,
+    /// The last use of each secret.
+    pub secret_uses: Vec<SecretUse>,
+    /// The rights that `anonymous` used while there were other users.
+    pub anonymous_uses: Vec<AccessCount>,
+    /// The calls and logins that it refused.
+    pub refusals: Vec<AccessCount>,
+}
+
+/// The last use of a secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SecretUse {
+    /// Whose it is.
+    pub user: String,
+    /// Which.
+    pub secret: SecretId,
+    /// When; now while a connection that logged in with it is open.
+    pub last_at: WallTime,
+    /// From where.
+    pub host: String,
+}
+
+/// How often one user wanted one thing from one host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccessCount {
+    /// Empty for a failed login of a user that does not exist.
+    pub user: String,
+    /// From where.
+    pub host: String,
+    /// What the client says that it is.
+    pub program: String,
+    /// `None` for a failed login.
+    pub wanted: Option<Permission>,
+    /// Why the login failed; else empty.
+    pub login_failure: &'static str,
+    /// How often.
+    pub count: u64,
+    /// The first time.
+    pub first_at: WallTime,
+    /// The last time.
+    pub last_at: WallTime,
+}
+
+/// See the module.
+pub(crate) struct Activity {
+    began: Instant,
+    secrets: Mutex<BTreeMap<SecretId, Use>>,
+    anonymous: Tallies,
+    refusals: Tallies,
+    /// The minute since the start, and the lines that were logged in it.
+    lines: Mutex<(u64, u32)>,
+}
+
+struct Use {
+    user: String,
+    host: String,
+    last_ms: u64,
+    open: u32,
+}
+
+impl Activity {
+    pub(super) fn new() -> Self {
+        Self {
+            began: Instant::now(),
+            secrets: Mutex::default(),
+            anonymous: Tallies::default(),
+            refusals: Tallies::default(),
+            lines: Mutex::default(),
+        }
+    }
+
+    /// What concerns one user, or all if the name is empty.
+    pub(crate) fn report(&self, user: &str, now: WallTime) -> LoginActivity {
+        let now_ms = self.now_ms();
+        let time = |ms: u64| WallTime(now.0.saturating_sub(now_ms.saturating_sub(ms)));
+        let is_asked = |name: &str| user.is_empty() || name == user;
+        let counts = |tallies: &Tallies| {
+            let all = tallies.all().into_iter();
+            let asked = all.filter(|tally| is_asked(&tally.user));
+            let mut counts: Vec<_> = asked.map(|tally| count_of(&tally, time)).collect();
+            counts.sort_by_key(|count| Reverse(count.last_at));
+            counts
+        };
+        let secret_use = |(secret, used): (&SecretId, &Use)| SecretUse {
+            user: used.user.clone(),
+            secret: *secret,
+            last_at: if used.open > 0 {
+                now
+            } else {
+                time(used.last_ms)
+            },
+            host: used.host.clone(),
+        };
+        let mut secret_uses: Vec<_> = {
+            let secrets = lock(&self.secrets);
+            let asked = secrets.iter().filter(|(_, used)| is_asked(&used.user));
+            asked.map(secret_use).collect()
+        };
+        secret_uses.sort_by_key(|used| Reverse(used.last_at));
+        secret_uses.truncate(ACTIVITY_ITEMS_MAX);
+        LoginActivity {
+            since: time(0),
+            secret_uses,
+            anonymous_uses: counts(&self.anonymous),
+            refusals: counts(&self.refusals),
+        }
+    }
+
+    /// A connection has logged in with this secret.
+    pub(super) fn secret_opened(&self, secret: SecretId, user: &str, source: &Source) {
+        let mut secrets = lock(&self.secrets);
+        let open = secrets.get(&secret).map_or(0, |used| used.open);
+        if secrets.len() >= SECRETS_MAX && !secrets.contains_key(&secret) {
+            let closed = secrets.iter().filter(|(_, used)| used.open == 0);
+            let oldest = closed.min_by_key(|(_, used)| used.last_ms);
+            if let Some(oldest) = oldest.map(|(id, _)| *id) {
+                secrets.remove(&oldest);
+            }
+        }
+        let used = Use {
+            user: user.to_owned(),
+            host: source.host(),
+            last_ms: self.now_ms(),
+            open: open + 1,
+        };
+        secrets.insert(secret, used);
+    }
+
+    /// That login is no longer in use.
+    pub(super) fn secret_closed(&self, secret: SecretId) {
+        if let Some(used) = lock(&self.secrets).get_mut(&secret) {
+            (used.open, used.last_ms) = (used.open.saturating_sub(1), self.now_ms());
+        }
+    }
+
+    /// `anonymous` has used a right.
+    pub(super) fn used(&self, recent: &Recent, source: &Source, wanted: Wanted<'_>) {
+        let now_ms = self.now_ms();
+        if !recent.count(wanted, now_ms) {
+            let thing = Thing::Right(wanted);
+            recent.keep(self.anonymous.count(ANONYMOUS, source, thing, now_ms));
+        }
+    }
+
+    pub(super) fn refused(&self, user: &str, source: &Source, wanted: Wanted<'_>) {
+        self.count_refusal(user, source, Thing::Right(wanted));
+    }
+
+    pub(super) fn login_failed(&self, user: &str, source: &Source, cause: &'static str) {
+        self.count_refusal(user, source, Thing::FailedLogin(cause));
+    }
+
+    fn count_refusal(&self, user: &str, source: &Source, thing: Thing<'_>) {
+        let now_ms = self.now_ms();
+        let tally = self.refusals.count(user, source, thing, now_ms);
+        if !self.may_tell(&tally, now_ms) {
+            return;
+        }
+        let (from, program) = (tally.host.as_str(), tally.program.as_str());
+        let count = tally.count.load(Ordering::Relaxed);
+        match &tally.wanted {
+            Some(wanted) => tracing::info!(
+                target: "audit",
+                user,
+                from,
+                program,
+                right = wanted.right.word(),
+                namespace = wanted.namespace.as_str(),
+                name = wanted.name.as_str(),
+                group = wanted.group.as_str(),
+                count,
+                "a call is refused"
+            ),
+            None => {
+                let why = tally.login_failure;
+                tracing::info!(target: "audit", user, from, program, why, count, "a login is refused");
+            }
+        }
+    }
+
+    fn may_tell(&self, tally: &Tally, now_ms: u64) -> bool {
+        let (minute, mut lines) = (now_ms / TELL_EVERY_MS, lock(&self.lines));
+        if lines.0 != minute {
+            *lines = (minute, 0);
+        }
+        let may = lines.1 < LINES_MAX && tally.tell_from_ms.load(Ordering::Relaxed) <= now_ms;
+        if may {
+            lines.1 += 1;
+            let next = now_ms + TELL_EVERY_MS;
+            tally.tell_from_ms.store(next, Ordering::Relaxed);
+        }
+        may
+    }
+
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+fn count_of(tally: &Tally, time: impl Fn(u64) -> WallTime) -> AccessCount {
+    AccessCount {
+        user: tally.user.clone(),
+        host: tally.host.clone(),
+        program: tally.program.clone(),
+        wanted: tally.wanted.clone(),
+        login_failure: tally.login_failure,
+        count: tally.count.load(Ordering::Relaxed),
+        first_at: time(tally.first_ms),
+        last_at: time(tally.last_ms.load(Ordering::Relaxed)),
+    }
+}

@@ -1,0 +1,431 @@
+//! Who makes a call, and whether that user may.
+
+use std::fmt;
+use std::sync::Arc;
+
+use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow};
+use ticketrail_proto::error::{Problem, Wanted};
+
+use super::Access;
+use super::directory::{Account, Standing, without_rights};
+use super::on::On;
+use super::source::Source;
+use super::tallies::Recent;
+use crate::input::namespace::namespace_or_default;
+
+/// A user who has logged in on a connection. Cheap to clone.
+///
+/// It judges by the rights that the user has now. Once the user is disabled or deleted, or the secret has ended, it may do nothing.
+#[derive(Clone)]
+pub struct Caller(Arc<Login>);
+
+/// How a caller came in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// It presented nothing that belongs to a user, as of this revision of the directory.
+    Anonymous(u64),
+    Secret(SecretId, SecretKind),
+    /// The first user's token, at a node that has not learned of that user yet. It gives no right.
+    FirstToken(SecretId),
+    /// The certificate of a node. It gives no right.
+    Node(NodeId),
+    /// The node itself, or whoever can open its data folder.
+    Owner,
+}
+
+struct Login {
+    access: Arc<Access>,
+    account: Arc<Account>,
+    source: Arc<Source>,
+    proof: Proof,
+    user: UserId,
+    name: String,
+    key: Option<u128>,
+    /// What `anonymous` used last on this connection.
+    recent: Recent,
+}
+
+impl Caller {
+    pub(super) fn new(
+        access: &Arc<Access>,
+        account: Arc<Account>,
+        source: &Arc<Source>,
+        proof: Proof,
+    ) -> Self {
+        let row = account.row();
+        if let Proof::Secret(secret, _) = proof {
+            access.activity.secret_opened(secret, &row.name, source);
+        }
+        Self(Arc::new(Login {
+            access: Arc::clone(access),
+            account,
+            source: Arc::clone(source),
+            proof,
+            user: row.id,
+            name: row.name.clone(),
+            key: matches!(proof, Proof::Secret(..)).then_some(row.key),
+            recent: Recent::default(),
+        }))
+    }
+
+    /// Its user. The node itself and the admin socket count as `anonymous` here.
+    #[must_use]
+    pub fn user(&self) -> UserId {
+        self.0.user
+    }
+
+    /// Its user's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    /// Its user's random key; `None` for `anonymous` and the node.
+    #[must_use]
+    pub fn key(&self) -> Option<u128> {
+        self.0.key
+    }
+
+    /// Its user as it is now; without permissions once the login is over.
+    #[must_use]
+    pub fn row(&self) -> Arc<UserRow> {
+        let standing = self.0.account.standing.load();
+        match self.works(&standing) {
+            true => Arc::clone(&standing.row),
+            false => without_rights(&standing.row),
+        }
+    }
+
+    /// The secret with which it logged in.
+    #[must_use]
+    pub fn secret(&self) -> Option<SecretId> {
+        match self.0.proof {
+            Proof::Secret(secret, _) | Proof::FirstToken(secret) => Some(secret),
+            Proof::Anonymous(_) | Proof::Node(_) | Proof::Owner => None,
+        }
+    }
+
+    /// Whether it came without a login.
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        matches!(self.0.proof, Proof::Anonymous(_))
+    }
+
+    /// The node that it is, if it logged in with the certificate of a node.
+    #[must_use]
+    pub fn node(&self) -> Option<NodeId> {
+        match self.0.proof {
+            Proof::Node(node) => Some(node),
+            _ => None,
+        }
+    }
+
+    /// Whether the same credentials would give the same caller now, so that its connection need not log in again.
+    #[must_use]
+    pub fn is_up_to_date(&self) -> bool {
+        match self.0.proof {
+            Proof::Anonymous(revision) => revision == self.revision(),
+            Proof::Secret(..) => self.works(&self.0.account.standing.load()),
+            Proof::FirstToken(_) => false,
+            Proof::Node(_) | Proof::Owner => true,
+        }
+    }
+
+    /// Whether it has a right. Nothing is noted: this is for filters.
+    #[must_use]
+    pub fn may(&self, right: Right, on: On<'_>) -> bool {
+        self.holds(|row| allows(row, right, on))
+    }
+
+    /// The same on any name in a namespace.
+    #[must_use]
+    pub fn may_somewhere(&self, right: Right, namespace: &str) -> bool {
+        self.holds(|row| row.may_somewhere(right, namespace_or_default(namespace)))
+    }
+
+    /// The same on all names and groups in a namespace.
+    #[must_use]
+    pub fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
+        self.holds(|row| row.may_everywhere(right, namespace_or_default(namespace)))
+    }
+
+    /// Whether it has the right `admin`.
+    #[must_use]
+    pub fn is_admin(&self) -> bool {
+        self.holds(|_| false)
+    }
+
+    /// Whether it may ask for the status of the cluster: it has logged in, or `anonymous` has any right.
+    #[must_use]
+    pub fn is_let_in(&self) -> bool {
+        let (standing, directory) = (self.0.account.standing.load(), &self.0.access.directory);
+        match self.0.proof {
+            Proof::Anonymous(_) => !standing.row.permissions.is_empty(),
+            Proof::FirstToken(secret) if directory.is_current() => {
+                let account = directory.with_secret(secret);
+                account.is_some_and(|account| account.standing.load().working.contains(&secret))
+            }
+            _ => self.works(&standing),
+        }
+    }
+
+    /// Whether `anonymous` has a right, whoever this caller is.
+    #[must_use]
+    pub fn anonymous_may(&self, right: Right, on: On<'_>) -> bool {
+        let standing = self.0.access.directory.anonymous.standing.load();
+        allows(&standing.row, right, on)
+    }
+
+    /// Checks a right, and notes the refusal or the use by `anonymous`.
+    ///
+    /// # Errors
+    /// `NOT_ALLOWED`; `NOT_LOGGED_IN` for `anonymous`, and once the login is over.
+    pub fn check(&self, right: Right, on: On<'_>) -> Result<(), Problem> {
+        self.verdict(self.may(right, on), right, on)
+    }
+
+    /// The same, but before it refuses it lets this node catch up: a right that was just given works on every node.
+    ///
+    /// # Errors
+    /// As [`Self::check`]; `NO_LEADER` if this node cannot catch up.
+    pub async fn require(&self, right: Right, on: On<'_>) -> Result<(), Problem> {
+        let may = self.may(right, on) || self.caught_up().await?.may(right, on);
+        self.verdict(may, right, on)
+    }
+
+    /// The same on any name in a namespace.
+    ///
+    /// # Errors
+    /// As [`Self::require`].
+    pub async fn require_somewhere(&self, right: Right, namespace: &str) -> Result<(), Problem> {
+        let may = self.may_somewhere(right, namespace)
+            || self.caught_up().await?.may_somewhere(right, namespace);
+        self.verdict(may, right, On::name(namespace, ""))
+    }
+
+    /// The same on all names and groups in a namespace.
+    ///
+    /// # Errors
+    /// As [`Self::require`].
+    pub async fn require_everywhere(&self, right: Right, namespace: &str) -> Result<(), Problem> {
+        let may = self.may_everywhere(right, namespace)
+            || self.caught_up().await?.may_everywhere(right, namespace);
+        self.verdict(may, right, On::name(namespace, "*"))
+    }
+
+    /// The same for the right `admin`.
+    ///
+    /// # Errors
+    /// As [`Self::require`].
+    pub async fn require_admin(&self) -> Result<(), Problem> {
+        let may = self.is_admin() || self.caught_up().await?.is_admin();
+        self.verdict(may, Right::Admin, On::default())
+    }
+
+    /// The same, unless the caller is this very node, which asks to be added or promoted.
+    ///
+    /// # Errors
+    /// As [`Self::require`].
+    pub async fn require_admin_or_node(&self, node: NodeId) -> Result<(), Problem> {
+        match self.node() == Some(node) {
+            true => Ok(()),
+            false => self.require_admin().await,
+        }
+    }
+
+    /// Refuses `anonymous` in a closed cluster, and a login that is over.
+    ///
+    /// # Errors
+    /// `NOT_LOGGED_IN`.
+    pub fn check_login(&self) -> Result<(), Problem> {
+        match self.is_let_in() {
+            true => Ok(()),
+            false => Err(self.shut_out_now()),
+        }
+    }
+
+    /// The same, after this node has caught up if it can.
+    ///
+    /// # Errors
+    /// `NOT_LOGGED_IN`; `NO_LEADER` if this node has not caught up since it started.
+    pub async fn require_login(&self) -> Result<(), Problem> {
+        if self.is_let_in() {
+            return Ok(());
+        }
+        // Who has no login needs one, leader or not. But a node that has just started may be wrong about that.
+        let caught_up = self.caught_up().await;
+        if !self.0.access.directory.is_current() {
+            caught_up?;
+        }
+        self.check_login()
+    }
+
+    /// Changes whenever this caller's rights may have changed.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.0.access.directory.revision()
+    }
+
+    /// Resolves when [`Self::revision`] is not `since`. Cancel safe.
+    pub async fn changed(&self, since: u64) {
+        self.0.access.directory.changed(since).await;
+    }
+
+    /// Resolves with the refusal when the caller does not have this right. Cancel safe.
+    pub async fn lost(&self, right: Right, on: On<'_>) -> Problem {
+        self.until_not(|| self.may(right, on)).await;
+        self.refusal(right, on)
+    }
+
+    /// Resolves with the refusal when [`Self::is_let_in`] is false. Cancel safe.
+    pub async fn shut_out(&self) -> Problem {
+        self.until_not(|| self.is_let_in()).await;
+        self.shut_out_now()
+    }
+
+    /// What the audit log says when this caller does something. `action` is the name of the call. With an empty name and namespace, or
+    /// with [`On::default`], it is about no namespace.
+    #[must_use]
+    pub fn act(&self, action: &'static str, on: On<'_>, detail: String) -> Act {
+        let on = if on.name.is_empty() { on } else { on.in_full() };
+        Act {
+            user: self.0.name.clone(),
+            address: self.0.source.address(),
+            node: self.0.access.log.node(),
+            action: action.to_owned(),
+            namespace: on.namespace.to_owned(),
+            name: on.name.to_owned(),
+            group: on.group.to_owned(),
+            detail,
+        }
+    }
+
+    /// The same for something that is in no namespace, such as a user or a node.
+    #[must_use]
+    pub fn act_in_cluster(&self, action: &'static str, name: &str, detail: String) -> Act {
+        Act {
+            name: name.to_owned(),
+            ..self.act(action, On::default(), detail)
+        }
+    }
+
+    pub(crate) fn proof(&self) -> Proof {
+        self.0.proof
+    }
+
+    /// Whether nobody else can read its connection.
+    pub(crate) fn is_private(&self) -> bool {
+        self.0.source.is_private()
+    }
+
+    fn works(&self, standing: &Standing) -> bool {
+        match self.0.proof {
+            Proof::Secret(secret, _) => standing.working.contains(&secret),
+            _ => true,
+        }
+    }
+
+    fn holds(&self, allows: impl FnOnce(&UserRow) -> bool) -> bool {
+        let standing = self.0.account.standing.load();
+        self.works(&standing) && (standing.is_admin || allows(&standing.row))
+    }
+
+    /// Boxed, so that it adds nothing to the size of the calls that are allowed.
+    async fn caught_up(&self) -> Result<&Self, Problem> {
+        Box::pin(self.0.access.catch_up_briefly()).await?;
+        Ok(self)
+    }
+
+    async fn until_not(&self, holds: impl Fn() -> bool) {
+        loop {
+            let seen = self.revision();
+            if !holds() {
+                return;
+            }
+            self.changed(seen).await;
+        }
+    }
+
+    fn verdict(&self, may: bool, right: Right, on: On<'_>) -> Result<(), Problem> {
+        if !may {
+            return Err(self.refusal(right, on));
+        }
+        let Login { access, source, .. } = &*self.0;
+        if self.is_anonymous() && access.directory.has_users() {
+            let wanted = wanted(right, on);
+            access.activity.used(&self.0.recent, source, wanted);
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn refusal(&self, right: Right, on: On<'_>) -> Problem {
+        let Login { access, source, .. } = &*self.0;
+        if !self.works(&self.0.account.standing.load()) {
+            return self.shut_out_now();
+        }
+        let wanted = wanted(right, on);
+        access.activity.refused(self.name(), source, wanted);
+        match self.0.proof {
+            Proof::Anonymous(_) => Problem::login_missing(Some(wanted), self.remark().as_deref()),
+            Proof::Node(node) => Problem::only_for_itself(node.0),
+            _ => Problem::not_allowed(self.name(), wanted),
+        }
+    }
+
+    fn shut_out_now(&self) -> Problem {
+        let (cause, problem) = match self.is_anonymous() {
+            true => (
+                "no login",
+                Problem::login_missing(None, self.remark().as_deref()),
+            ),
+            false => ("the login is over", Problem::login_over(self.name())),
+        };
+        let Login { access, source, .. } = &*self.0;
+        access.activity.login_failed(self.name(), source, cause);
+        problem
+    }
+
+    /// Why the certificate that `anonymous` has shown is no login.
+    fn remark(&self) -> Option<String> {
+        Some(match self.0.source.certificate.as_ref()? {
+            Ok(names) => {
+                let name = names.first().map_or("", String::as_str).escape_debug();
+                format!("the certificate `{name}` belongs to no user")
+            }
+            Err(why) => why.clone(),
+        })
+    }
+}
+
+fn allows(row: &UserRow, right: Right, on: On<'_>) -> bool {
+    let on = on.in_full();
+    row.may(right, on.namespace, on.name, on.group)
+}
+
+fn wanted(right: Right, on: On<'_>) -> Wanted<'_> {
+    let on = match right {
+        Right::Admin => On::name("*", "*"),
+        _ => on.in_full(),
+    };
+    Wanted {
+        right,
+        namespace: on.namespace,
+        name: on.name,
+        group: on.group,
+    }
+}
+
+impl Drop for Login {
+    fn drop(&mut self) {
+        if let Proof::Secret(secret, _) = self.proof {
+            self.access.activity.secret_closed(secret);
+        }
+    }
+}
+
+impl fmt::Debug for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Caller({})", self.name())
+    }
+}

@@ -1,0 +1,59 @@
+//! A node that lags learns what the others know before it refuses somebody.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ticketrail_proto::error::Problem;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::Access;
+use crate::log::submit::not_proposed;
+
+/// How long a refusal waits for this node to catch up.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// The leader is asked no more often, however many are refused.
+const ROUND_MIN: Duration = Duration::from_millis(5);
+
+/// One round at a time, which serves all who asked before it began.
+#[derive(Default)]
+pub(super) struct CatchUp {
+    begun: AtomicU64,
+    /// The last round that succeeded, and when it began.
+    done: Mutex<Option<(u64, Instant)>>,
+}
+
+impl Access {
+    /// Resolves when the directory has everything that was confirmed before this call.
+    pub(crate) async fn catch_up(&self, deadline: Instant) -> Result<(), Problem> {
+        let rounds = &self.catch_up;
+        let too_early = rounds.begun.load(Ordering::SeqCst);
+        let shared = async {
+            // An async lock: those who wait for it are the ones who share the next round.
+            let mut done = rounds.done.lock().await;
+            match *done {
+                Some((round, _)) if round > too_early => return Ok(()),
+                Some((_, began)) if began.elapsed() < ROUND_MIN => {
+                    sleep_until(began + ROUND_MIN).await;
+                }
+                _ => {}
+            }
+            let round = rounds.begun.fetch_add(1, Ordering::SeqCst) + 1;
+            let began = Instant::now();
+            self.log.read_barrier(deadline).await?;
+            *done = Some((round, began));
+            self.directory.caught_up();
+            Ok(())
+        };
+        let caught_up = timeout_at(deadline, shared).await;
+        caught_up.unwrap_or_else(|_| Err(not_proposed()))
+    }
+
+    /// The same before a refusal. Clients take a refusal for final, so a node that cannot know says that it has no leader.
+    pub(crate) async fn catch_up_briefly(&self) -> Result<(), Problem> {
+        if self.log.leadership.borrow().leader.is_none() {
+            return Err(not_proposed());
+        }
+        self.catch_up(Instant::now() + WAIT_MAX).await
+    }
+}

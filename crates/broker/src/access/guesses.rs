@@ -1,0 +1,150 @@
+//! Pauses after wrong passwords. They hold for one host and one name, never for a user as a whole: anybody could lock that user out.
+//!
+//! The attempts of one host at one name take turns. So a program that opens many connections at once costs one hash, and whoever guesses
+//! gains nothing by guessing at once.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
+
+use super::lock;
+use crate::input::limits::{WRONG_PASSWORD_PAUSE_MAX, WRONG_PASSWORDS_FREE};
+
+const PAUSE_FIRST: Duration = Duration::from_secs(1);
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);
+/// Pairs of a host and a name that are remembered, besides those that have an attempt under way.
+const PAIRS_MAX: usize = 10_000;
+
+type Pair = (Option<IpAddr>, String);
+type Turns = Arc<tokio::sync::Mutex<Failures>>;
+
+/// See the module.
+#[derive(Default)]
+pub(super) struct Guesses(Mutex<BTreeMap<Pair, Turns>>);
+
+/// The wrong passwords of one host for one name.
+#[derive(Default)]
+pub(super) struct Failures {
+    count: u32,
+    last: Option<Instant>,
+}
+
+impl Guesses {
+    /// Waits until no other attempt of this host at this name is under way.
+    pub(super) async fn turn(&self, host: Option<IpAddr>, name: &str) -> OwnedMutexGuard<Failures> {
+        let turns = {
+            let mut pairs = lock(&self.0);
+            if pairs.len() >= PAIRS_MAX {
+                forget_some(&mut pairs);
+            }
+            Arc::clone(pairs.entry((host, name.to_owned())).or_default())
+        };
+        turns.lock_owned().await
+    }
+}
+
+/// Forgets those with the fewest failures, so that a flood of other names does not end a pause.
+fn forget_some(pairs: &mut BTreeMap<Pair, Turns>) {
+    let idle_count = |turns: &Turns| {
+        let failures = turns.try_lock().ok();
+        failures.map(|failures| failures.recent())
+    };
+    let mut counts: Vec<u32> = pairs.values().filter_map(idle_count).collect();
+    counts.sort_unstable();
+    let mut to_forget = counts.len().div_ceil(4);
+    let highest = counts.get(to_forget.saturating_sub(1)).copied();
+    pairs.retain(|_, turns| {
+        let count = idle_count(turns);
+        let goes = to_forget > 0 && count.is_some() && count <= highest;
+        to_forget -= usize::from(goes);
+        !goes
+    });
+}
+
+/// One machine has a whole network of IPv6 addresses.
+pub(super) fn host_of(ip: IpAddr) -> IpAddr {
+    match ip {
+        IpAddr::V4(_) => ip,
+        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64).into(),
+    }
+}
+
+impl Failures {
+    /// How long the next attempt must still wait. On the node's own machine the pause does not grow: a console or a proxy there
+    /// speaks for many people, and one of them must not lock a user out for all.
+    pub(super) fn pause_left(&self, is_on_this_machine: bool) -> Option<Duration> {
+        let doublings = self.recent().checked_sub(WRONG_PASSWORDS_FREE)?;
+        let pause = PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(doublings));
+        let pause = match is_on_this_machine {
+            true => PAUSE_FIRST,
+            false => pause.min(WRONG_PASSWORD_PAUSE_MAX),
+        };
+        let left = pause.saturating_sub(self.last?.elapsed());
+        (!left.is_zero()).then_some(left)
+    }
+
+    pub(super) fn add(&mut self) {
+        self.count = self.recent().saturating_add(1);
+        self.pause_from_now();
+    }
+
+    /// The time that the hash took is no part of the pause.
+    pub(super) fn pause_from_now(&mut self) {
+        self.last = Some(Instant::now());
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    fn recent(&self) -> u32 {
+        match self.last {
+            Some(last) if last.elapsed() < FORGOTTEN_AFTER => self.count,
+            _ => 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn host(last: u8) -> Option<IpAddr> {
+        Some(IpAddr::from([127, 0, 0, last]))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pauses_grow_for_one_host_and_one_name_and_are_forgotten() {
+        let guesses = Guesses::default();
+        let mut pauses = Vec::new();
+        for _ in 0..12 {
+            let mut failures = guesses.turn(host(1), "alice").await;
+            failures.add();
+            pauses.push(failures.pause_left(false).map_or(0, |left| left.as_secs()));
+        }
+        assert_eq!(pauses, [0, 0, 0, 0, 1, 2, 4, 8, 16, 32, 60, 60]);
+        let near = guesses.turn(host(1), "alice").await.pause_left(true);
+        assert_eq!(near, Some(PAUSE_FIRST));
+        assert_eq!(guesses.turn(host(2), "alice").await.pause_left(false), None);
+        assert_eq!(guesses.turn(host(1), "bob").await.pause_left(false), None);
+        tokio::time::advance(FORGOTTEN_AFTER).await;
+        assert_eq!(guesses.turn(host(1), "alice").await.recent(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_of_names_is_bounded_and_ends_no_pause() {
+        let guesses = Guesses::default();
+        for _ in 0..WRONG_PASSWORDS_FREE {
+            guesses.turn(host(1), "0").await.add();
+        }
+        for name in 1..2 * PAIRS_MAX {
+            guesses.turn(host(1), &name.to_string()).await.add();
+        }
+        assert!(lock(&guesses.0).len() <= PAIRS_MAX);
+        assert!(guesses.turn(host(1), "0").await.pause_left(false).is_some());
+    }
+}

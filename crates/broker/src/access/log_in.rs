@@ -1,0 +1,318 @@
+//! From what a connection presents to a [`Caller`]: the one way in for all protocols.
+
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use ticketrail_core::{NodeId, Permission, Right, SecretId, SecretKind, UserRow};
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, timeout_at};
+
+use super::caller::{Caller, Proof};
+use super::directory::Account;
+use super::guesses::host_of;
+use super::password::{Salt, busy, salt_of};
+use super::source::Source;
+use super::token::{TOKEN_CHARS, TokenHash, is_meant_as_token};
+use super::{Access, is_same_secret, lock};
+use crate::input::limits::USER_NAME_BYTES_MAX;
+
+/// The user that a new cluster begins with, and the name of whoever comes through the admin socket.
+pub(crate) const FIRST_ADMIN: &str = "admin";
+
+/// What a client presents. It has no `Debug`, since it holds secrets.
+#[derive(Clone, Copy)]
+pub enum Credentials<'a> {
+    /// No secret: the certificate of its connection counts, or else it is `anonymous`.
+    None,
+    /// A token.
+    Token(&'a str),
+    /// A password. A token fits in its place, too.
+    Password {
+        /// The user's name.
+        user: &'a str,
+        /// The password.
+        password: &'a str,
+    },
+    /// Something that the protocol cannot read.
+    Unreadable,
+}
+
+/// A login that failed.
+struct Failure {
+    /// Empty unless it was about a user that exists.
+    user: String,
+    /// For administrators, who may know more than the client.
+    cause: &'static str,
+    problem: Problem,
+}
+
+impl Failure {
+    fn new(cause: &'static str, problem: Problem) -> Self {
+        let user = String::new();
+        Self {
+            user,
+            cause,
+            problem,
+        }
+    }
+
+    fn of(self, account: Option<&Arc<Account>>) -> Self {
+        let user = account.map(|account| account.row().name.clone());
+        Self {
+            user: user.unwrap_or_default(),
+            ..self
+        }
+    }
+}
+
+impl From<Problem> for Failure {
+    /// The node could not judge the login.
+    fn from(problem: Problem) -> Self {
+        Self::new("", problem)
+    }
+}
+
+type Found = Result<(Arc<Account>, Proof), Failure>;
+
+impl Access {
+    /// By what this node knows now. Before it refuses, it catches up.
+    pub(crate) async fn log_in(
+        self: &Arc<Self>,
+        credentials: Credentials<'_>,
+        source: &Arc<Source>,
+        deadline: Instant,
+    ) -> Result<Caller, Problem> {
+        if source.is_admin_socket() {
+            return Ok(self.stand_in(FIRST_ADMIN, source, Proof::Owner));
+        }
+        let failure = match self.find(credentials, source, deadline).await {
+            Ok((account, proof)) => match source.seat(&account) {
+                Ok(()) => return Ok(Caller::new(self, account, source, proof)),
+                Err(problem) => Failure::new("too many connections", problem).of(Some(&account)),
+            },
+            Err(failure) => failure,
+        };
+        if !failure.cause.is_empty() {
+            let activity = &self.activity;
+            activity.login_failed(&failure.user, source, failure.cause);
+        }
+        Err(failure.problem)
+    }
+
+    pub(crate) fn own_caller(self: &Arc<Self>) -> Caller {
+        self.stand_in("node", &Arc::new(Source::own()), Proof::Owner)
+    }
+
+    pub(crate) fn node_caller(self: &Arc<Self>, node: NodeId, source: &Arc<Source>) -> Caller {
+        self.stand_in(&format!("node {}", node.0), source, Proof::Node(node))
+    }
+
+    fn stand_in(self: &Arc<Self>, name: &str, source: &Arc<Source>, proof: Proof) -> Caller {
+        Caller::new(self, stand_in(name, proof), source, proof)
+    }
+
+    async fn find(&self, presented: Credentials<'_>, source: &Source, deadline: Instant) -> Found {
+        // Read first: a user who comes meanwhile makes the connection log in again.
+        let anonymous = Proof::Anonymous(self.directory.revision());
+        let is_foreign = match presented {
+            Credentials::Token(token) => !is_meant_as_token(token),
+            Credentials::Unreadable => true,
+            Credentials::None | Credentials::Password { .. } => false,
+        };
+        match presented {
+            Credentials::None => self.by_certificate(source, anonymous).await,
+            // A proxy may add a token of its own, and releases without users took no notice of it.
+            _ if is_foreign && !self.directory.has_users() => {
+                Ok((Arc::clone(&self.directory.anonymous), anonymous))
+            }
+            Credentials::Unreadable => Err(Failure::new(
+                "the login cannot be read",
+                Problem::login_unreadable(),
+            )),
+            _ if !source.is_private() => Err(Failure::new(
+                "a secret came without TLS",
+                Problem::login_unencrypted(),
+            )),
+            Credentials::Token(token) => self.by_token(token).await,
+            Credentials::Password { password, .. } if TokenHash::of(password).is_some() => {
+                self.by_token(password).await
+            }
+            Credentials::Password { user, password } => {
+                self.by_password(user, password, source, deadline).await
+            }
+        }
+    }
+
+    async fn by_certificate(&self, source: &Source, anonymous: Proof) -> Found {
+        let nobody = Ok((Arc::clone(&self.directory.anonymous), anonymous));
+        let Some(Ok(names)) = &source.certificate else {
+            return nobody;
+        };
+        let look = || {
+            let mut known = names.iter();
+            let (account, secret) = known.find_map(|name| self.directory.with_certificate(name))?;
+            Some(match self.why_not(&account, secret) {
+                None => Ok((account, Proof::Secret(secret, SecretKind::CERTIFICATE))),
+                Some(cause) => {
+                    Err(Failure::new(cause, Problem::certificate_refused()).of(Some(&account)))
+                }
+            })
+        };
+        if let Some(found @ Ok(_)) = look() {
+            return found;
+        }
+        match (self.catch_up_briefly().await, look()) {
+            (Ok(()), Some(found)) => found,
+            (Err(problem), Some(_)) => Err(problem.into()),
+            // If its user is still to come, the connection logs in again then.
+            (_, None) => nobody,
+        }
+    }
+
+    async fn by_token(&self, token: &str) -> Found {
+        let Some(hash) = TokenHash::of(token) else {
+            let problem = match is_meant_as_token(token) {
+                true => Problem::token_damaged(token.chars().count(), TOKEN_CHARS),
+                false => Problem::no_token(),
+            };
+            return Err(Failure::new("the token is incomplete, or none", problem));
+        };
+        if let found @ Ok(_) = self.with_token(&hash) {
+            return found;
+        }
+        let Err(problem) = self.catch_up_briefly().await else {
+            return self.with_token(&hash);
+        };
+        let is_first = |first: TokenHash| is_same_secret(&first.sha256, &hash.sha256);
+        if !self.log.is_founded() && self.first_admin.is_some_and(is_first) {
+            let proof = Proof::FirstToken(hash.id);
+            return Ok((stand_in(FIRST_ADMIN, proof), proof));
+        }
+        Err(problem.into())
+    }
+
+    fn with_token(&self, hash: &TokenHash) -> Found {
+        let wrong = |cause| Failure::new(cause, Problem::token_refused());
+        let account = self.directory.with_secret(hash.id);
+        let account = account.ok_or_else(|| wrong("the token is not known"))?;
+        let row = account.row();
+        let secret = row.secrets.iter().find(|secret| {
+            (secret.id, secret.kind) == (hash.id, SecretKind::TOKEN)
+                && is_same_secret(&secret.verifier, &hash.sha256)
+        });
+        let failure = match (secret, self.why_not(&account, hash.id)) {
+            (Some(_), None) => return Ok((account, Proof::Secret(hash.id, SecretKind::TOKEN))),
+            (None, _) => wrong("the token is wrong"),
+            (Some(secret), Some(cause)) => match secret.ends_at.filter(|_| !row.disabled) {
+                Some(end) => Failure::new(cause, Problem::token_ended(&row.name, end)),
+                None => wrong(cause),
+            },
+        };
+        Err(failure.of(Some(&account)))
+    }
+
+    async fn by_password(
+        &self,
+        user: &str,
+        password: &str,
+        source: &Source,
+        deadline: Instant,
+    ) -> Found {
+        let wrong = |cause| Failure::new(cause, Problem::password_refused());
+        if user.len() > USER_NAME_BYTES_MAX {
+            return Err(wrong("the user is not known"));
+        }
+        let host = source.ip().map(host_of);
+        let turn = timeout_at(deadline, self.guesses.turn(host, user)).await;
+        let mut failures = turn.map_err(|_| busy())?;
+        // Also for the right password: else a guess would cost nothing once that is remembered.
+        if let Some(left) = failures.pause_left(source.is_on_this_machine()) {
+            let failure = Failure::new("too many wrong passwords", Problem::login_paused(left));
+            return Err(failure.of(self.directory.named(user).as_ref()));
+        }
+        if let Some(found) = self.remembered(user, password) {
+            return Ok(found);
+        }
+        // Counted before it is known: who hangs up or finds no place has learned that it is not the remembered one.
+        failures.add();
+        let caught_up = self.catch_up_briefly().await;
+        let account = self.directory.named(user);
+        let row = account.as_ref().map(|account| account.row());
+        let secrets = row.as_ref().map_or(&[][..], |row| &row.secrets);
+        let mut salts: Vec<Salt> = secrets.iter().filter_map(salt_of).collect();
+        salts.dedup();
+        if salts.is_empty() {
+            salts.push(Salt::default());
+        }
+        let mut cause = match account {
+            Some(_) => "the password is wrong",
+            None => "the user is not known",
+        };
+        for salt in salts {
+            let verifier = self.hashers.verifier(password, salt, host, deadline);
+            let verifier = verifier.await?;
+            let Some(account) = &account else { break };
+            for secret in secrets.iter().filter(|secret| salt_of(secret).is_some()) {
+                if !is_same_secret(&secret.verifier, &verifier) {
+                    continue;
+                }
+                if let Some(why) = self.why_not(account, secret.id) {
+                    cause = why;
+                    continue;
+                }
+                failures.clear();
+                let keyed = keyed(&account.row(), password);
+                lock(&account.remembered).insert(secret.id, keyed);
+                let proof = Proof::Secret(secret.id, SecretKind::PASSWORD);
+                return Ok((Arc::clone(account), proof));
+            }
+        }
+        failures.pause_from_now();
+        caught_up?;
+        Err(wrong(cause).of(account.as_ref()))
+    }
+
+    fn remembered(&self, user: &str, password: &str) -> Option<(Arc<Account>, Proof)> {
+        let account = self.directory.named(user)?;
+        let (keyed, remembered) = (
+            keyed(&account.row(), password),
+            lock(&account.remembered).clone(),
+        );
+        let (secret, _) = remembered.into_iter().find(|(secret, known)| {
+            is_same_secret(known, &keyed) && self.why_not(&account, *secret).is_none()
+        })?;
+        Some((account, Proof::Secret(secret, SecretKind::PASSWORD)))
+    }
+
+    /// Why a secret that was presented whole lets nobody in.
+    fn why_not(&self, account: &Account, secret: SecretId) -> Option<&'static str> {
+        let standing = account.standing.load_full();
+        let mut secrets = standing.row.secrets.iter();
+        let end = secrets
+            .find(|own| own.id == secret)
+            .and_then(|own| own.ends_at);
+        let has_ended = end.is_some_and(|end| end <= self.log.wall_now());
+        match () {
+            () if standing.row.disabled => Some("the user is disabled"),
+            () if has_ended || !standing.working.contains(&secret) => Some("the secret has ended"),
+            () => None,
+        }
+    }
+}
+
+/// The account of somebody who is no user of the state.
+fn stand_in(name: &str, proof: Proof) -> Arc<Account> {
+    Account::new(Arc::new(UserRow {
+        name: name.to_owned(),
+        permissions: Vec::from_iter(
+            (proof == Proof::Owner).then(|| Permission::everywhere(Right::Admin)),
+        ),
+        ..UserRow::anonymous()
+    }))
+}
+
+/// What this node's memory keeps of a right password.
+fn keyed(row: &UserRow, password: &str) -> [u8; 32] {
+    let keyed = Sha256::new_with_prefix(row.key.to_le_bytes());
+    keyed.chain_update(password).finalize().into()
+}

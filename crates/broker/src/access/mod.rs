@@ -1,0 +1,99 @@
+//! Who calls, and what that user may do.
+//!
+//! The `directory` follows the users of the replicated state, so that a check takes no lock and no look at the state. `log_in` turns what a
+//! connection presents into a [`Caller`], which judges each call by the user's current rights. `activity` remembers who was
+//! refused, and which secrets are in use.
+//!
+//! Start at `caller`, then `log_in`.
+
+pub(crate) mod activity;
+pub(crate) mod caller;
+mod catch_up;
+pub(crate) mod directory;
+mod guesses;
+pub(crate) mod log_in;
+pub(crate) mod on;
+pub(crate) mod open_to;
+pub(crate) mod password;
+pub(crate) mod source;
+mod tallies;
+pub(crate) mod token;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use self::activity::Activity;
+pub use self::caller::Caller;
+use self::catch_up::CatchUp;
+use self::directory::Directory;
+use self::guesses::Guesses;
+pub use self::on::On;
+use self::password::Hashers;
+use self::token::TokenHash;
+use crate::log::Log;
+
+/// While a secret is still to end, the wall clock is read at least so often: it may jump.
+const END_LOOK_MAX: Duration = Duration::from_secs(1);
+
+/// This node's part in logins and rights.
+pub(crate) struct Access {
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) activity: Activity,
+    pub(crate) hashers: Hashers,
+    log: Arc<Log>,
+    catch_up: CatchUp,
+    guesses: Guesses,
+    /// The token of the first user, from the node's settings.
+    pub(crate) first_admin: Option<TokenHash>,
+}
+
+impl Access {
+    pub(crate) fn new(
+        log: Arc<Log>,
+        directory: Arc<Directory>,
+        first_admin: Option<TokenHash>,
+    ) -> Self {
+        Self {
+            directory,
+            activity: Activity::new(),
+            hashers: Hashers::default(),
+            log,
+            catch_up: CatchUp::default(),
+            guesses: Guesses::default(),
+            first_admin,
+        }
+    }
+}
+
+/// Ends each secret at its time. No entry of the log says when that is, and an idle cluster writes none.
+pub(crate) async fn end_secrets(access: Arc<Access>) {
+    let directory = &access.directory;
+    loop {
+        let seen = directory.revision();
+        let Some(end) = directory.next_end() else {
+            directory.changed(seen).await;
+            continue;
+        };
+        let now = access.log.wall_now();
+        if end <= now {
+            directory.end_secrets(now);
+            continue;
+        }
+        let wait = Duration::from_millis(end.0 - now.0).min(END_LOOK_MAX);
+        // In time or not, the directory is looked at again.
+        let _ = tokio::time::timeout(wait, directory.changed(seen)).await;
+    }
+}
+
+/// Compares two secrets in a time that does not tell where they differ.
+#[must_use]
+pub fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
+    let pairs = one.iter().zip(other);
+    let difference = pairs.fold(0, |found, (a, b)| found | (a ^ b));
+    one.len() == other.len() && std::hint::black_box(difference) == 0
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // What these guard is changed by single calls that do not panic halfway.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,49 @@
+//! What a right is wanted on.
+
+use ticketrail_core::split_group;
+
+use crate::input::namespace::namespace_or_default;
+
+/// A queue, an exchange or a consumer group. The default is nothing in particular, as for the right `admin`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct On<'a> {
+    /// Empty means the default one.
+    pub namespace: &'a str,
+    /// The queue, stream or exchange.
+    pub name: &'a str,
+    /// The stream's consumer group; empty if none.
+    pub group: &'a str,
+}
+
+impl<'a> On<'a> {
+    /// A queue, stream or exchange.
+    #[must_use]
+    pub fn name(namespace: &'a str, name: &'a str) -> Self {
+        Self::group(namespace, name, "")
+    }
+
+    /// A consumer group of a stream.
+    #[must_use]
+    pub fn group(namespace: &'a str, stream: &'a str, group: &'a str) -> Self {
+        Self {
+            namespace,
+            name: stream,
+            group,
+        }
+    }
+
+    /// A queue, or a consumer group by its joined name.
+    #[must_use]
+    pub fn queue(namespace: &'a str, name: &'a str) -> Self {
+        let (name, group) = split_group(name);
+        Self::group(namespace, name, group.unwrap_or_default())
+    }
+
+    /// The same with the namespace spelled out.
+    pub(super) fn in_full(self) -> Self {
+        Self {
+            namespace: namespace_or_default(self.namespace),
+            ..self
+        }
+    }
+}

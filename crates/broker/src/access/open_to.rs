@@ -1,0 +1,34 @@
+//! How open a cluster is.
+
+use ticketrail_core::{Permission, UserRow};
+
+/// What a client without a login may do, from the least to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OpenTo {
+    /// `anonymous` has no right: the cluster is closed.
+    Nothing,
+    /// It has some right.
+    Something,
+    /// It may at least watch every name in every namespace.
+    Watching,
+    /// It is an administrator.
+    Everything,
+}
+
+impl OpenTo {
+    /// How far the permissions of this user go.
+    #[must_use]
+    pub fn of(row: &UserRow) -> Self {
+        let is_on_all = |permission: &Permission| {
+            permission.namespace == "*"
+                && permission.name == "*"
+                && matches!(permission.group.as_str(), "" | "*")
+        };
+        match () {
+            () if row.is_admin() => Self::Everything,
+            () if row.permissions.iter().any(is_on_all) => Self::Watching,
+            () if row.permissions.is_empty() => Self::Nothing,
+            () => Self::Something,
+        }
+    }
+}

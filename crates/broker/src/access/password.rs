@@ -1,0 +1,144 @@
+//! Passwords: Argon2id on threads of their own, which give way to everything else that the node does.
+//!
+//! A verifier is the number of its form, the salt and the hash. The passwords of one user share their salt, so a login costs one hash
+//! however many there are, and takes as long as that of a user who does not exist.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use argon2::{Algorithm, Argon2, Block, Params, Version};
+use ticketrail_core::{Secret, SecretKind};
+use ticketrail_proto::error::Problem;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::time::{Instant, timeout_at};
+
+use super::lock;
+use crate::input::limits::{PASSWORD_HASHES_MAX, PASSWORDS_OF_HOST_MAX, PASSWORDS_WAITING_MAX};
+
+/// The form that has these parameters. Others need another number.
+const FORM: u8 = 1;
+const MEMORY_KIB: u32 = 19 * 1_024;
+const ROUNDS: u32 = 2;
+const HASH_BYTES: usize = 32;
+/// When a password that found no place may come again.
+const AGAIN_AFTER: Duration = Duration::from_millis(500);
+
+pub(crate) type Salt = [u8; 16];
+
+/// The turns to hash a password.
+pub(crate) struct Hashers {
+    turns: Arc<Semaphore>,
+    /// How many of each host wait or are hashed.
+    present: Mutex<BTreeMap<Option<IpAddr>, usize>>,
+}
+
+/// A place among those who wait.
+struct Place<'a>(&'a Hashers, Option<IpAddr>);
+
+impl Default for Hashers {
+    fn default() -> Self {
+        Self {
+            turns: Arc::new(Semaphore::new(PASSWORD_HASHES_MAX)),
+            present: Mutex::default(),
+        }
+    }
+}
+
+impl Hashers {
+    /// The verifier of a password with this salt. `host` is who asks; one host cannot take all places.
+    pub(crate) async fn verifier(
+        &self,
+        password: &str,
+        salt: Salt,
+        host: Option<IpAddr>,
+        deadline: Instant,
+    ) -> Result<Vec<u8>, Problem> {
+        let _place = self.place(host).ok_or_else(busy)?;
+        let hashed = async {
+            let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
+            let (password, (tell, told)) = (password.to_owned(), oneshot::channel());
+            // A thread cannot get its priority back, so it is none of the runtime's.
+            let thread = std::thread::Builder::new().name("password".to_owned());
+            let work = move || {
+                give_way();
+                // Whoever has given up needs no answer.
+                let _ = tell.send(verifier(&password, salt));
+                drop(turn);
+            };
+            thread.spawn(work).ok()?;
+            told.await.ok()
+        };
+        let hashed = timeout_at(deadline, hashed).await;
+        hashed.ok().flatten().ok_or_else(busy)
+    }
+
+    fn place(&self, host: Option<IpAddr>) -> Option<Place<'_>> {
+        let mut present = lock(&self.present);
+        let of_host = present.get(&host).copied().unwrap_or(0);
+        let all: usize = present.values().sum();
+        if of_host >= PASSWORDS_OF_HOST_MAX || all >= PASSWORDS_WAITING_MAX {
+            return None;
+        }
+        present.insert(host, of_host + 1);
+        Some(Place(self, host))
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        let mut present = lock(&self.0.present);
+        if let Some(left) = present.remove(&self.1).filter(|count| *count > 1) {
+            present.insert(self.1, left - 1);
+        }
+    }
+}
+
+/// The salt of a secret that is a password.
+pub(crate) fn salt_of(secret: &Secret) -> Option<Salt> {
+    let rest = secret.verifier.strip_prefix(&[FORM])?;
+    let salt = rest.first_chunk().copied();
+    salt.filter(|_| secret.kind == SecretKind::PASSWORD)
+}
+
+pub(super) fn busy() -> Problem {
+    Problem::passwords_busy().retry_after(AGAIN_AFTER)
+}
+
+fn verifier(password: &str, salt: Salt) -> Vec<u8> {
+    let params = Params::new(MEMORY_KIB, ROUNDS, 1, Some(HASH_BYTES));
+    let params = params.expect("the constants are within Argon2's bounds");
+    let memory = vec![Block::default(); params.block_count()];
+    let mut hash = [0; HASH_BYTES];
+    Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
+        .hash_password_into_with_memory(password.as_bytes(), &salt, &mut hash, memory)
+        .expect("a request is far smaller than the largest password of Argon2");
+    [&[FORM][..], &salt, &hash].concat()
+}
+
+/// Only on Linux has each thread a priority of its own.
+fn give_way() {
+    const NICENESS: libc::c_int = 10;
+    if cfg!(target_os = "linux") {
+        // SAFETY: it takes only numbers. If it fails, the thread keeps its priority.
+        unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICENESS) };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_host_leaves_places_for_the_others() {
+        let hashers = Hashers::default();
+        let host = |last: u8| Some(IpAddr::from([127, 0, 0, last]));
+        let taken: Vec<_> = std::iter::from_fn(|| hashers.place(host(1))).collect();
+        assert_eq!(taken.len(), PASSWORDS_OF_HOST_MAX);
+        let others: Vec<_> = (2..=255).map_while(|n| hashers.place(host(n))).collect();
+        assert_eq!(taken.len() + others.len(), PASSWORDS_WAITING_MAX);
+        drop((taken, others));
+        assert!(lock(&hashers.present).is_empty());
+    }
+}

@@ -1,0 +1,151 @@
+//! The connection that a login comes from, on any protocol.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use ticketrail_core::UserId;
+use ticketrail_proto::error::Problem;
+
+use super::directory::Account;
+use super::lock;
+
+/// What stands for the address of a client on the node's admin socket.
+const ADMIN_SOCKET: &str = "admin socket";
+/// When a connection too many may try again.
+const SEAT_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// A connection of a client. Make one for each: it counts for the `max_connections` of its users until it and their callers are dropped.
+pub struct Source {
+    /// `None` on the admin socket, and for the node itself.
+    address: Option<SocketAddr>,
+    is_private: bool,
+    is_admin_socket: bool,
+    is_on_this_machine: bool,
+    /// The names of its certificate, or why that is not trusted.
+    pub(super) certificate: Option<Result<Vec<String>, String>>,
+    program: OnceLock<String>,
+    seats: Mutex<BTreeMap<UserId, Seat>>,
+}
+
+/// One of a user's connections.
+struct Seat(Arc<Account>);
+
+impl Source {
+    /// A connection over the network. It is private if nobody else can read it: it has TLS, or is on loopback.
+    #[must_use]
+    pub fn network(address: SocketAddr, is_private: bool) -> Self {
+        Self {
+            address: Some(address),
+            is_private,
+            ..Self::own()
+        }
+    }
+
+    /// A connection to the socket in the data folder. Whoever can open that is an administrator.
+    #[must_use]
+    pub fn admin_socket() -> Self {
+        Self {
+            is_admin_socket: true,
+            ..Self::own()
+        }
+    }
+
+    /// The node itself.
+    pub(super) fn own() -> Self {
+        Self {
+            address: None,
+            is_private: true,
+            is_admin_socket: false,
+            is_on_this_machine: false,
+            certificate: None,
+            program: OnceLock::new(),
+            seats: Mutex::default(),
+        }
+    }
+
+    /// Its client has shown a certificate with these names, or one that is not trusted for this reason.
+    #[must_use]
+    pub fn with_certificate(mut self, names: Result<Vec<String>, String>) -> Self {
+        self.certificate = Some(names);
+        self
+    }
+
+    /// Says whether it comes from the node's own machine.
+    #[must_use]
+    pub fn on_this_machine(mut self, is_here: bool) -> Self {
+        self.is_on_this_machine = is_here;
+        self
+    }
+
+    /// What its client says that it is. The first word counts.
+    pub fn introduce(&self, program: &str) {
+        self.program.get_or_init(|| program.to_owned());
+    }
+
+    /// Whether it is the admin socket.
+    #[must_use]
+    pub fn is_admin_socket(&self) -> bool {
+        self.is_admin_socket
+    }
+
+    pub(super) fn is_private(&self) -> bool {
+        self.is_private
+    }
+
+    pub(super) fn is_on_this_machine(&self) -> bool {
+        self.is_on_this_machine
+    }
+
+    pub(super) fn ip(&self) -> Option<IpAddr> {
+        self.address.map(|address| address.ip())
+    }
+
+    pub(super) fn host(&self) -> String {
+        self.ip()
+            .map_or_else(|| self.address(), |ip| ip.to_string())
+    }
+
+    pub(super) fn address(&self) -> String {
+        match self.address {
+            Some(address) => address.to_string(),
+            None if self.is_admin_socket => ADMIN_SOCKET.to_owned(),
+            None => String::new(),
+        }
+    }
+
+    pub(super) fn program(&self) -> &str {
+        self.program.get().map_or("", String::as_str)
+    }
+
+    /// Counts this connection as one of the user's, unless it is counted already.
+    pub(super) fn seat(&self, account: &Arc<Account>) -> Result<(), Problem> {
+        let (row, mut seats) = (account.row(), lock(&self.seats));
+        if seats.contains_key(&row.id) {
+            return Ok(());
+        }
+        let max = row.max_connections;
+        let one_more = |open: u32| (max == 0 || open < max).then_some(open + 1);
+        let counted = &account.connections;
+        if (counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more)).is_err() {
+            return Err(Problem::too_many_connections(&row.name, max).retry_after(SEAT_AGAIN_AFTER));
+        }
+        seats.insert(row.id, Seat(Arc::clone(account)));
+        Ok(())
+    }
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        self.0.connections.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Source({})", self.address())
+    }
+}

@@ -1,0 +1,177 @@
+//! How often one user wanted one thing from one host. The table is bounded, and counting what is in it takes no lock.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use arc_swap::ArcSwapOption;
+use ticketrail_core::Permission;
+use ticketrail_proto::error::Wanted;
+
+use super::lock;
+use super::source::Source;
+use crate::input::limits::ACTIVITY_ITEMS_MAX;
+
+/// So many things that a connection wants in turn are counted without the table.
+const RECENT_MAX: usize = 4;
+/// A client chooses the names, and is refused before they are checked.
+const TEXT_CHARS_MAX: usize = 255;
+
+/// What is counted.
+#[derive(Clone, Copy, Hash)]
+pub(super) enum Thing<'a> {
+    Right(Wanted<'a>),
+    FailedLogin(&'static str),
+}
+
+/// One line of the table. Times are milliseconds since the node started.
+pub(super) struct Tally {
+    pub(super) user: String,
+    pub(super) host: String,
+    pub(super) program: String,
+    pub(super) wanted: Option<Permission>,
+    pub(super) login_failure: &'static str,
+    pub(super) count: AtomicU64,
+    pub(super) first_ms: u64,
+    pub(super) last_ms: AtomicU64,
+    /// From when on the node's log may tell of it again.
+    pub(super) tell_from_ms: AtomicU64,
+    is_dropped: AtomicBool,
+}
+
+/// The lines, by a hash of what they count.
+#[derive(Default)]
+pub(super) struct Tallies(Mutex<BTreeMap<u64, Arc<Tally>>>);
+
+/// The lines that one connection has counted last.
+#[derive(Default)]
+pub(super) struct Recent {
+    lines: [ArcSwapOption<Tally>; RECENT_MAX],
+    replaced: AtomicU64,
+}
+
+impl Tallies {
+    pub(super) fn count(
+        &self,
+        user: &str,
+        source: &Source,
+        thing: Thing<'_>,
+        now_ms: u64,
+    ) -> Arc<Tally> {
+        let mut hasher = DefaultHasher::new();
+        (user, source.ip(), source.program(), thing).hash(&mut hasher);
+        let (key, mut lines) = (hasher.finish(), lock(&self.0));
+        if lines.len() >= ACTIVITY_ITEMS_MAX && !lines.contains_key(&key) {
+            drop_oldest(&mut lines);
+        }
+        let new = || Arc::new(Tally::new(user, source, thing, now_ms));
+        let tally = lines.entry(key).or_insert_with(new);
+        tally.add(now_ms);
+        Arc::clone(tally)
+    }
+
+    pub(super) fn all(&self) -> Vec<Arc<Tally>> {
+        lock(&self.0).values().cloned().collect()
+    }
+}
+
+/// A quarter at once, so that a client with ever new names seldom causes this.
+fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Tally>>) {
+    let age = |(key, tally): (&u64, &Arc<Tally>)| (tally.last_ms.load(Ordering::Relaxed), *key);
+    let mut by_age: Vec<(u64, u64)> = lines.iter().map(age).collect();
+    by_age.sort_unstable();
+    for (_, key) in &by_age[..by_age.len() / 4] {
+        if let Some(tally) = lines.remove(key) {
+            tally.is_dropped.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Recent {
+    /// Counts it, if it is among these.
+    pub(super) fn count(&self, wanted: Wanted<'_>, now_ms: u64) -> bool {
+        self.lines.iter().any(|line| {
+            let line = line.load();
+            let found = line.as_deref().filter(|tally| tally.is_of(wanted));
+            found.inspect(|tally| tally.add(now_ms)).is_some()
+        })
+    }
+
+    pub(super) fn keep(&self, tally: Arc<Tally>) {
+        let place = self.replaced.fetch_add(1, Ordering::Relaxed) as usize % RECENT_MAX;
+        self.lines[place].store(Some(tally));
+    }
+}
+
+impl Tally {
+    fn new(user: &str, source: &Source, thing: Thing<'_>, now_ms: u64) -> Self {
+        let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
+        let (wanted, login_failure) = match thing {
+            Thing::Right(wanted) => (Some(wanted), ""),
+            Thing::FailedLogin(cause) => (None, cause),
+        };
+        Self {
+            user: user.to_owned(),
+            host: source.host(),
+            program: source.program().to_owned(),
+            wanted: wanted.map(|wanted| Permission {
+                right: wanted.right,
+                namespace: cut(wanted.namespace),
+                name: cut(wanted.name),
+                group: cut(wanted.group),
+            }),
+            login_failure,
+            count: AtomicU64::new(0),
+            first_ms: now_ms,
+            last_ms: AtomicU64::new(now_ms),
+            tell_from_ms: AtomicU64::new(0),
+            is_dropped: AtomicBool::new(false),
+        }
+    }
+
+    fn add(&self, now_ms: u64) {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.last_ms.store(now_ms, Ordering::Relaxed);
+    }
+
+    fn is_of(&self, wanted: Wanted<'_>) -> bool {
+        let is_it = |own: &Permission| {
+            own.right == wanted.right
+                && own.name == wanted.name
+                && own.namespace == wanted.namespace
+                && own.group == wanted.group
+        };
+        self.wanted.as_ref().is_some_and(is_it) && !self.is_dropped.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ticketrail_core::Right;
+
+    use super::*;
+
+    fn publish(name: &str) -> Wanted<'_> {
+        Wanted {
+            right: Right::Publish,
+            namespace: "default",
+            name,
+            group: "",
+        }
+    }
+
+    #[test]
+    fn the_oldest_lines_give_way_and_a_connection_notices() {
+        let (tallies, recent, source) = (Tallies::default(), Recent::default(), Source::own());
+        let count = |name: &str, ms| tallies.count("a", &source, Thing::Right(publish(name)), ms);
+        recent.keep(count("orders", 0));
+        assert!(recent.count(publish("orders"), 0) && !recent.count(publish("other"), 0));
+        assert_eq!(count("orders", 0).count.load(Ordering::Relaxed), 3);
+        for ms in 1..3 * ACTIVITY_ITEMS_MAX as u64 {
+            count(&ms.to_string(), ms);
+        }
+        assert!(tallies.all().len() <= ACTIVITY_ITEMS_MAX);
+        assert!(!recent.count(publish("orders"), 0));
+    }
+}

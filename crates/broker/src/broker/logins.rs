@@ -1,0 +1,83 @@
+//! How a protocol gets a [`Caller`]. `access` does the work.
+
+use std::sync::Arc;
+
+use ticketrail_core::{NodeId, UserRow};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::Broker;
+use crate::access::caller::Caller;
+use crate::access::log_in::Credentials;
+use crate::access::open_to::OpenTo;
+use crate::access::source::Source;
+
+impl Broker {
+    /// The node itself, with every right.
+    #[must_use]
+    pub fn own_caller(&self) -> Caller {
+        self.access().own_caller()
+    }
+
+    /// Finds the user whom these credentials belong to. A node that has just started catches up first.
+    ///
+    /// # Errors
+    /// `NOT_LOGGED_IN`; `OVERLOADED` if passwords must wait or the user has too many connections; `NO_LEADER` if this node cannot know.
+    pub async fn log_in(
+        &self,
+        credentials: Credentials<'_>,
+        source: &Arc<Source>,
+        deadline: Instant,
+    ) -> Result<Caller, Problem> {
+        self.learn_users(deadline).await?;
+        self.log_in_for_status(credentials, source, deadline).await
+    }
+
+    /// The same by what this node knows already, which may be old after a start. It is for what the node tells of itself, and which
+    /// operators need most while there is no leader. Use the caller for nothing else before [`Self::knows_users`].
+    ///
+    /// # Errors
+    /// As [`Self::log_in`].
+    pub async fn log_in_for_status(
+        &self,
+        credentials: Credentials<'_>,
+        source: &Arc<Source>,
+        deadline: Instant,
+    ) -> Result<Caller, Problem> {
+        self.access().log_in(credentials, source, deadline).await
+    }
+
+    /// The caller for a connection that has shown the certificate of a node. It may ask for the status, and to be added and promoted.
+    #[must_use]
+    pub fn node_caller(&self, node: NodeId, source: &Arc<Source>) -> Caller {
+        self.access().node_caller(node, source)
+    }
+
+    /// Whether this node has caught up with the log since it started.
+    #[must_use]
+    pub fn knows_users(&self) -> bool {
+        self.access().directory.is_current()
+    }
+
+    /// Waits until it has.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn learn_users(&self, deadline: Instant) -> Result<(), Problem> {
+        match self.knows_users() {
+            true => Ok(()),
+            false => self.access().catch_up(deadline).await,
+        }
+    }
+
+    /// Until [`Self::knows_users`], `anonymous` gets no more than this. The state on the disk may be older than what the node knew.
+    pub fn presume_open_to(&self, last_known: OpenTo) {
+        self.access().directory.presume(last_known);
+    }
+
+    /// The user `anonymous`, as this node lets it in now.
+    #[must_use]
+    pub fn anonymous(&self) -> Arc<UserRow> {
+        self.access().directory.anonymous_row()
+    }
+}

@@ -1,0 +1,87 @@
+//! [`OnBehalf`]: the broker, as one user may use it.
+
+use std::ops::Deref;
+
+use ticketrail_core::{Act, Command, Outcome};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::Broker;
+use super::state::{Written, done};
+use crate::access::caller::Caller;
+use crate::log::route::Urgency;
+use crate::log::submit::{tell_act, unexpected};
+
+/// The calls that a client causes. Each checks the caller's rights, so no protocol can make one without a user. Cheap to clone.
+#[derive(Clone)]
+pub struct OnBehalf {
+    broker: Broker,
+    caller: Caller,
+}
+
+impl Broker {
+    /// This broker for the calls of one user.
+    #[must_use]
+    pub fn on_behalf_of(&self, caller: &Caller) -> OnBehalf {
+        OnBehalf {
+            broker: self.clone(),
+            caller: caller.clone(),
+        }
+    }
+}
+
+impl OnBehalf {
+    /// Who calls.
+    #[must_use]
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// The broker itself.
+    #[must_use]
+    pub fn broker(&self) -> &Broker {
+        &self.broker
+    }
+
+    /// Puts an act that has no command into the audit log. While the cluster is being upgraded, only this node's log gets it.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
+        if !self.log().keeps_acts() {
+            tell_act(&act);
+            return Ok(());
+        }
+        let noted = self.write_audited(act, Command::Note, deadline, done);
+        noted.await.map(drop)
+    }
+
+    /// Submits a command, and the audit log gets `act` in the same entry. `take` finds the result in its outcome.
+    pub(crate) async fn write_audited<T>(
+        &self,
+        act: Act,
+        command: Command,
+        deadline: Instant,
+        take: impl FnOnce(&Outcome) -> Option<T>,
+    ) -> Result<Written<T>, Problem> {
+        let log = self.log();
+        let applied = log.applied_audited(Some(&act), &command, &[], Urgency::Now, deadline);
+        let (position, outcome) = applied.await?;
+        if let Outcome::Rejected(rejection) = &outcome {
+            return Err(self.problem_for(rejection));
+        }
+        let value = take(&outcome).ok_or_else(|| unexpected(&outcome))?;
+        Ok(Written {
+            position: Some(position),
+            value,
+        })
+    }
+}
+
+impl Deref for OnBehalf {
+    type Target = Broker;
+
+    fn deref(&self) -> &Broker {
+        &self.broker
+    }
+}

@@ -1,0 +1,31 @@
+//! Who hears of applied entries.
+
+use std::sync::Arc;
+
+use ticketrail_core::State;
+use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
+
+use crate::access::directory::Directory;
+use crate::hub::Hub;
+
+/// The directory comes first: when a call on a user is answered, this node enforces it.
+pub(super) struct Sinks {
+    pub(super) directory: Arc<Directory>,
+    pub(super) hub: Arc<Hub>,
+}
+
+impl AppliedSink for Sinks {
+    fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
+        self.directory.applied(state, &applied.entry.commands);
+        self.hub.applied(state, applied);
+    }
+
+    fn replaced(&self, state: &State, replaced: Replaced) {
+        self.directory.replace(state);
+        self.hub.replaced(state, replaced);
+    }
+
+    fn polls(&self) -> bool {
+        self.hub.polls()
+    }
+}

@@ -1,0 +1,194 @@
+//! Creating, changing and deleting a user.
+
+use std::sync::Arc;
+
+use ticketrail_core::command::{CreateUser, DeleteUser, UpdateUser};
+use ticketrail_core::limits::{DESCRIPTION_BYTES_MAX, PATTERN_BYTES_MAX, PERMISSIONS_MAX};
+use ticketrail_core::{ANONYMOUS, Command, Outcome, Permission, Right, SecretId, UserRow};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::check_user_name;
+use super::secrets::SecretRequest;
+use crate::broker::OnBehalf;
+use crate::broker::state::{Written, done};
+use crate::input::check;
+
+/// A user to create.
+#[derive(Debug)]
+pub struct NewUser {
+    /// Its name.
+    pub name: String,
+    /// Text for people.
+    pub description: String,
+    /// What it may do.
+    pub permissions: Vec<Permission>,
+    /// Its first secret.
+    pub secret: Option<SecretRequest>,
+    /// Its connections on each node; 0 means no limit of its own.
+    pub max_connections: u32,
+}
+
+/// A user after a call. It has no `Debug`, since it may hold a token.
+pub struct ChangedUser {
+    /// The user.
+    pub user: Arc<UserRow>,
+    /// It was different before.
+    pub changed: bool,
+    /// The secret that the call has added.
+    pub secret: Option<SecretId>,
+    /// Its text, if that is a token. Nothing keeps it.
+    pub token: Option<String>,
+}
+
+impl OnBehalf {
+    /// Creates a user.
+    ///
+    /// # Errors
+    /// The name is taken; a field is wrong; no leader in time.
+    pub async fn create_user(
+        &self,
+        new: NewUser,
+        deadline: Instant,
+    ) -> Result<Written<ChangedUser>, Problem> {
+        self.caller().require_admin().await?;
+        check_user_name(&new.name, "name")?;
+        check::at_most(new.description.len(), DESCRIPTION_BYTES_MAX, "description")?;
+        check_permissions(&new.permissions, "permissions")?;
+        let made = match &new.secret {
+            Some(request) => Some(self.make_secret(request, None, deadline).await?),
+            None => None,
+        };
+        let mut words = Vec::from_iter(made.as_ref().map(|made| format!("with {}", made.words())));
+        words.extend(permission_words("allowed", &new.permissions));
+        let (secret, token) = made.map(|made| (made.secret, made.token)).unzip();
+        let id = secret.as_ref().map(|secret| secret.id);
+        let command = Command::CreateUser(CreateUser {
+            name: new.name.clone(),
+            description: new.description,
+            permissions: new.permissions,
+            secret,
+            max_connections: new.max_connections,
+            key: self.random(),
+        });
+        let change = self.change_user("CreateUser", &new.name, words, command, deadline);
+        let mut written = change.await?;
+        (written.value.secret, written.value.token) = (id, token.flatten());
+        Ok(written)
+    }
+
+    /// Changes a user.
+    ///
+    /// # Errors
+    /// No such user; `LAST_ADMIN`; `WOULD_LOCK_OUT`; a field is wrong; no leader in time.
+    pub async fn update_user(
+        &self,
+        update: UpdateUser,
+        deadline: Instant,
+    ) -> Result<Written<ChangedUser>, Problem> {
+        self.caller().require_admin().await?;
+        check_user_name(&update.name, "name")?;
+        let description = update.description.as_deref().unwrap_or_default();
+        check::at_most(description.len(), DESCRIPTION_BYTES_MAX, "description")?;
+        check_permissions(&update.allow, "allow")?;
+        check_permissions(&update.disallow, "disallow")?;
+        let admin = Permission::everywhere(Right::Admin);
+        let takes_admin = update.replace_permissions || update.disallow.contains(&admin);
+        if takes_admin && !update.allow.contains(&admin) {
+            self.refuse_to_lock_out(&update.name)?;
+        }
+        let (name, words) = (update.name.clone(), update_words(&update));
+        let command = Command::UpdateUser(update);
+        self.change_user("UpdateUser", &name, words, command, deadline)
+            .await
+    }
+
+    /// Deletes a user; `anonymous` loses its rights.
+    ///
+    /// # Errors
+    /// No such user; `LAST_ADMIN`; `WOULD_LOCK_OUT`; no leader in time.
+    pub async fn delete_user(&self, name: &str, deadline: Instant) -> Result<Written<()>, Problem> {
+        self.caller().require_admin().await?;
+        check_user_name(name, "name")?;
+        self.refuse_to_lock_out(name)?;
+        let caller = self.caller();
+        let act = caller.act_in_cluster("DeleteUser", name, String::new());
+        let name = name.to_owned();
+        let command = Command::DeleteUser(DeleteUser { name });
+        self.write_audited(act, command, deadline, done).await
+    }
+
+    pub(super) async fn change_user(
+        &self,
+        action: &'static str,
+        name: &str,
+        words: Vec<String>,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Written<ChangedUser>, Problem> {
+        let act = self.caller().act_in_cluster(action, name, words.join("; "));
+        let changed = |outcome: &Outcome| match outcome {
+            Outcome::UserChanged { user, changed } => Some(ChangedUser {
+                user: Arc::clone(user),
+                changed: *changed,
+                secret: None,
+                token: None,
+            }),
+            _ => None,
+        };
+        self.write_audited(act, command, deadline, changed).await
+    }
+
+    /// Whoever closes a cluster must first have shown that a login works.
+    fn refuse_to_lock_out(&self, loses_admin: &str) -> Result<(), Problem> {
+        match loses_admin == ANONYMOUS && self.caller().is_anonymous() {
+            true => Err(Problem::would_lock_out()),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Keeps what is too large out of the log. The state machine checks the rest.
+fn check_permissions(permissions: &[Permission], field: &str) -> Result<(), Problem> {
+    if permissions.len() > PERMISSIONS_MAX {
+        let must = format!("up to {PERMISSIONS_MAX} for a user");
+        return Err(Problem::invalid_field(field, must));
+    }
+    for (place, one) in permissions.iter().enumerate() {
+        for (part, text) in [
+            ("namespace", &one.namespace),
+            ("name", &one.name),
+            ("group", &one.group),
+        ] {
+            let field = format!("{field}[{place}].{part}");
+            check::at_most(text.len(), PATTERN_BYTES_MAX, &field)?;
+        }
+    }
+    Ok(())
+}
+
+fn update_words(update: &UpdateUser) -> Vec<String> {
+    let state = |disabled| if disabled { "disabled" } else { "enabled" };
+    let words = [
+        update.disabled.map(|disabled| state(disabled).to_owned()),
+        (update.replace_permissions).then(|| "disallowed everything".to_owned()),
+        permission_words("disallowed", &update.disallow),
+        permission_words("allowed", &update.allow),
+        (update.max_connections).map(|max| format!("max_connections {max}")),
+        (update.description.as_ref()).map(|_| "description".to_owned()),
+    ];
+    words.into_iter().flatten().collect()
+}
+
+fn permission_words(verb: &str, permissions: &[Permission]) -> Option<String> {
+    let words = |one: &Permission| {
+        let (right, name, namespace) = (one.right.word(), &one.name, &one.namespace);
+        match (one.right, one.group.as_str()) {
+            (Right::Admin, _) => right.to_owned(),
+            (_, "") => format!("{right} `{name}` in `{namespace}`"),
+            (_, group) => format!("{right} group `{group}` of `{name}` in `{namespace}`"),
+        }
+    };
+    let all: Vec<String> = permissions.iter().map(words).collect();
+    (!all.is_empty()).then(|| format!("{verb} {}", all.join(", ")))
+}

@@ -1,0 +1,61 @@
+//! Why a user may do something, or may not.
+
+use ticketrail_core::{Permission, Right, UserRow, pattern_matches};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use crate::broker::OnBehalf;
+
+/// Whether a user may do something.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExplainedAccess {
+    /// A permission allows it, and the user is not disabled.
+    pub allowed: bool,
+    /// The permission that allows it, or else the most similar one.
+    pub permission: Option<Permission>,
+    /// The user is disabled.
+    pub disabled: bool,
+}
+
+impl OnBehalf {
+    /// Explains whether a user has a right. `wanted` has names, not patterns.
+    ///
+    /// # Errors
+    /// No such user; no leader in time.
+    pub async fn explain_access(
+        &self,
+        user: &str,
+        wanted: &Permission,
+        deadline: Instant,
+    ) -> Result<ExplainedAccess, Problem> {
+        self.caller().require_admin().await?;
+        let row = self.read_user(user, "user", deadline).await?;
+        Ok(explain(&row, wanted))
+    }
+}
+
+fn explain(row: &UserRow, wanted: &Permission) -> ExplainedAccess {
+    let found = row.permission_for(wanted.right, &wanted.namespace, &wanted.name, &wanted.group);
+    // Of equals the last one wins, so backwards it is the first.
+    let all = row.permissions.iter().rev();
+    let nearest = || all.max_by_key(|permission| likeness(permission, wanted));
+    ExplainedAccess {
+        allowed: found.is_some() && !row.disabled,
+        permission: found.or_else(nearest).cloned(),
+        disabled: row.disabled,
+    }
+}
+
+/// How many parts fit, and then how far the names agree.
+fn likeness(permission: &Permission, wanted: &Permission) -> (usize, usize) {
+    let fits = [
+        permission.right == wanted.right || wanted.right == Right::Watch,
+        pattern_matches(&permission.namespace, &wanted.namespace),
+        pattern_matches(&permission.name, &wanted.name),
+    ];
+    let letters = permission.name.chars().zip(wanted.name.chars());
+    (
+        fits.into_iter().filter(|fits| *fits).count(),
+        letters.take_while(|(one, other)| one == other).count(),
+    )
+}

@@ -1,0 +1,95 @@
+//! The calls on users: their rights and secrets, the audit log, and what this node has seen of logins. `access` enforces what they set.
+//!
+//! Start at `changes`.
+
+pub(crate) mod audit;
+pub(crate) mod changes;
+pub(crate) mod explain;
+pub(crate) mod secrets;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_core::{Rejection, UserRow};
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, timeout};
+
+use crate::access::activity::LoginActivity;
+use crate::broker::OnBehalf;
+use crate::input::limits::USER_NAME_BYTES_MAX;
+
+/// How long `who_am_i` waits for this node to catch up. It answers without a leader, too.
+const CATCH_UP_MAX: Duration = Duration::from_millis(500);
+
+impl OnBehalf {
+    /// The caller's user. It needs no right.
+    ///
+    /// # Errors
+    /// The login is over.
+    pub async fn who_am_i(&self) -> Result<Arc<UserRow>, Problem> {
+        // What this node knows must do if it learns no more.
+        let _ = timeout(CATCH_UP_MAX, self.access().catch_up_briefly()).await;
+        if !self.caller().is_anonymous() {
+            self.caller().check_login()?;
+        }
+        Ok(self.caller().row())
+    }
+
+    /// A user.
+    ///
+    /// # Errors
+    /// No such user; no leader in time.
+    pub async fn user(&self, name: &str, deadline: Instant) -> Result<Arc<UserRow>, Problem> {
+        self.caller().require_admin().await?;
+        self.read_user(name, "name", deadline).await
+    }
+
+    /// Up to `count` users whose names come after this one.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn users(
+        &self,
+        after: &str,
+        count: usize,
+        deadline: Instant,
+    ) -> Result<Vec<Arc<UserRow>>, Problem> {
+        self.caller().require_admin().await?;
+        let read = self.read(deadline, |state| {
+            state.users(after).take(count).cloned().collect()
+        });
+        read.await
+    }
+
+    /// What this node has seen of one user, or of all if the name is empty.
+    ///
+    /// # Errors
+    /// The caller is no administrator.
+    pub async fn login_activity(&self, user: &str) -> Result<LoginActivity, Problem> {
+        self.caller().require_admin().await?;
+        Ok(self.access().activity.report(user, self.log().wall_now()))
+    }
+
+    async fn read_user(
+        &self,
+        name: &str,
+        field: &str,
+        deadline: Instant,
+    ) -> Result<Arc<UserRow>, Problem> {
+        check_user_name(name, field)?;
+        let found = self.read(deadline, |state| state.user(name).cloned());
+        found.await?.ok_or_else(|| {
+            let user = name.to_owned();
+            self.problem_for(&Rejection::UserNotFound { user })
+        })
+    }
+}
+
+fn check_user_name(name: &str, field: &str) -> Result<(), Problem> {
+    let is_wrong = |letter: char| letter == ':' || letter.is_control();
+    if (1..=USER_NAME_BYTES_MAX).contains(&name.len()) && !name.contains(is_wrong) {
+        return Ok(());
+    }
+    let must = format!("1 to {USER_NAME_BYTES_MAX} bytes without `:` and control characters");
+    Err(Problem::invalid_field(field, must))
+}

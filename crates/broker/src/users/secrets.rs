@@ -1,0 +1,218 @@
+//! Giving a user a secret, and ending one. Tokens and passwords are hashed here, so the log never has them.
+
+use std::fmt;
+
+use ticketrail_core::command::{AddSecret, EndSecret};
+use ticketrail_core::limits::CERTIFICATE_NAME_BYTES_MAX;
+use ticketrail_core::{Command, NewSecret, SecretId, SecretKind, UserRow};
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
+
+use super::changes::ChangedUser;
+use super::check_user_name;
+use crate::access::caller::Proof;
+use crate::access::password::salt_of;
+use crate::access::token::TokenHash;
+use crate::broker::OnBehalf;
+use crate::broker::state::Written;
+use crate::input::check;
+use crate::input::limits::{OWN_TOKEN_MS_MAX, PASSWORD_BYTES_MAX, PASSWORD_BYTES_MIN};
+
+/// A secret that a client asks for.
+#[derive(Debug)]
+pub struct SecretRequest {
+    /// Its kind.
+    pub kind: WantedSecret,
+    /// How long it works; none means without end.
+    pub valid_for_ms: Option<u64>,
+}
+
+/// A kind of secret, with what the client has chosen. `Debug` shows only the kind.
+pub enum WantedSecret {
+    /// The node makes a token.
+    Token,
+    /// This password.
+    Password(String),
+    /// A client certificate with this name.
+    Certificate(String),
+}
+
+/// A secret that is ready for the log.
+pub(super) struct Made {
+    pub(super) secret: NewSecret,
+    pub(super) token: Option<String>,
+}
+
+impl OnBehalf {
+    /// Gives a user another secret. Who logged in with a password may give itself a password, or a token that ends soon.
+    ///
+    /// # Errors
+    /// No such user; `LAST_ADMIN`; a field is wrong; no leader in time.
+    pub async fn add_secret(
+        &self,
+        user: &str,
+        request: &SecretRequest,
+        end_others_after_ms: Option<u64>,
+        deadline: Instant,
+    ) -> Result<Written<ChangedUser>, Problem> {
+        let caller = self.caller();
+        let is_modest = match request.kind {
+            WantedSecret::Token => (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX),
+            WantedSecret::Password(_) => true,
+            WantedSecret::Certificate(_) => false,
+        };
+        let has_password = matches!(caller.proof(), Proof::Secret(_, SecretKind::PASSWORD));
+        if !(is_modest && has_password && caller.name() == user) {
+            caller.require_admin().await?;
+        }
+        let row = self.read_user(user, "user", deadline).await?;
+        let made = self.make_secret(request, Some(&row), deadline).await?;
+        // That took a while, and a password that was just replaced must not give itself a successor.
+        caller.check_login()?;
+        let mut words = vec![made.words()];
+        words.extend(end_others_after_ms.map(|ms| format!("the others end {}", after(ms))));
+        let id = made.secret.id;
+        let command = Command::AddSecret(AddSecret {
+            user: user.to_owned(),
+            secret: made.secret,
+            end_others_after_ms,
+        });
+        let change = self.change_user("AddSecret", user, words, command, deadline);
+        let mut written = change.await?;
+        (written.value.secret, written.value.token) = (Some(id), made.token);
+        Ok(written)
+    }
+
+    /// Sets the end of a secret. Everybody may end, at once, the token with which it logged in.
+    ///
+    /// # Errors
+    /// No such user or secret; `LAST_ADMIN`; no leader in time.
+    pub async fn end_secret(
+        &self,
+        user: &str,
+        secret: SecretId,
+        after_ms: u64,
+        deadline: Instant,
+    ) -> Result<Written<ChangedUser>, Problem> {
+        let caller = self.caller();
+        let is_own = caller.proof() == Proof::Secret(secret, SecretKind::TOKEN);
+        if !(is_own && after_ms == 0 && caller.name() == user) {
+            caller.require_admin().await?;
+        }
+        check_user_name(user, "user")?;
+        let words = vec![format!("secret {:016x} ends {}", secret.0, after(after_ms))];
+        let command = Command::EndSecret(EndSecret {
+            user: user.to_owned(),
+            secret,
+            after_ms,
+        });
+        self.change_user("EndSecret", user, words, command, deadline)
+            .await
+    }
+
+    /// `of` is the user, if it exists already.
+    pub(super) async fn make_secret(
+        &self,
+        request: &SecretRequest,
+        of: Option<&UserRow>,
+        deadline: Instant,
+    ) -> Result<Made, Problem> {
+        let valid_for_ms = request.valid_for_ms;
+        let (kind, verifier) = match &request.kind {
+            WantedSecret::Certificate(name) => {
+                let field = "secret.certificate_name";
+                check::at_most(name.len(), CERTIFICATE_NAME_BYTES_MAX, field)?;
+                (SecretKind::CERTIFICATE, name.clone().into_bytes())
+            }
+            wanted if !self.caller().is_private() => return Err(needs_tls(wanted)),
+            WantedSecret::Token => {
+                let (token, hash) = TokenHash::new_token(|| self.random());
+                return Ok(Made {
+                    secret: hash.secret(valid_for_ms),
+                    token: Some(token),
+                });
+            }
+            WantedSecret::Password(password) => {
+                check_password(password)?;
+                let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
+                let salt = shared.unwrap_or_else(|| self.random().to_le_bytes());
+                let hashers = &self.access().hashers;
+                let verifier = hashers.verifier(password, salt, None, deadline).await?;
+                (SecretKind::PASSWORD, verifier)
+            }
+        };
+        let secret = NewSecret {
+            id: SecretId(self.random() as u64),
+            kind,
+            verifier,
+            valid_for_ms,
+        };
+        let token = None;
+        Ok(Made { secret, token })
+    }
+}
+
+impl Made {
+    /// For the audit log.
+    pub(super) fn words(&self) -> String {
+        let NewSecret { id, verifier, .. } = &self.secret;
+        let what = match self.secret.kind {
+            SecretKind::TOKEN => "token".to_owned(),
+            SecretKind::PASSWORD => "password".to_owned(),
+            _ => format!("certificate `{}`", String::from_utf8_lossy(verifier)),
+        };
+        match self.secret.valid_for_ms {
+            Some(ms) => format!("{what} {:016x}, which ends {}", id.0, after(ms)),
+            None => format!("{what} {:016x}", id.0),
+        }
+    }
+}
+
+fn after(ms: u64) -> String {
+    let units = [
+        (86_400_000, "d"),
+        (3_600_000, "h"),
+        (60_000, "m"),
+        (1_000, "s"),
+    ];
+    let whole = units.into_iter().find(|(unit, _)| ms.is_multiple_of(*unit));
+    let (unit, word) = whole.unwrap_or((1, "ms"));
+    match ms {
+        0 => "at once".to_owned(),
+        _ => format!("after {}{word}", ms / unit),
+    }
+}
+
+fn check_password(password: &str) -> Result<(), Problem> {
+    let must = if !(PASSWORD_BYTES_MIN..=PASSWORD_BYTES_MAX).contains(&password.len()) {
+        format!("{PASSWORD_BYTES_MIN} to {PASSWORD_BYTES_MAX} bytes")
+    } else if TokenHash::of(password).is_some() {
+        "no token: a token works in the place of a password as it is".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(Problem::invalid_field("secret.password", must))
+}
+
+fn needs_tls(wanted: &WantedSecret) -> Problem {
+    let what = match wanted {
+        WantedSecret::Password(_) => {
+            "the password is not set; others may have read it, so choose another"
+        }
+        _ => "no token is sent over it",
+    };
+    let message = format!(
+        "this connection is not encrypted, and {what}. Connect with `https://`, or from the node's own machine"
+    );
+    Problem::new(Reason::TlsRequired, message)
+}
+
+impl fmt::Debug for WantedSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Token => "Token",
+            Self::Password(_) => "Password",
+            Self::Certificate(_) => "Certificate",
+        })
+    }
+}

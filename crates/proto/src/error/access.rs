@@ -1,0 +1,305 @@
+//! The sentences for a login that fails and for a right that is missing. None of them has a secret in it, or tells whether a name exists.
+
+use std::time::Duration;
+
+use prost_types::Timestamp;
+use ticketrail_core::limits::{DEFAULT_NAMESPACE, NAME_BYTES_MAX};
+use ticketrail_core::{ANONYMOUS, Right, WallTime};
+
+use super::{Problem, Reason};
+
+const HOW_TO_LOG_IN: &str =
+    "log in with `ticketrail login`, or give a program its token in TICKETRAIL_TOKEN";
+
+/// A right that somebody wants, and on what.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Wanted<'a> {
+    /// The right.
+    pub right: Right,
+    /// The namespace, spelled out.
+    pub namespace: &'a str,
+    /// The queue or exchange; empty if any would do.
+    pub name: &'a str,
+    /// The consumer group; empty if none.
+    pub group: &'a str,
+}
+
+impl Wanted<'_> {
+    /// What follows "may not".
+    fn deed(&self) -> String {
+        if self.right == Right::Admin {
+            return "do this without the right `admin`".to_owned();
+        }
+        let what = match (self.name, self.group) {
+            ("", _) => "anything".to_owned(),
+            (name, "") => format!("`{}`", shown(name)),
+            (name, group) => format!("group `{}` of `{}`", shown(group), shown(name)),
+        };
+        let (verb, namespace) = (self.right.word(), shown(self.namespace));
+        format!("{verb} {what} in namespace `{namespace}`")
+    }
+
+    /// The command that gives it to a user.
+    fn command(&self, user: &str) -> String {
+        let mut command = format!(
+            "ticketrail user allow {} {}",
+            quoted(user),
+            self.right.word()
+        );
+        if self.right == Right::Admin {
+            return command;
+        }
+        let name = if self.name.is_empty() {
+            "NAME"
+        } else {
+            self.name
+        };
+        command = format!("{command} {}", quoted(name));
+        if !self.group.is_empty() && matches!(self.right, Right::Consume | Right::Operate) {
+            command = format!("{command} --group {}", quoted(self.group));
+        }
+        if self.namespace != DEFAULT_NAMESPACE {
+            command = format!("{command} --namespace {}", quoted(self.namespace));
+        }
+        command
+    }
+
+    fn added_to(&self, problem: Problem, user: &str) -> Problem {
+        let problem = problem.with("user", user).with("right", self.right.word());
+        let names = [
+            ("namespace", self.namespace),
+            ("name", self.name),
+            ("group", self.group),
+        ];
+        let named = |(_, name): &(&str, &str)| !name.is_empty() && self.right != Right::Admin;
+        let names = names.into_iter().filter(named);
+        names.fold(problem, |problem, (key, name)| {
+            problem.with(key, shown(name))
+        })
+    }
+}
+
+impl Problem {
+    /// A user who has logged in lacks a right.
+    #[must_use]
+    pub fn not_allowed(user: &str, wanted: Wanted<'_>) -> Self {
+        let (deed, command) = (wanted.deed(), wanted.command(user));
+        let message =
+            format!("user `{user}` may not {deed}; an administrator can allow it: {command}");
+        wanted.added_to(Self::new(Reason::NotAllowed, message), user)
+    }
+
+    /// `anonymous` lacks this right, or has none at all. `remark` says why the client's certificate is no login.
+    #[must_use]
+    pub fn login_missing(wanted: Option<Wanted<'_>>, remark: Option<&str>) -> Self {
+        let lacks = match wanted {
+            Some(wanted) => format!("a client without a login may not {}", wanted.deed()),
+            None => "this cluster needs a login".to_owned(),
+        };
+        let problem = match remark {
+            Some(remark) => {
+                not_logged_in("missing", format!("{lacks}, and {remark}; {HOW_TO_LOG_IN}"))
+            }
+            None => not_logged_in("missing", format!("{lacks}; {HOW_TO_LOG_IN}")),
+        };
+        match wanted {
+            Some(wanted) => wanted.added_to(problem, ANONYMOUS),
+            None => problem,
+        }
+    }
+
+    /// A login that worked no longer does.
+    #[must_use]
+    pub fn login_over(user: &str) -> Self {
+        refused(format!(
+            "the login of user `{user}` is over: its secret has ended, or the user was disabled or deleted; log in again, or ask an \
+             administrator"
+        ))
+    }
+
+    /// A secret came over a connection that others may read.
+    #[must_use]
+    pub fn login_unencrypted() -> Self {
+        let message = "a token or password came over a connection that is not encrypted, and is refused; others may have read it, so \
+                       change it now, and connect with `https://`";
+        not_logged_in("unencrypted", message.to_owned())
+    }
+
+    /// What stands for a login has no form that a node knows.
+    #[must_use]
+    pub fn login_unreadable() -> Self {
+        refused("the login cannot be read: `authorization` must be `Bearer TOKEN`, or `Basic` with user and password".to_owned())
+    }
+
+    /// A token that does not begin as ours do.
+    #[must_use]
+    pub fn no_token() -> Self {
+        refused("this is no token of Ticketrail, which begins with `trk1_`; `ticketrail user rotate NAME` makes one".to_owned())
+    }
+
+    /// A token that was shortened, or changed on its way.
+    #[must_use]
+    pub fn token_damaged(chars: usize, whole: usize) -> Self {
+        let what = match chars < whole {
+            true => "shortened",
+            false => "damaged",
+        };
+        refused(format!(
+            "the token is {what}: it has {chars} characters, and a whole one has {whole}, with only hexadecimal digits and one `_` after \
+             `trk1_`; copy it again"
+        ))
+    }
+
+    /// A token that is wrong or unknown, or of a disabled user.
+    #[must_use]
+    pub fn token_refused() -> Self {
+        refused(
+            "the token is not accepted: it is wrong, has ended or is of another cluster, or its user is disabled or deleted; an \
+             administrator can make a new one: ticketrail user rotate NAME"
+                .to_owned(),
+        )
+    }
+
+    /// A token that has ended, for whoever presents it whole.
+    #[must_use]
+    pub fn token_ended(user: &str, end: WallTime) -> Self {
+        let seconds = i64::try_from(end.0 / 1_000).unwrap_or(i64::MAX);
+        let (end, name) = (Timestamp { seconds, nanos: 0 }, quoted(user));
+        refused(format!(
+            "this token of user `{user}` has ended at {end}; log in again, or an administrator can make a new one: ticketrail user rotate \
+             {name}"
+        ))
+    }
+
+    /// A wrong password, an unknown user and a disabled one alike.
+    #[must_use]
+    pub fn password_refused() -> Self {
+        refused("the user or the password is wrong; an administrator can set a new password: ticketrail user password NAME".to_owned())
+    }
+
+    /// The certificate is a user's, who cannot log in with it.
+    #[must_use]
+    pub fn certificate_refused() -> Self {
+        refused("the certificate is not accepted: its login has ended, or its user is disabled; ask an administrator".to_owned())
+    }
+
+    /// Too many wrong passwords came for this name from this host.
+    #[must_use]
+    pub fn login_paused(left: Duration) -> Self {
+        let seconds = left.as_millis().div_ceil(1_000);
+        let message = format!(
+            "too many wrong passwords for this user came from this machine; try again in {seconds} s"
+        );
+        Self::new(Reason::Overloaded, message).retry_after(left)
+    }
+
+    /// No place among the passwords that wait to be checked.
+    #[must_use]
+    pub fn passwords_busy() -> Self {
+        let message =
+            "this node checks too many passwords at once; try again, or log in with a token";
+        Self::new(Reason::Overloaded, message)
+    }
+
+    /// A user is at its `max_connections`.
+    #[must_use]
+    pub fn too_many_connections(user: &str, max: u32) -> Self {
+        let message = format!(
+            "user `{user}` has as many connections to this node as it may, {max}; close some, or an administrator can allow more: \
+             ticketrail user update {} --max-connections N",
+            quoted(user)
+        );
+        Self::new(Reason::Overloaded, message).with("user", user)
+    }
+
+    /// The certificate of a node is used for more than its join.
+    #[must_use]
+    pub fn only_for_itself(node: u64) -> Self {
+        let message = format!(
+            "with its certificate, node {node} may only ask for the cluster's status and to be added and promoted itself; log in as a user"
+        );
+        Self::new(Reason::NotAllowed, message)
+    }
+
+    /// A client without a login would take `admin` from itself.
+    #[must_use]
+    pub fn would_lock_out() -> Self {
+        let message = "this call has no login, and would take `admin` from itself; first make an administrator (`ticketrail user create NAME`, \
+                       `ticketrail user allow NAME admin`), then log in as that user and repeat it";
+        Self::new(Reason::WouldLockOut, message)
+    }
+}
+
+fn not_logged_in(login: &str, message: String) -> Problem {
+    Problem::new(Reason::NotLoggedIn, message).with("login", login)
+}
+
+fn refused(message: String) -> Problem {
+    not_logged_in("refused", message)
+}
+
+/// A right is checked before the name, which may be anything.
+fn shown(name: &str) -> String {
+    let within = |(at, letter): &(usize, char)| at + letter.len_utf8() <= NAME_BYTES_MAX;
+    let kept = name.char_indices().take_while(within);
+    let printable = |(_, letter): (usize, char)| if letter.is_control() { '?' } else { letter };
+    kept.map(printable).collect()
+}
+
+/// One word for a shell.
+fn quoted(word: &str) -> String {
+    let word = shown(word);
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.,/:@+".contains(letter);
+    match word.chars().all(is_plain) {
+        true => word,
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(right: Right, [namespace, name, group]: [&str; 3]) -> String {
+        let wanted = Wanted {
+            right,
+            namespace,
+            name,
+            group,
+        };
+        Problem::not_allowed("billing", wanted).message().to_owned()
+    }
+
+    #[test]
+    fn a_refusal_has_the_command_that_allows_it() {
+        assert_eq!(
+            refusal(Right::Consume, ["shop", "orders", ""]),
+            "user `billing` may not consume `orders` in namespace `shop`; an administrator can allow it: ticketrail user allow billing \
+             consume orders --namespace shop"
+        );
+        for (right, names, end) in [
+            (
+                Right::Publish,
+                ["default", "it's; *", ""],
+                r"publish 'it'\''s; *'",
+            ),
+            (
+                Right::Consume,
+                ["default", "a", "b c"],
+                "consume a --group 'b c'",
+            ),
+            (Right::Peek, ["default", "a", "b"], "peek a"),
+            (Right::Publish, ["default", "", ""], "publish NAME"),
+            (Right::Admin, ["*", "*", ""], "allow billing admin"),
+        ] {
+            let said = refusal(right, names);
+            assert!(said.ends_with(end), "{said}");
+        }
+    }
+
+    #[test]
+    fn a_name_that_is_not_checked_yet_stays_short_and_on_one_line() {
+        let said = refusal(Right::Watch, ["default", &"ä\n".repeat(9_000), ""]);
+        assert!(said.len() < 1_000 && !said.contains('\n'), "{said}");
+    }
+}
