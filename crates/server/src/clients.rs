@@ -19,10 +19,9 @@ use destinations::Destinations;
 use plain::PlainClients;
 pub(crate) use plain::{PlainCall, PlainClient};
 
+use crate::limits::PROGRAM_CHARS_MAX;
 use crate::tls::Protection;
 
-/// Of what a client says it is.
-const PROGRAM_CHARS_MAX: usize = 100;
 const PUBLISHER: &str = "/ticketrail.v1.PublisherService/";
 
 /// The connections that are open, by the order in which they came.
@@ -44,6 +43,7 @@ pub(crate) struct Client {
     calls: AtomicU64,
     publishes: AtomicBool,
     program: OnceLock<String>,
+    user: Mutex<String>,
     destinations: Mutex<Destinations>,
     protection: OnceLock<Protection>,
     as_plain: Mutex<AsPlain>,
@@ -73,6 +73,7 @@ impl Clients {
             calls: AtomicU64::new(0),
             publishes: AtomicBool::new(false),
             program: OnceLock::new(),
+            user: Mutex::default(),
             destinations: Mutex::default(),
             protection: OnceLock::new(),
             as_plain: Mutex::default(),
@@ -126,6 +127,17 @@ impl Client {
     pub(crate) fn opened(&self, protection: Protection) {
         // A connection is opened once.
         let _ = self.protection.set(protection);
+    }
+
+    /// Its calls are this user's from now on.
+    pub(crate) fn logged_in(&self, user: &str) {
+        user.clone_into(&mut self.user.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    /// The user of its last call; empty if it has made only health checks.
+    pub(crate) fn user(&self) -> String {
+        let user = self.user.lock().unwrap_or_else(PoisonError::into_inner);
+        user.clone()
     }
 
     /// Whether it has TLS.

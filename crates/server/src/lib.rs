@@ -3,12 +3,13 @@
 //!
 //! `cli` calls [`run`] with a validated [`ServerConfig`]. A call of a client is read and answered in
 //! `grpc`, checked and done by `ticketrail-broker`; this crate decides nothing about messages and keeps
-//! nothing of them. What bounds a connection is in `listen`, who needs TLS in `tls`, what nodes say to each other in `peer`, what
+//! nothing of them. What bounds a connection is in `listen`, who needs TLS in `tls`, who logs in in `access`, what nodes say to each other in `peer`, what
 //! watchers are told in `metrics`, every number in `limits`.
 //!
 //! Start reading at [`run`], then `grpc::publisher` for the way of a call, then `grpc::consume_stream`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod access;
 pub mod backup;
 mod clients;
 mod config;
@@ -34,10 +35,11 @@ mod tcp_watch;
 mod tls;
 mod when_woken;
 
+pub use access::new_token;
 pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
     ServerConfig, Snapshots, TlsConfig, WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog,
-    WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing, setting_called,
+    WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing, WrittenUsers, UsersConfig, setting_called,
 };
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;

@@ -49,6 +49,14 @@ pub(crate) const PAGE_DEFAULT: u32 = 100;
 pub(crate) const PEEK_PAGE_DEFAULT: u32 = 20;
 /// Largest page.
 pub(crate) const PAGE_MAX: u32 = 1_000;
+/// A page of users ends once it has so many bytes.
+pub(crate) const USERS_PAGE_BYTES: usize = 1 << 20;
+/// Connections to the admin socket. More wait.
+pub(crate) const ADMIN_CONNECTIONS_MAX: usize = 32;
+/// When the file that says how open the cluster is could not be written, it is tried again after so long.
+pub(crate) const OPENNESS_WRITE_AGAIN: Duration = Duration::from_secs(30);
+/// What is kept of a client's word on which program it is.
+pub(crate) const PROGRAM_CHARS_MAX: usize = 100;
 /// Tag and length of an item in an answer, at most.
 pub(crate) const FIELD_BYTES: usize = 6;
 /// Holders of a queue's messages that are told, those with the most of them.

@@ -44,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) last_backup: LastBackup,
     /// Who is connected.
     pub(crate) clients: Arc<Clients>,
+    /// It listens for clients on another address than loopback.
+    pub(crate) reachable_by_others: bool,
     /// Its TLS.
     pub(crate) encryption: Encryption,
 }

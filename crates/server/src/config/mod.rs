@@ -7,6 +7,7 @@ mod overload;
 mod snapshots;
 mod tls;
 mod tracing;
+mod users;
 mod validated;
 mod written;
 
@@ -17,6 +18,7 @@ pub use overload::OverloadLimits;
 pub use snapshots::{Snapshots, WrittenSnapshots};
 pub use tls::{TlsConfig, WrittenTls};
 pub use tracing::WrittenTracing;
+pub use users::{UsersConfig, WrittenUsers};
 pub use validated::{ConfigError, LogConfig, LogFormat, MetricsConfig, ServerConfig};
 pub(crate) use validated::{is_address, is_reachable};
 pub use written::{

@@ -3,9 +3,10 @@
 use super::WrittenConfig;
 
 /// The sections of the file; settings at its top have none.
-const SECTIONS: [&str; 10] = [
+const SECTIONS: [&str; 11] = [
     "",
     "tls",
+    "users",
     "limits",
     "storage",
     "snapshots",

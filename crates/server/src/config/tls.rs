@@ -20,6 +20,9 @@ pub struct WrittenTls {
     /// The certificate authorities that issue the certificates of nodes. Required unless `between_nodes` is
     /// `false` (default none).
     pub ca: Option<String>,
+    /// The certificate authorities that issue the certificates with which clients log in. A node asks each client for a
+    /// certificate, and requires none (default `ca`).
+    pub client_ca: Option<String>,
     /// The certificate for other nodes, if clients see one of another CA, such as a public one (default
     /// `certificate`).
     pub node_certificate: Option<String>,
@@ -65,6 +68,7 @@ impl WrittenTls {
             certificate: self.certificate.or(other.certificate),
             key,
             ca: self.ca.or(other.ca),
+            client_ca: self.client_ca.or(other.client_ca),
             node_certificate: self.node_certificate.or(other.node_certificate),
             node_key: self.node_key.or(other.node_key),
             node_name: self.node_name.or(other.node_name),
@@ -80,6 +84,7 @@ impl WrittenTls {
             &self.certificate,
             &self.key,
             &self.ca,
+            &self.client_ca,
             &self.node_certificate,
             &self.node_key,
         ];
@@ -116,11 +121,14 @@ impl WrittenTls {
                  issues theirs. To encrypt only clients, set `tls.between_nodes = false`",
             ));
         }
+        let client_ca = self.client_ca.as_deref();
+        let client_ca = client_ca.map(|ca| Pem::setting("tls.client_ca", ca));
         let node_name = self.node_name.as_deref().unwrap_or(NODE_NAME);
         Ok(Settings {
             for_clients,
             for_nodes,
             ca: ca.transpose()?,
+            client_ca: client_ca.transpose()?,
             node_name: between_nodes.then(|| node_name.to_owned()),
         })
     }

@@ -11,6 +11,7 @@ use super::entrance::{Entrance, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
 use super::snapshots::Snapshots;
 use super::tls::TlsConfig;
+use super::users::UsersConfig;
 use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics, WrittenStop};
 use crate::limits;
 
@@ -45,6 +46,8 @@ pub struct ServerConfig {
     pub address: PeerAddress,
     /// Its TLS; none without a certificate.
     pub tls: Option<TlsConfig>,
+    /// Its first user and its admin socket.
+    pub users: UsersConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Bytes of settled messages that may stay because others in the same file do.
@@ -217,6 +220,7 @@ impl WrittenConfig {
             entrance,
             address,
             tls: self.tls.validate()?,
+            users: self.users.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: dead_bytes_max(self.storage.dead_bytes_max)?,

@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, WrittenSnapshots, WrittenTls, WrittenTracing};
+use super::{ConfigError, WrittenSnapshots, WrittenTls, WrittenTracing, WrittenUsers};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`WrittenConfig::or`] lays them over each other.
@@ -50,6 +50,9 @@ pub struct WrittenConfig {
     /// Encryption, and the proof that a node is one. [TLS](tls.md) explains it.
     #[serde(default)]
     pub tls: WrittenTls,
+    /// The first user, and the way back in. [Users and rights](users.md) explains them.
+    #[serde(default)]
+    pub users: WrittenUsers,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: WrittenLimits,
@@ -236,6 +239,7 @@ impl WrittenConfig {
             advertise: self.advertise.or(other.advertise),
             peer_advertise: self.peer_advertise.or(other.peer_advertise),
             tls: self.tls.or(other.tls),
+            users: self.users.or(other.users),
             storage: WrittenStorage {
                 dead_bytes_max: self.storage.dead_bytes_max.or(other.storage.dead_bytes_max),
             },

@@ -29,6 +29,7 @@ const SERVING: &[&str] = &[
     "ticketrail.v1.MessageService",
     "ticketrail.v1.StreamService",
     "ticketrail.v1.ClusterService",
+    "ticketrail.v1.UserService",
 ];
 
 /// The service as tonic has it, but for its streams: they end when the node stops, since no connection

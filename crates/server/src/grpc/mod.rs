@@ -24,6 +24,7 @@ mod stream;
 mod stream_service;
 mod topology;
 mod transaction;
+mod users;
 
 pub(crate) use health::{health, watch as watch_health};
 pub(crate) use server::{only_nodes, peer_server, routes};

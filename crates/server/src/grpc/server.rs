@@ -1,7 +1,5 @@
 //! The gRPC servers: for clients, with all that they can call, and for peers.
 
-use std::sync::Arc;
-
 use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::cluster_service_server::ClusterServiceServer;
 use ticketrail_proto::v1::consumer_service_server::ConsumerServiceServer;
@@ -12,6 +10,7 @@ use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
 use ticketrail_proto::v1::stream_service_server::StreamServiceServer;
 use ticketrail_proto::v1::topology_service_server::TopologyServiceServer;
 use ticketrail_proto::v1::transaction_service_server::TransactionServiceServer;
+use ticketrail_proto::v1::user_service_server::UserServiceServer;
 use tonic::Request;
 use tonic::service::Interceptor;
 use tonic::transport::Server;
@@ -29,6 +28,7 @@ use super::queue_admin::QueueAdmin;
 use super::stream_service::Streams;
 use super::topology::Topology;
 use super::transaction::Transactions;
+use super::users::Users;
 use crate::limits;
 use crate::node::SharedNode;
 use crate::run::RunError;
@@ -51,12 +51,8 @@ pub(crate) fn routes(
     }
     let mut routes = client_server()
         .layer(CallLayer {
-            calls: Arc::clone(&node.calls),
-            admission: Arc::clone(node.broker.admission()),
+            node: node.clone(),
             request_bytes_max: request_max,
-            quorum_loss: node.quorum_loss.clone(),
-            encryption: node.encryption.clone(),
-            clients: Arc::clone(&node.clients),
         })
         .add_service(service!(PublisherServiceServer, Publisher))
         .add_service(service!(ConsumerServiceServer, Consumer))
@@ -67,6 +63,7 @@ pub(crate) fn routes(
         .add_service(service!(MessageServiceServer, Messages))
         .add_service(service!(StreamServiceServer, Streams))
         .add_service(service!(ClusterServiceServer, Cluster))
+        .add_service(service!(UserServiceServer, Users))
         .add_service(health);
     if reflection {
         let descriptors = || {

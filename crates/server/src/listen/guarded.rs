@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use ticketrail_broker::PublishBudget;
@@ -12,11 +13,10 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use super::{Connection, Door};
-use crate::clients::OpenClient;
+use super::Door;
+use crate::clients::{Client, OpenClient};
 use crate::host::files::Loan;
 use crate::tcp_watch::TcpWatch;
-use crate::tls::Protection;
 use crate::when_woken::WhenWoken;
 use crate::{limits, metrics};
 
@@ -28,7 +28,9 @@ pub(super) struct Guarded {
     killed: WhenWoken<WaitForCancellationFutureOwned>,
     revoked: Option<WhenWoken<WaitForCancellationFutureOwned>>,
     watch: TcpWatch,
-    pub(super) connection: Connection,
+    pub(super) from: SocketAddr,
+    pub(super) publish: PublishBudget,
+    pub(super) client: Option<Arc<Client>>,
     _slot: OwnedSemaphorePermit,
     _counted: metrics::Connection,
     _connected: Option<OpenClient>,
@@ -63,12 +65,9 @@ impl Guarded {
             killed: WhenWoken::new(kill.cancelled_owned()),
             revoked: None,
             watch,
-            connection: Connection {
-                from,
-                publish: PublishBudget::new(door.connection_bytes_max),
-                client,
-                protection: Protection::default(),
-            },
+            from,
+            publish: PublishBudget::new(door.connection_bytes_max),
+            client,
             _slot: slot,
             _counted: door.counts.accept(),
             _connected: connected,

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::guarded::Guarded;
 use self::turn_away::turn_away;
+use crate::access::Login;
 use crate::clients::{Client, Clients};
 use crate::host::files::{self, Caller, Lent};
 use crate::limits;
@@ -37,6 +38,8 @@ pub(crate) struct Connection {
     pub(crate) client: Option<Arc<Client>>,
     /// Whether it has TLS.
     pub(crate) protection: Protection,
+    /// Whom it has logged in as.
+    pub(crate) login: Arc<Login>,
 }
 
 /// What a listener lets in.

@@ -2,11 +2,14 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::stream::{self, BoxStream, StreamExt};
+use ticketrail_broker::Source;
 use ticketrail_tls::{
-    Certificates, ClientProtocol, HandshakeError, NodeProtocol, Stream, begins_with_tls,
+    Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
+    begins_with_tls,
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -16,6 +19,7 @@ use tonic::transport::server::Connected;
 
 use super::guarded::Guarded;
 use super::{Connection, Door};
+use crate::access::Login;
 use crate::host::files::Caller;
 use crate::peer::PIPELINE_FIRST_BYTE;
 use crate::tls::{Encryption, Party, Protection};
@@ -46,6 +50,7 @@ pub(super) fn open_all(
             Accepted::new(
                 Stream::plain(guarded),
                 Protection::Exempt,
+                None,
                 Instant::now() + door.greeting_wait,
             )
         };
@@ -81,7 +86,7 @@ async fn open(
     deadline: Instant,
 ) -> Option<Accepted> {
     let first_byte = guarded.first_byte().await?;
-    let from = guarded.connection.from;
+    let from = guarded.from;
     let party = match caller {
         Caller::Peer => Party::Node,
         Caller::Client | Caller::Scraper => Party::Client,
@@ -93,9 +98,10 @@ async fn open(
         let failed =
             |error: &HandshakeError| encryption.handshake_failed(party, &from.to_string(), error);
         let (stream, is_pipeline) = shaken.inspect_err(failed).ok()?;
+        let shown = (caller == Caller::Client).then(|| certificates.shown_by(&stream));
         return Some(Accepted {
             is_pipeline,
-            ..Accepted::new(stream, Protection::Tls, deadline)
+            ..Accepted::new(stream, Protection::Tls, shown.flatten(), deadline)
         });
     }
 
@@ -106,7 +112,7 @@ async fn open(
     if protection == Protection::Exposed {
         guarded.also_ends_with(encryption.end_of_exposed(party));
     }
-    let mut accepted = Accepted::new(Stream::plain(guarded), protection, deadline);
+    let mut accepted = Accepted::new(Stream::plain(guarded), protection, None, deadline);
     accepted.is_pipeline = party == Party::Node && first_byte == PIPELINE_FIRST_BYTE;
     if party == Party::Node && encryption.refuses_plain(party) {
         if accepted.is_pipeline {
@@ -135,11 +141,37 @@ async fn handshake(
     Ok((certificates.accept_client(guarded, protocol).await?, false))
 }
 
+fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertificate>) -> Arc<Login> {
+    let host = guarded.from.ip();
+    // Loopback is exposed where the settings say that a proxy forwards to it.
+    let is_private = match protection {
+        Protection::Tls => true,
+        Protection::Exempt => host.is_loopback(),
+        Protection::Exposed => false,
+    };
+    let own = guarded.socket().local_addr();
+    let is_here = host.is_loopback() || own.is_ok_and(|own| own.ip().to_canonical() == host);
+    let source = Source::network(guarded.from, is_private).on_this_machine(is_here);
+    match shown {
+        Some(shown) => Login::new(source.with_certificate(shown.names), shown.is_node),
+        None => Login::new(source, false),
+    }
+}
+
 impl Accepted {
-    fn new(stream: Stream<Guarded>, protection: Protection, deadline: Instant) -> Self {
+    fn new(
+        stream: Stream<Guarded>,
+        protection: Protection,
+        shown: Option<ShownCertificate>,
+        deadline: Instant,
+    ) -> Self {
+        let guarded = stream.get_ref();
         let connection = Connection {
+            from: guarded.from,
+            publish: guarded.publish.clone(),
+            client: guarded.client.clone(),
             protection,
-            ..stream.get_ref().connection.clone()
+            login: login(guarded, protection, shown),
         };
         if let Some(client) = &connection.client {
             client.opened(protection);
@@ -159,6 +191,11 @@ impl Accepted {
     /// Whether it is a pipeline of another node, and not gRPC.
     pub(crate) fn is_pipeline(&self) -> bool {
         self.is_pipeline
+    }
+
+    /// Whom it logs in as.
+    pub(crate) fn login(&self) -> Arc<Login> {
+        Arc::clone(&self.connection.login)
     }
 
     /// The connection itself, to set its options.

@@ -8,10 +8,11 @@ use futures::StreamExt;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -19,8 +20,8 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use super::text;
-use super::{Connections, Watched};
+use super::{Connections, Watched, text, watcher};
+use crate::access::Login;
 use crate::host::files::Caller;
 use crate::limits;
 use crate::listen::{Door, accept};
@@ -63,8 +64,10 @@ pub(crate) async fn serve(
         tokio::select! {
             Some(connection) = accepted.next() => {
                 let Ok(connection) = connection else { continue };
-                let started = Arc::clone(&started);
-                let service = service_fn(move |request| answer(Arc::clone(&started), request));
+                let (started, login) = (Arc::clone(&started), connection.login());
+                let service = service_fn(move |request| {
+                    answer(Arc::clone(&started), Arc::clone(&login), request)
+                });
                 let served = hyper::server::conn::http1::Builder::new()
                     .timer(TokioTimer::new())
                     .header_read_timeout(limits::SCRAPER_WAIT_MAX)
@@ -84,6 +87,7 @@ pub(crate) async fn serve(
 
 async fn answer(
     started: Started,
+    login: Arc<Login>,
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
@@ -92,7 +96,13 @@ async fn answer(
     let Some(watched) = started.get().cloned() else {
         return Ok(starting(request.uri().path()));
     };
-    Ok(match request.uri().path() {
+    let (request, _) = request.into_parts();
+    if matches!(request.uri.path(), "/metrics" | "/targets")
+        && let Err(problem) = watcher::check(&watched.node.broker, &login, &request.headers).await
+    {
+        return Ok(refused(&problem));
+    }
+    Ok(match request.uri.path() {
         "/metrics" => metrics(watched).await,
         "/targets" => targets(&watched).await,
         "/healthz" => healthz(&watched),
@@ -103,6 +113,20 @@ async fn answer(
             "there is /metrics, /targets, /healthz and /readyz\n",
         ),
     })
+}
+
+fn refused(problem: &Problem) -> Response<Body> {
+    let status = match problem.reason() {
+        Reason::NotLoggedIn => StatusCode::UNAUTHORIZED,
+        Reason::NotAllowed => StatusCode::FORBIDDEN,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    let mut response = plain(status, format!("{}\n", problem.message()));
+    if status == StatusCode::UNAUTHORIZED {
+        let scheme = HeaderValue::from_static("Bearer");
+        response.headers_mut().insert(WWW_AUTHENTICATE, scheme);
+    }
+    response
 }
 
 async fn metrics(watched: Arc<Watched>) -> Response<Body> {

@@ -26,9 +26,10 @@ mod targets;
 mod text;
 mod tls;
 mod transactions;
+mod watcher;
 mod workers;
 
-pub(crate) use calls::Calls;
+pub(crate) use calls::{Call, Calls};
 pub(crate) use connections::{Connection, Connections};
 pub(crate) use http::{Started, serve};
 pub(crate) use scrape::Watched;

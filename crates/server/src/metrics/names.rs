@@ -388,6 +388,10 @@ metrics! {
     LINES_LOST = Counter "ticketrail_log_lines_lost_total" []
         "Log lines that could not be written to the standard error.";
 
+    // Users.
+    OPEN = Gauge "ticketrail_open" []
+        "1 while clients without a login have a right, and this node listens for clients on another address than loopback.";
+
     // TLS; only on a node with certificates.
     CERTIFICATE_EXPIRES = Gauge "ticketrail_certificate_expires_timestamp_seconds" ["use"]
         "Time at which the certificate for `clients`, that for `nodes` or that of the `ca` expires, in seconds since 1970.";

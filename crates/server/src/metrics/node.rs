@@ -36,6 +36,7 @@ pub(super) fn write(watched: &Watched, machine: &Machine, text: &mut Text) {
     losses::write(&node.broker.recent_losses(), text);
     bounds(node.broker.admission(), text);
     clients(watched, text);
+    text.one(&n::OPEN, u8::from(node.is_open()));
     if let Some(report) = node.tls_report() {
         tls::write(&report, node.encryption.handshake_failures(), text);
     }

@@ -243,7 +243,7 @@ mod tests {
             index += 1;
             let stamps = Stamps::default();
             state
-                .apply(index, &Entry { stamps, commands }, &())
+                .apply(index, &Entry { stamps, commands, acts: Vec::new() }, &())
                 .unwrap();
         };
         apply(vec![Command::Bootstrap(Bootstrap {

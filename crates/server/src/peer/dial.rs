@@ -168,7 +168,7 @@ async fn dial_client_port(
     encryption: Encryption,
 ) -> io::Result<Stream<TcpStream>> {
     if let Some(certificates) = encryption.certificates(Party::Client) {
-        let error = match certificates.connector().connect(&address).await {
+        let error = match certificates.connector_as_node().connect(&address).await {
             Ok(stream) => return Ok(stream),
             Err(error) => error,
         };

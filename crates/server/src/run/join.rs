@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use futures::future::join_all;
-use ticketrail_broker::Link;
+use ticketrail_broker::{Link, OpenTo};
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
@@ -16,6 +16,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use super::RunError;
+use crate::access::{AS_NODE, open_to_as_told};
 use crate::limits;
 use crate::log_throttle::LogThrottle;
 use crate::members::reason_of;
@@ -38,17 +39,18 @@ pub(super) struct Joining {
     pub(super) folder: PathBuf,
 }
 
-/// The identity of the cluster that is to be joined, from the first member that answers.
+/// The identity of the cluster that is to be joined and how open it is, from the first member that answers.
 pub(super) async fn cluster_id(
     endpoints: &[String],
+    node: NodeId,
     encryption: &Encryption,
-) -> Result<u128, RunError> {
+) -> Result<(u128, OpenTo), RunError> {
     let mut told = LogThrottle::default();
     loop {
         for endpoint in endpoints {
             let answer = async {
                 let mut client = client(endpoint, encryption)?;
-                let asked = client.get_cluster(v1::GetClusterRequest {});
+                let asked = client.get_cluster(as_node(node, v1::GetClusterRequest {}));
                 Ok::<_, Status>(timed(asked).await?.into_inner())
             };
             match answer.await {
@@ -56,7 +58,10 @@ pub(super) async fn cluster_id(
                     return Err(RunError::Start(not_without_tls(endpoint, encryption)));
                 }
                 Ok(seen) => match <[u8; 16]>::try_from(&seen.cluster_id[..]) {
-                    Ok(id) => return Ok(u128::from_be_bytes(id)),
+                    Ok(id) => {
+                        let open_to = open_to_as_told(seen.openness.as_ref());
+                        return Ok((u128::from_be_bytes(id), open_to));
+                    }
                     Err(_) => {
                         let message = format!("`{endpoint}` answers without a cluster id");
                         return Err(RunError::Start(message));
@@ -64,6 +69,9 @@ pub(super) async fn cluster_id(
                 },
                 Err(status) if reason_of(&status) == Some(Reason::TlsRequired) => {
                     return Err(RunError::Start(not_without_tls(endpoint, encryption)));
+                }
+                Err(status) if reason_of(&status) == Some(Reason::NotLoggedIn) => {
+                    return Err(RunError::Start(not_without_login(node)));
                 }
                 Err(status) => {
                     told.again(|| {
@@ -78,6 +86,14 @@ pub(super) async fn cluster_id(
         }
         sleep(limits::ENTER_AGAIN).await;
     }
+}
+
+fn not_without_login(node: NodeId) -> String {
+    format!(
+        "node {node} cannot join: the cluster needs a login, and this node has no certificate that it knows as a node's. Give it one of the \
+         cluster's CA (`ticketrail init --join --secure`); or start it with `cluster_id` in place of `join`, and add it as an administrator \
+         with `ticketrail cluster add`"
+    )
 }
 
 fn not_without_tls(endpoint: &str, encryption: &Encryption) -> String {
@@ -100,7 +116,7 @@ pub(super) async fn cluster_of(
 ) -> Option<u128> {
     let asked = endpoints.map(|endpoint| async move {
         let mut client = client(endpoint, encryption).ok()?;
-        let asked = client.get_cluster(v1::GetClusterRequest {});
+        let asked = client.get_cluster(as_node(node, v1::GetClusterRequest {}));
         let answer = timeout(limits::HELLO_WAIT_MAX, asked).await.ok()?.ok()?;
         let seen = answer.into_inner();
         let is_member = seen.nodes.iter().any(|member| member.node_id == node.0);
@@ -133,7 +149,7 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
             client_address: joining.address.client.clone(),
             peer_address: joining.address.peer.clone(),
         };
-        async move { timed(client.add_node(in_time(request))).await.map(drop) }
+        async move { timed(client.add_node(as_node(me, request))).await.map(drop) }
     };
     // Each welcome tells where the members are now, which a node that waits for a snapshot learns in no other way.
     let mut is_told = false;
@@ -151,7 +167,11 @@ pub(super) async fn join(replica: &Replica, peers: &Peers, joining: Joining) {
     }
     let promote = |mut client: ClusterServiceClient<Channel>| {
         let request = v1::PromoteNodeRequest { node_id: me.0 };
-        async move { timed(client.promote_node(in_time(request))).await.map(drop) }
+        async move {
+            timed(client.promote_node(as_node(me, request)))
+                .await
+                .map(drop)
+        }
     };
     if until_done(
         replica,
@@ -232,6 +252,17 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
                     ));
                     return false;
                 }
+                // It joined while the cluster was open, and asks again at each start.
+                Some(Reason::NotLoggedIn) if replica.is_initialized() => {
+                    tracing::info!(
+                        "this node has no login, and does not ask to {what}: an administrator can do that for it"
+                    );
+                    return false;
+                }
+                Some(Reason::NotLoggedIn) => {
+                    replica.fail(&not_without_login(me));
+                    return false;
+                }
                 _ => {
                     told.again(|| {
                         let why = status.message();
@@ -244,8 +275,10 @@ async fn until_done<F: Future<Output = Result<(), Status>>>(
     }
 }
 
-fn in_time<T>(request: T) -> Request<T> {
+/// With this node's certificate, that is its login.
+fn as_node<T>(node: NodeId, request: T) -> Request<T> {
     let mut request = Request::new(request);
+    request.metadata_mut().insert(AS_NODE, node.0.into());
     request.set_timeout(limits::JOIN_WAIT_MAX);
     request
 }

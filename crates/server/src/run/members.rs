@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use ticketrail_broker::OpenTo;
 use ticketrail_core::NodeId;
 use ticketrail_raft::{PeerAddress, Replica};
 use ticketrail_storage::{Identity, OsDisk, identity};
@@ -16,21 +17,23 @@ use crate::tls::Encryption;
 
 /// The cluster that the folder belongs to, or that shall be made in it. What was wrong in the settings of a node that has not taken part
 /// in anything yet is forgotten: its folder becomes that of the node that they name now.
+/// `open_to` gets the word of the member through which this node joins.
 pub(super) async fn cluster_id(
     config: &ServerConfig,
     encryption: &Encryption,
+    open_to: &mut OpenTo,
 ) -> Result<u128, RunError> {
     let folder = config.data_dir.join("log");
     if !folder.is_dir() {
-        return wanted(config, encryption, None).await;
+        return wanted(config, encryption, None, open_to).await;
     }
     let disk = OsDisk::new(&folder)
         .map_err(|error| RunError::Start(format!("`{}`: {error}", folder.display())))?;
     let Some(found) = identity::read(&disk)? else {
-        return wanted(config, encryption, None).await;
+        return wanted(config, encryption, None, open_to).await;
     };
     if !identity::has_taken_part(&disk)? {
-        let cluster_id = wanted(config, encryption, Some(found.cluster_id)).await?;
+        let cluster_id = wanted(config, encryption, Some(found.cluster_id), open_to).await?;
         let owner = Identity {
             cluster_id,
             node_id: config.node.0,
@@ -55,6 +58,7 @@ async fn wanted(
     config: &ServerConfig,
     encryption: &Encryption,
     before: Option<u128>,
+    open_to: &mut OpenTo,
 ) -> Result<u128, RunError> {
     let given = config.cluster_id;
     match &config.entrance {
@@ -68,7 +72,8 @@ async fn wanted(
             Ok(founded.unwrap_or(bootstrap.cluster_id))
         }
         Entrance::Join { endpoints, .. } => {
-            let found = join::cluster_id(endpoints, encryption).await?;
+            let (found, told) = join::cluster_id(endpoints, config.node, encryption).await?;
+            *open_to = told;
             match given.filter(|given| *given != found) {
                 Some(given) => Err(RunError::JoinsOther { found, given }),
                 None => Ok(found),

@@ -3,7 +3,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ticketrail_broker::{Broker, BrokerConfig, WallClockSource};
+use ticketrail_broker::{Broker, BrokerConfig, OpenTo, WallClockSource};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
 use ticketrail_proto::peer::peer_service_server::PeerServiceServer;
 use ticketrail_raft::{Folders, PeerAddress, Replica, ReplicaConfig};
@@ -23,6 +23,7 @@ use super::past::{self, PastKeeper};
 use super::strain::measure_strain;
 use super::wants::watch_wants;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
+use crate::access::{AdminSocket, OpennessFile};
 use crate::config::{Entrance, OverloadLimits, ServerConfig, is_reachable};
 use crate::grpc;
 use crate::health::quorum_lost_for;
@@ -79,7 +80,8 @@ impl Running {
             );
             peer_tasks.spawn(serve);
         }
-        let cluster_id = cluster_id(&config, &encryption).await?;
+        let mut open_to = OpenTo::Everything;
+        let cluster_id = cluster_id(&config, &encryption, &mut open_to).await?;
         let past = past::read(&config, cluster_id);
         let me = Me {
             cluster_id,
@@ -152,7 +154,7 @@ impl Running {
                 folders.disk_id(),
                 first_members.len(),
                 machine.wall_clock,
-                &config.overload,
+                &config,
             ),
             Arc::new(peers.clone()),
             |sink| Replica::start(replica_config, storage, transport, sink),
@@ -163,6 +165,14 @@ impl Running {
         let past = PastKeeper::start(&config.data_dir, cluster_id, broker.replica().clone());
         let past = past.map_err(|error| RunError::Start(error.to_string()))?;
         peers.serve(&broker);
+        let openness = OpennessFile::open(
+            &config.data_dir,
+            config.users.first_admin.is_some(),
+            open_to,
+        );
+        broker.presume_open_to(openness.presumed());
+        let admin_socket = admin_socket(&config);
+        let listens_on = listeners.clients.local_addr();
         let node = Arc::new(Node {
             broker,
             peers: peers.clone(),
@@ -178,6 +188,7 @@ impl Running {
             data: Mutex::default(),
             last_backup: LastBackup::of(&config.data_dir),
             clients: Arc::default(),
+            reachable_by_others: !listens_on.is_ok_and(|own| own.ip().to_canonical().is_loopback()),
             encryption,
         });
         let mut running = Self {
@@ -194,6 +205,7 @@ impl Running {
         running.measure(config.data_dir.clone());
         running.follow_members(config.data_dir.clone());
         running.follow_tls(policy_file);
+        running.follow_openness(openness);
         let own_address = OwnAddress::of(&config);
         let watched = Watched::new(
             Arc::clone(&running.node),
@@ -209,7 +221,13 @@ impl Running {
             running.peers.join_barrier().open();
         }
         running
-            .listen(listeners, config.reflection, &config.overload, &watched)
+            .listen(
+                listeners,
+                admin_socket,
+                config.reflection,
+                &config.overload,
+                &watched,
+            )
             .await?;
         // Set once, here.
         let _ = started.set(watched);
@@ -250,6 +268,12 @@ impl Running {
         self.peer_tasks.spawn(until(self.stop_peers.clone(), retry));
     }
 
+    fn follow_openness(&mut self, file: OpennessFile) {
+        let follow = file.follow(Arc::clone(&self.node));
+        self.peer_tasks
+            .spawn(until(self.stop_peers.clone(), follow));
+    }
+
     fn follow_members(&mut self, data_dir: PathBuf) {
         let replica = self.node.broker.replica().clone();
         let (peers, stop) = (self.peers.clone(), self.stop_peers.clone());
@@ -267,6 +291,7 @@ impl Running {
     async fn listen(
         &mut self,
         listeners: Listeners,
+        admin_socket: Option<AdminSocket>,
         reflection: bool,
         overload: &OverloadLimits,
         watched: &Watched,
@@ -311,6 +336,15 @@ impl Running {
         let (reporter, health) = grpc::health(&self.node).await;
         let watch = grpc::watch_health(reporter, Arc::clone(&self.node));
         self.client_tasks.spawn(watch);
+        if let Some(socket) = admin_socket {
+            let stopping = self.node.stopping.clone();
+            let routes = grpc::routes(&self.node, health.clone(), reflection)?;
+            let local = routes.serve_with_incoming_shutdown(
+                socket.accept(door.connection_bytes_max, self.kill.clone()),
+                async move { stopping.drains().await },
+            );
+            self.client_tasks.spawn(ended("the admin socket", local));
+        }
         let stopping = self.node.stopping.clone();
         let clients = grpc::routes(&self.node, health, reflection)?.serve_with_incoming_shutdown(
             accept(listeners.clients, self.kill.clone(), door),
@@ -430,6 +464,16 @@ fn metrics_address(config: &ServerConfig) -> Option<String> {
     Some(format!("{host}:{port}"))
 }
 
+/// A node serves without it, too: some file systems have no sockets.
+fn admin_socket(config: &ServerConfig) -> Option<AdminSocket> {
+    AdminSocket::remove_stale(&config.data_dir);
+    let bound = (config.users.admin_socket).then(|| AdminSocket::bind(&config.data_dir))?;
+    let warn = |error: &std::io::Error| {
+        tracing::warn!(%error, "`admin.sock` cannot be made in the data folder, so a lost password cannot be reset on this node");
+    };
+    bound.inspect_err(warn).ok()
+}
+
 async fn until(stop: CancellationToken, task: impl Future<Output = ()>) {
     stop.run_until_cancelled(task).await;
 }
@@ -449,7 +493,7 @@ fn broker_config(
     disk: DiskId,
     voters: usize,
     wall_clock: WallClockSource,
-    overload: &OverloadLimits,
+    config: &ServerConfig,
 ) -> BrokerConfig {
     BrokerConfig {
         node: me.node,
@@ -458,7 +502,8 @@ fn broker_config(
         cluster_id: me.cluster_id,
         state_version: STATE_VERSION,
         voters,
-        admission: overload.admission.clone(),
+        first_admin: config.users.first_admin,
+        admission: config.overload.admission.clone(),
         wall_clock,
         entropy: Arc::new(rand::random),
         enclose: BrokerConfig::plain(),

@@ -1,6 +1,10 @@
 //! Nodes in this process, on loopback and temporary folders.
 #![allow(dead_code, reason = "the test of spans uses a part")]
 
+// The test of spans includes this file by its path, and would look for the module elsewhere.
+#[path = "support/users.rs"]
+mod users;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,8 +22,8 @@ use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
 use ticketrail_server::{
-    Listeners, RunError, WrittenConfig, WrittenLimits, WrittenStop, WrittenTls, WrittenTracing,
-    run_on,
+    Listeners, RunError, WrittenConfig, WrittenLimits, WrittenMetrics, WrittenStop, WrittenTls,
+    WrittenTracing, WrittenUsers, new_token, run_on,
 };
 use ticketrail_tls::Connector;
 use tokio::net::TcpListener;
@@ -28,6 +32,9 @@ use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
+
+#[allow(unused_imports, reason = "the test of spans uses none of them")]
+pub(crate) use self::users::{User, allow, allow_in, authorized};
 
 /// A limit for every wait of a test: what takes longer is broken.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -40,6 +47,11 @@ pub(crate) struct Cluster {
     bootstrap: Option<String>,
     limits: WrittenLimits,
     tracing: WrittenTracing,
+    users: WrittenUsers,
+    /// That of `admin`, as whom the test calls a cluster that began closed; else empty.
+    token: String,
+    /// For a cluster of one node; counts from its next start on.
+    pub(crate) metrics: WrittenMetrics,
     /// What the test connects with; `None` is plain.
     pub(crate) connector: Option<Connector>,
 }
@@ -78,21 +90,38 @@ impl Cluster {
     /// Starts a node for each of these settings, and reaches them with TLS.
     pub(crate) async fn start_with_tls(each: Vec<WrittenTls>, connector: Connector) -> Self {
         let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
-        let mut cluster = Self::start_each(each, limits, tracing).await;
+        let mut cluster = Self::start_each(each, limits, tracing, false).await;
+        cluster.connector = Some(connector);
+        cluster
+    }
+
+    /// As [`Self::start`], but `anonymous` has no right, and the test calls as `admin`.
+    pub(crate) async fn start_closed(count: u64) -> Self {
+        let plain = (0..count).map(|_| WrittenTls::default()).collect();
+        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+        Self::start_each(plain, limits, tracing, true).await
+    }
+
+    /// The same with TLS.
+    pub(crate) async fn start_closed_with_tls(each: Vec<WrittenTls>, connector: Connector) -> Self {
+        let (limits, tracing) = (WrittenLimits::default(), WrittenTracing::default());
+        let mut cluster = Self::start_each(each, limits, tracing, true).await;
         cluster.connector = Some(connector);
         cluster
     }
 
     async fn start_as(count: u64, limits: WrittenLimits, tracing: WrittenTracing) -> Self {
         let plain = (0..count).map(|_| WrittenTls::default());
-        Self::start_each(plain.collect(), limits, tracing).await
+        Self::start_each(plain.collect(), limits, tracing, false).await
     }
 
     async fn start_each(
         each: Vec<WrittenTls>,
         limits: WrittenLimits,
         tracing: WrittenTracing,
+        is_closed: bool,
     ) -> Self {
+        let (token, first_admin_token_sha256) = is_closed.then(new_token).unzip();
         let mut nodes = Vec::new();
         let mut listeners = Vec::new();
         for (id, tls) in (1..).zip(each) {
@@ -120,6 +149,12 @@ impl Cluster {
             bootstrap: Some(bootstrap),
             limits,
             tracing,
+            users: WrittenUsers {
+                first_admin_token_sha256,
+                admin_socket: None,
+            },
+            token: token.unwrap_or_default(),
+            metrics: WrittenMetrics::default(),
             connector: None,
         };
         for (place, bound) in listeners.into_iter().enumerate() {
@@ -140,6 +175,8 @@ impl Cluster {
             limits: self.limits.clone(),
             tracing: self.tracing.clone(),
             tls: node.tls.clone(),
+            users: self.users.clone(),
+            metrics: self.metrics.clone(),
             stop: WrittenStop {
                 timeout_ms: Some(STOP.as_millis() as u64),
             },
@@ -280,11 +317,7 @@ impl Cluster {
     }
 
     pub(crate) fn channel(&self, place: usize) -> Channel {
-        let address = &self.nodes[place].client_address;
-        match &self.connector {
-            Some(connector) => over_tls(endpoint(address), connector.clone()),
-            None => channel(address),
-        }
+        self.with_token(&self.token).channel(place)
     }
 
     /// The place of the leader, once all agree.

@@ -36,6 +36,12 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "StreamService/GetGroup"
         | "StreamService/ListGroups"
         | "StreamService/ReadStream"
+        | "UserService/WhoAmI"
+        | "UserService/GetUser"
+        | "UserService/ListUsers"
+        | "UserService/ExplainAccess"
+        | "UserService/ListAuditEntries"
+        | "UserService/GetLoginActivity"
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
         | "ClusterService/Backup" => CallKind::Read,

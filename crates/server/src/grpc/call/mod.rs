@@ -1,7 +1,9 @@
 //! What every call of a client passes through, whatever it does.
 
 mod counted;
+mod entry;
 mod kind;
+mod need;
 mod unread;
 
 use std::future::Future;
@@ -11,7 +13,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ticketrail_broker::{Admission, Share};
+use ticketrail_broker::{Caller, OnBehalf, Share};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -19,15 +21,16 @@ use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
+use self::entry::no_caller;
 use self::kind::{is_standard, kind_of};
+use self::need::Need;
 use self::unread::in_pieces;
-use crate::clients::{Client, Clients, PlainCall};
+use crate::clients::{Client, PlainCall};
 use crate::limits;
 use crate::listen::Connection;
-use crate::metrics::Calls;
-use crate::node::Node;
-use crate::quorum_loss::QuorumLoss;
-use crate::tls::{Encryption, Party, Protection};
+use crate::metrics::Call;
+use crate::node::{Node, SharedNode};
+use crate::tls::{Party, Protection};
 
 pub(crate) use counted::MessageShares;
 
@@ -42,26 +45,33 @@ const NO_ENCODING: HeaderValue = HeaderValue::from_static("identity");
 /// Set to `1` in a request's metadata to be refused by a node that does not lead, not forwarded.
 const NO_FORWARD: &str = "ticketrail-no-forward";
 
-/// Until when a call must be answered: the client's deadline, or the default one. A request
-/// extension.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Deadline(pub(crate) Instant);
+/// What the layer has found out about a call. One request extension, since each costs an allocation.
+#[derive(Clone, Debug)]
+struct Admitted {
+    deadline: Instant,
+    /// None for a health check.
+    caller: Option<Caller>,
+}
+
+/// Until when a call must be answered: the client's deadline, or the default one.
+pub(crate) struct Deadline;
 
 impl Deadline {
     /// The deadline of a call.
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Instant {
-        let deadline = request.extensions().get::<Self>();
-        deadline.map_or_else(
+        let admitted = request.extensions().get::<Admitted>();
+        admitted.map_or_else(
             || Instant::now() + limits::DEADLINE_DEFAULT,
-            |deadline| deadline.0,
+            |admitted| admitted.deadline,
         )
     }
 }
 
-/// Where the client of a call connects from.
+/// Where the client of a call connects from; nowhere on the admin socket.
 pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<SocketAddr> {
     let connection = request.extensions().get::<Connection>();
-    connection.map(|connection| connection.from)
+    let from = connection.map(|connection| connection.from);
+    from.filter(|from| !from.ip().is_unspecified())
 }
 
 /// What protects the connection of a call.
@@ -90,34 +100,31 @@ impl AnswerShare {
     }
 }
 
-/// What every call passes: its bytes are counted, its deadline is read, a call that hangs is cut off, and a status that is
+/// What every call passes: its user is logged in, its bytes are counted, its deadline is read, a call that hangs is cut off, and a status that is
 /// not one of ours (tonic's about a request that is too large, not protobuf, or of an unknown method)
 /// gets the details that every status of ours has. And every call is counted.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct CallLayer {
-    pub(crate) calls: Arc<Calls>,
-    pub(crate) admission: Arc<Admission>,
+    pub(crate) node: SharedNode,
     /// The largest request that is decoded.
     pub(crate) request_bytes_max: usize,
-    /// Calls that wait when it begins are told, so that their clients ask another node.
-    pub(crate) quorum_loss: QuorumLoss,
-    pub(crate) encryption: Encryption,
-    pub(crate) clients: Arc<Clients>,
 }
 
 impl CallLayer {
     /// Notes who calls, and refuses a plain call where TLS is required. Kubernetes checks the health only in plain.
-    fn check_caller(&self, request: &Request<Body>) -> Result<(), Problem> {
-        let Some(connection) = request.extensions().get::<Connection>() else {
-            return Ok(());
-        };
+    fn check_caller(
+        &self,
+        request: &Request<Body>,
+        connection: &Connection,
+    ) -> Result<(), Problem> {
         let path = request.uri().path();
         let is_exposed = connection.protection == Protection::Exposed && !path.starts_with(HEALTH);
-        let is_refused = is_exposed && self.encryption.refuses_plain(Party::Client);
+        let is_refused = is_exposed && self.node.encryption.refuses_plain(Party::Client);
         if let Some(client) = &connection.client {
             client.calls(path, request.headers());
             if is_exposed {
-                self.clients
+                self.node
+                    .clients
                     .calls_plain(client, PlainCall { path, is_refused });
             }
         }
@@ -140,50 +147,121 @@ impl<S> Layer<S> for CallLayer {
 }
 
 /// See [`CallLayer`].
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct CallService<S> {
     inner: S,
     layer: CallLayer,
 }
 
+type Answering<E> = Pin<Box<dyn Future<Output = Result<Response<Body>, E>> + Send>>;
+
+/// The times of a call, which count from its arrival.
+#[derive(Clone, Copy)]
+struct Times {
+    deadline: Instant,
+    cut_off: Instant,
+}
+
+impl Times {
+    fn of(headers: &HeaderMap) -> Self {
+        let (now, asked) = (Instant::now(), timeout(headers));
+        let longest = limits::CALL_TIME_MAX;
+        Self {
+            deadline: now + asked.unwrap_or(limits::DEADLINE_DEFAULT),
+            cut_off: now + asked.map_or(longest, |asked| asked.min(longest)),
+        }
+    }
+}
+
 impl<S> Service<Request<Body>> for CallService<S>
 where
-    S: Service<Request<Body>, Response = Response<Body>>,
+    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
     S::Future: Send + 'static,
 {
     type Response = Response<Body>;
     type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, S::Error>> + Send>>;
+    type Future = Answering<S::Error>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
         self.inner.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let CallLayer {
-            calls,
-            admission,
-            request_bytes_max,
-            quorum_loss,
-            ..
-        } = &self.layer;
-        let call = calls.begin(request.uri().path());
-        let kind = kind_of(request.uri().path());
-        let is_standard = is_standard(request.uri().path());
-        if !is_standard && let Some(encoding) = encoding(request.headers()) {
+        let (node, path) = (&self.layer.node, request.uri().path());
+        let call = node.calls.begin(path);
+        if !is_standard(path)
+            && let Some(encoding) = encoding(request.headers())
+        {
             let mut answer = not_encoded(&encoding).into_http::<Body>();
             answer.headers_mut().insert(ACCEPT_ENCODING, NO_ENCODING);
-            let (parts, body) = answer.into_parts();
-            let body = call.watch(&parts.headers, body);
-            return Box::pin(async move { Ok(Response::from_parts(parts, body)) });
+            return at_once(call, answer);
         }
-        let admitted = self.layer.check_caller(&request);
-        if let Err(problem) =
-            admitted.and_then(|()| kind.map_or(Ok(()), |kind| admission.check_call(kind)))
-        {
-            let (parts, body) = problem.into_status().into_http::<Body>().into_parts();
-            let body = call.watch(&parts.headers, body);
-            return Box::pin(async move { Ok(Response::from_parts(parts, body)) });
+        let Some(connection) = request.extensions().get::<Connection>() else {
+            return refused(call, no_caller());
+        };
+        if let Err(problem) = self.layer.check_caller(&request, connection) {
+            return refused(call, problem);
+        }
+        let (need, times) = (Need::of(path), Times::of(request.headers()));
+        if need == Need::Nothing {
+            return self.serve(call, request, None, times);
+        }
+        if let Some(caller) = node.known_caller(need, connection, request.headers()) {
+            return self.serve(call, request, Some(caller), times);
+        }
+        let connection = connection.clone();
+        // This one was found ready, so it goes with the call.
+        let spare = self.clone();
+        let mut ready = std::mem::replace(self, spare);
+        Box::pin(async move {
+            let (parts, body) = request.into_parts();
+            let (node, until) = (
+                Arc::clone(&ready.layer.node),
+                times.deadline.min(times.cut_off),
+            );
+            let answer = match node.let_in(need, &connection, &parts.headers, until).await {
+                Ok(caller) => {
+                    ready.serve(call, Request::from_parts(parts, body), Some(caller), times)
+                }
+                Err(problem) => refused(call, problem),
+            };
+            answer.await
+        })
+    }
+}
+
+fn refused<E>(call: Call, problem: Problem) -> Answering<E> {
+    at_once(call, problem.into_status().into_http())
+}
+
+fn at_once<E>(call: Call, answer: Response<Body>) -> Answering<E> {
+    let (parts, body) = answer.into_parts();
+    let body = call.watch(&parts.headers, body);
+    Box::pin(async move { Ok(Response::from_parts(parts, body)) })
+}
+
+impl<S> CallService<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>>,
+    S::Future: Send + 'static,
+{
+    /// Hands a call whose caller is let in to its service.
+    fn serve(
+        &mut self,
+        call: Call,
+        request: Request<Body>,
+        caller: Option<Caller>,
+        Times { deadline, cut_off }: Times,
+    ) -> Answering<S::Error> {
+        let CallLayer {
+            node,
+            request_bytes_max,
+        } = &self.layer;
+        let admission = node.broker.admission();
+        let kind = kind_of(request.uri().path());
+        let is_standard = is_standard(request.uri().path());
+        if let Err(problem) = kind.map_or(Ok(()), |kind| admission.check_call(kind)) {
+            return refused(call, problem);
         }
         let (parts, body) = request.into_parts();
         let connection = parts.extensions.get::<Connection>();
@@ -191,16 +269,12 @@ where
         let (body, shares) = counted::count(kind, body, admission, connection, *request_bytes_max);
         let mut request = Request::from_parts(parts, body);
         request.extensions_mut().insert(shares.clone());
-        let now = Instant::now();
-        let asked = timeout(request.headers());
-        let deadline = now + asked.unwrap_or(limits::DEADLINE_DEFAULT);
-        request.extensions_mut().insert(Deadline(deadline));
-        let cut_off = now
-            + asked.map_or(limits::CALL_TIME_MAX, |asked| {
-                asked.min(limits::CALL_TIME_MAX)
-            });
+        request
+            .extensions_mut()
+            .insert(Admitted { deadline, caller });
         let answer = self.inner.call(request);
-        let quorum_loss = quorum_loss.clone();
+        // Calls that wait when it is lost are told, so that their clients ask another node.
+        let quorum_loss = node.quorum_loss.clone();
         Box::pin(async move {
             // What a call took is given back when it is answered; streams keep their own.
             let _shares = shares;
@@ -230,11 +304,21 @@ where
 }
 
 impl Node {
-    /// A request that this node may serve, and its deadline.
-    pub(crate) fn taken<T>(&self, request: tonic::Request<T>) -> Result<(T, Instant), Problem> {
+    /// The broker for the user of a call.
+    pub(crate) fn on_behalf<T>(&self, request: &tonic::Request<T>) -> Result<OnBehalf, Problem> {
+        let admitted = request.extensions().get::<Admitted>();
+        let caller = admitted.and_then(|admitted| admitted.caller.as_ref());
+        Ok(self.broker.on_behalf_of(caller.ok_or_else(no_caller)?))
+    }
+
+    /// A request that this node may serve, its deadline, and the broker for its user.
+    pub(crate) fn taken_by<T>(
+        &self,
+        request: tonic::Request<T>,
+    ) -> Result<(T, Instant, OnBehalf), Problem> {
         self.check_forward(&request)?;
-        let deadline = Deadline::of(&request);
-        Ok((request.into_inner(), deadline))
+        let (deadline, broker) = (Deadline::of(&request), self.on_behalf(&request)?);
+        Ok((request.into_inner(), deadline, broker))
     }
 
     /// Refuses a request that must not be forwarded, where this node does not lead; and any where

@@ -1,0 +1,72 @@
+//! Section `[users]`: the first user, and the way back in.
+
+use serde::Deserialize;
+use ticketrail_broker::TokenHash;
+
+use super::ConfigError;
+use super::validated::invalid;
+
+/// As written.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WrittenUsers {
+    /// Makes a new cluster begin closed, with the user `admin`: the id and the SHA-256 of that user's token, as `ID:HEX`.
+    /// `ticketrail init --secure` writes it. Give all first members the same. Only the very first start uses it (default none).
+    pub first_admin_token_sha256: Option<String>,
+    /// Whether the node serves `admin.sock` in its data folder. Whoever can open that socket is an administrator, without a
+    /// login (default `true`).
+    pub admin_socket: Option<bool>,
+}
+
+/// The users of a node's settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UsersConfig {
+    /// The token of the user that a new cluster begins with.
+    pub first_admin: Option<TokenHash>,
+    /// The node serves its admin socket.
+    pub admin_socket: bool,
+}
+
+impl WrittenUsers {
+    pub(super) fn or(self, other: Self) -> Self {
+        Self {
+            first_admin_token_sha256: (self.first_admin_token_sha256)
+                .or(other.first_admin_token_sha256),
+            admin_socket: self.admin_socket.or(other.admin_socket),
+        }
+    }
+
+    pub(super) fn validate(self) -> Result<UsersConfig, ConfigError> {
+        let first_admin = self.first_admin_token_sha256.map(|text| {
+            let must = "the token's id and its SHA-256 in hexadecimal, as `ID:HEX`";
+            // It may be the token itself, which no error shows.
+            let found = format!("another text of {} characters", text.chars().count());
+            (text.parse()).map_err(|()| invalid("users.first_admin_token_sha256", must, found))
+        });
+        Ok(UsersConfig {
+            first_admin: first_admin.transpose()?,
+            admin_socket: self.admin_socket.unwrap_or(true),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_in_the_place_of_its_hash_is_refused_and_not_shown() {
+        let validate = |text: &str| {
+            let written = WrittenUsers {
+                first_admin_token_sha256: Some(text.to_owned()),
+                admin_socket: None,
+            };
+            written.validate()
+        };
+        let (token, hash) = crate::new_token();
+        assert!(validate(&hash).unwrap().first_admin.is_some());
+        let error = validate(&token).unwrap_err().to_string();
+        assert!(error.contains("users.first_admin_token_sha256"), "{error}");
+        assert!(!error.contains(&token[30..]), "{error}");
+    }
+}

@@ -1,0 +1,45 @@
+//! Who may read the metrics. They name all queues, so it takes the right to watch them all.
+
+use hyper::header::{HeaderMap, USER_AGENT};
+use ticketrail_broker::{Broker, OpenTo};
+use ticketrail_core::Right;
+use ticketrail_proto::error::{Problem, Reason, Wanted};
+use tokio::time::Instant;
+
+use crate::access::Login;
+use crate::limits;
+
+const ALL: Wanted<'static> = Wanted {
+    right: Right::Watch,
+    namespace: "*",
+    name: "*",
+    group: "",
+};
+
+/// Lets `anonymous` in if it may watch everything, and else a user who may.
+pub(super) async fn check(
+    broker: &Broker,
+    login: &Login,
+    headers: &HeaderMap,
+) -> Result<(), Problem> {
+    if OpenTo::of(&broker.anonymous()) >= OpenTo::Watching {
+        return Ok(());
+    }
+    let program = headers.get(USER_AGENT).and_then(|said| said.to_str().ok());
+    let program = program.unwrap_or_default().chars();
+    let program: String = program.take(limits::PROGRAM_CHARS_MAX).collect();
+    login.source().introduce(&program);
+    let deadline = Instant::now() + limits::SCRAPER_WAIT_MAX;
+    let caller = login.caller(broker, headers, deadline).await?;
+    let required = caller.require_everywhere(ALL.right, ALL.namespace).await;
+    match (required, OpenTo::of(&caller.row()) >= OpenTo::Watching) {
+        (_, true) => Ok(()),
+        (Err(problem), _) if problem.reason() == Reason::NoLeader => Err(problem),
+        _ if caller.is_anonymous() => Err(Problem::new(
+            Reason::NotLoggedIn,
+            "the metrics need `Authorization: Bearer TOKEN` of a user who may watch everything: \
+             ticketrail user allow NAME watch '*' --namespace '*'",
+        )),
+        _ => Err(Problem::not_allowed(caller.name(), ALL)),
+    }
+}

@@ -1,0 +1,163 @@
+//! The certificates of clients, and that of a node on the port for clients.
+
+use std::ops::Range;
+use std::time::SystemTime;
+
+use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
+use ticketrail_server::{Listeners, WrittenConfig, WrittenTls, run_on};
+use ticketrail_tls::{CLUSTER_NAME, Ca, ClientIdentity, Connector, Issued, NODE_NAME, Pem, Trust};
+use tokio::net::TcpListener;
+use tonic::Request;
+
+use super::*;
+use crate::support::{Cluster, endpoint, over_tls};
+
+fn valid() -> Range<SystemTime> {
+    let day = Duration::from_secs(86_400);
+    SystemTime::now() - day..SystemTime::now() + 365 * day
+}
+
+pub(super) fn of_a_new_ca() -> (WrittenTls, Connector, Ca) {
+    let (ca, own) = Ca::create(valid()).unwrap();
+    let node = ca
+        .issue("a node", &[CLUSTER_NAME, NODE_NAME], valid())
+        .unwrap();
+    let trust = Trust::read(&Pem::text("the CA", &own.certificate)).unwrap();
+    let settings = WrittenTls {
+        certificate: Some(node.certificate),
+        key: Some(node.key),
+        ca: Some(own.certificate),
+        ..WrittenTls::default()
+    };
+    (settings, Connector::new(trust, None).unwrap(), ca)
+}
+
+fn showing(cluster: &Cluster, issued: &Issued) -> Channel {
+    let identity = ClientIdentity::read(&issued.pair()).unwrap();
+    let connector = cluster
+        .connector
+        .as_ref()
+        .unwrap()
+        .with_identity(Some(identity));
+    over_tls(endpoint(&cluster.nodes[0].client_address), connector)
+}
+
+fn certificate(name: &str) -> Kind {
+    Kind::CertificateName(name.to_owned())
+}
+
+#[tokio::test]
+async fn a_certificate_logs_in_once_it_belongs_to_a_user() {
+    let (settings, connector, ca) = of_a_new_ca();
+    let cluster = Cluster::start_closed_with_tls(vec![settings], connector).await;
+    let shop = showing(&cluster, &ca.issue_client("the shop", valid()).unwrap());
+    let mut status = ClusterServiceClient::new(shop.clone());
+    let answer = status.get_cluster(v1::GetClusterRequest {}).await;
+    assert!(refused(answer, Reason::NotLoggedIn).contains("`the shop` belongs to no user"));
+    cluster
+        .user_with("shop", &[], certificate("the shop"))
+        .await;
+    assert_eq!(name(&shop).await, "shop");
+    cluster
+        .update_user("shop", |update| update.disabled = Some(true))
+        .await;
+    refused(who(&shop).await, Reason::NotLoggedIn);
+}
+
+#[tokio::test]
+async fn only_the_ca_for_clients_vouches_for_a_name() {
+    let ((mut settings, connector, of_nodes), (other, _, of_clients)) =
+        (of_a_new_ca(), of_a_new_ca());
+    settings.client_ca = other.ca;
+    let cluster = Cluster::start_closed_with_tls(vec![settings], connector).await;
+    cluster
+        .user_with("shop", &[], certificate("shop.example"))
+        .await;
+    let by_dns_name = of_clients
+        .issue("a pod", &["shop.example"], valid())
+        .unwrap();
+    assert_eq!(name(&showing(&cluster, &by_dns_name)).await, "shop");
+    let expired = SystemTime::UNIX_EPOCH..valid().start;
+    for (issued, words) in [
+        (
+            of_nodes.issue_client("shop.example", valid()),
+            "was issued by",
+        ),
+        (
+            of_clients.issue_client("shop.example", expired),
+            "expired on",
+        ),
+    ] {
+        let mut status = ClusterServiceClient::new(showing(&cluster, &issued.unwrap()));
+        let answer = status.get_cluster(v1::GetClusterRequest {}).await;
+        let said = refused(answer, Reason::NotLoggedIn);
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+fn as_node_2<T>(request: T) -> Request<T> {
+    let mut request = Request::new(request);
+    request
+        .metadata_mut()
+        .insert("ticketrail-node", 2_u64.into());
+    request
+}
+
+#[tokio::test]
+async fn the_certificate_of_a_node_serves_only_its_own_join() {
+    let (settings, connector, ca) = of_a_new_ca();
+    let cluster = Cluster::start_closed_with_tls(vec![settings], connector).await;
+    let channel = showing(
+        &cluster,
+        &ca.issue("a node", &[NODE_NAME], valid()).unwrap(),
+    );
+    let mut node = ClusterServiceClient::new(channel.clone());
+    let status = v1::GetClusterRequest {};
+    node.get_cluster(as_node_2(status)).await.unwrap();
+    let other = as_node_2(v1::PromoteNodeRequest { node_id: 1 });
+    refused(node.promote_node(other).await, Reason::NotAllowed);
+    let list = as_node_2(v1::ListUsersRequest::default());
+    let answer = UserServiceClient::new(channel).list_users(list).await;
+    refused(answer, Reason::NotAllowed);
+
+    let of_a_client = showing(&cluster, &ca.issue_client(NODE_NAME, valid()).unwrap());
+    let mut client = ClusterServiceClient::new(of_a_client);
+    refused(
+        client.get_cluster(as_node_2(status)).await,
+        Reason::NotLoggedIn,
+    );
+}
+
+#[tokio::test]
+async fn a_node_joins_a_closed_cluster_by_its_certificate() {
+    let (settings, connector, _) = of_a_new_ca();
+    let cluster = Cluster::start_closed_with_tls(vec![settings.clone()], connector.clone()).await;
+    let listeners = Listeners {
+        clients: TcpListener::bind("127.0.0.1:0").await.unwrap(),
+        peers: TcpListener::bind("127.0.0.1:0").await.unwrap(),
+    };
+    let address = listeners.clients.local_addr().unwrap().to_string();
+    let config = WrittenConfig {
+        node_id: Some(2),
+        listen: Some(address.clone()),
+        peer_listen: Some(listeners.peers.local_addr().unwrap().to_string()),
+        data_dir: Some(cluster.folder().join("node-2")),
+        join: Some(cluster.nodes[0].client_address.clone()),
+        tls: settings,
+        ..WrittenConfig::default()
+    };
+    let joins = run_on(config.validate().unwrap(), listeners, async {
+        until("its vote", async || {
+            let seen = cluster
+                .cluster(0)
+                .get_cluster(v1::GetClusterRequest {})
+                .await;
+            let nodes = seen.unwrap().into_inner().nodes;
+            nodes.iter().any(|node| node.node_id == 2 && node.voter)
+        })
+        .await;
+        let stranger = who(&over_tls(endpoint(&address), connector)).await;
+        assert!(!stranger.unwrap().open);
+    });
+    joins.await.unwrap();
+}
