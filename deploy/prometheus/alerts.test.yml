@@ -685,3 +685,19 @@ tests:
                 TLS handshakes between a and other nodes keep failing: a node has a wrong certificate, or a stranger calls the peer port.
                 The node's log says why
       - {eval_time: 40m, alertname: TicketrailNodeHandshakesFail}
+
+  - name: an open cluster is reported once, until it is closed
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_open{job="ticketrail",instance="a"}', values: "1x65 0x10"}
+      - {series: 'ticketrail_open{job="ticketrail",instance="b"}', values: "1x65 0x10"}
+    alert_rule_test:
+      - {eval_time: 55m, alertname: TicketrailOpen}
+      - eval_time: 62m
+        alertname: TicketrailOpen
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail}
+            exp_annotations:
+              summary: >-
+                Whoever reaches the cluster of job ticketrail has rights without a login: `ticketrail user show anonymous` says which
+      - {eval_time: 70m, alertname: TicketrailOpen}

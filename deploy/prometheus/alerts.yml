@@ -454,6 +454,16 @@ groups:
             TLS handshakes between {{ $labels.instance }} and other nodes keep failing: a node has a wrong certificate, or a stranger calls the
             peer port. The node's log says why
 
+  - name: ticketrail-users
+    rules:
+      - alert: TicketrailOpen
+        expr: max by (job) (ticketrail_open) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Whoever reaches the cluster of job {{ $labels.job }} has rights without a login: `ticketrail user show anonymous` says which
+
   - name: ticketrail-machine
     rules:
       - alert: TicketrailDiskLow

@@ -14,3 +14,13 @@ scrape_configs:
     http_sd_configs:
       - {url: "http://10.0.0.1:7600/targets", refresh_interval: 15s}
       - {url: "http://10.0.0.2:7600/targets", refresh_interval: 15s}
+
+    # A closed cluster tells its metrics only to a user who may watch everything, and takes a token only over TLS:
+    #
+    #     ticketrail user create prometheus --write-token ticketrail.token
+    #     ticketrail user allow prometheus watch '*' --namespace '*'
+    #
+    # Write `https://` above, and give these two settings to the job and to each of its `http_sd_configs`, and `scheme: https` to the job:
+    #
+    #     authorization: {credentials_file: ticketrail.token}
+    #     tls_config: {ca_file: ticketrail-ca.pem, server_name: ticketrail}

@@ -38,6 +38,8 @@ const CONFIG: &str = "\
 
 /// Its trouble takes a million messages. `alerts.test.yml` makes it fire, and `troubles` checks that nodes have the series that it reads.
 const OF_A_MILLION_IDS: &str = "TicketrailDeduplicationIds";
+/// Its trouble takes a node that listens on more than loopback. `alerts.test.yml` makes it fire.
+const OF_OTHER_ADDRESSES: &str = "TicketrailOpen";
 
 const TIDY_EVERY: Duration = secs(2);
 /// How often a moment is looked at before what it shows counts.
@@ -195,7 +197,7 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         .rules
         .lines()
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
-    let alerts = alerts.filter(|alert| *alert != OF_A_MILLION_IDS);
+    let alerts = alerts.filter(|alert| ![OF_A_MILLION_IDS, OF_OTHER_ADDRESSES].contains(alert));
     let quiet: Vec<&str> = alerts.filter(|alert| !fired.contains(alert)).collect();
     let of_disks = [
         "TicketrailPublishesBlocked",
