@@ -141,7 +141,7 @@ pub(super) async fn a_stranger_can_neither_join_nor_be_added(site: &mut Site) {
     let other = site.other_ca.ca.certificate().subject.clone();
     let (issued_by_own, issued_by_other) =
         (format!("issued by `{own}`"), format!("issued by `{other}`"));
-    // The file of the CA is no secret. With it a stranger gets as far as to ask the cluster to add it.
+    // The file of the CA is no secret. With it a stranger gets as far as to ask the cluster, which wants a login.
     let mut knows_the_ca = site.other_ca.settings();
     let ca = fs::read_to_string(site.file(CA_FILE)).unwrap();
     knows_the_ca["ca"] = format!("{ca}{}", site.other_ca.pem).into();
@@ -153,7 +153,7 @@ pub(super) async fn a_stranger_can_neither_join_nor_be_added(site: &mut Site) {
             Some(site.other_ca.settings()),
             &*issued_by_own,
         ),
-        (13, Entrance::Join, Some(knows_the_ca), &*issued_by_other),
+        (13, Entrance::Join, Some(knows_the_ca), "needs a login"),
         (14, Entrance::Wait, None, "TLS"),
         (
             15,

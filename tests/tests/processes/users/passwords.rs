@@ -17,6 +17,7 @@ use tonic::Code;
 use super::closed::Closed;
 use crate::tls::said;
 
+pub(super) const OF_ALICE: &str = "correct horse of alice";
 /// Each on a connection of its own, and all at once.
 const GUESSES: usize = 64;
 /// Each hash takes 19 MiB. If a node computed all at once, it would need five times this.
@@ -35,10 +36,9 @@ async fn logs_in(node: Clients, user: &str, password: &str) -> Result<(), Refuse
 }
 
 pub(super) async fn many_wrong_ones_disturb_nobody(closed: &Closed) {
-    const PASSWORD: &str = "correct horse of alice";
     const GUESS: &str = "wrong horse number";
     let cluster = &closed.cluster;
-    closed.person("alice", PASSWORD).await;
+    closed.person("alice", OF_ALICE).await;
     closed.keep_secret(GUESS);
     cluster.queue("tips").create().await;
     let token = closed.user("till", &[Right::Publish], "tips").await;
@@ -53,7 +53,7 @@ pub(super) async fn many_wrong_ones_disturb_nobody(closed: &Closed) {
             let answer = logs_in(from, user, &format!("{GUESS} {number}")).await;
             answer.unwrap_err()
         };
-        let refusals = join_all((0..GUESSES).map(|number| guess(number))).await;
+        let refusals = join_all((0..GUESSES).map(&guess)).await;
         is_over.set(true);
         refusals
     };
@@ -80,12 +80,12 @@ pub(super) async fn many_wrong_ones_disturb_nobody(closed: &Closed) {
         .partition(|refused| refused.is(Code::Unauthenticated, "NOT_LOGGED_IN"));
     assert!(!wrong.is_empty(), "none was looked at: {waiting:#?}");
     for refused in waiting {
-        assert!(refused.retry_after.is_some(), "{refused}");
+        assert_eq!(refused.reason, "OVERLOADED", "{refused}");
     }
     let grown = cluster.resident_bytes_peak(node) - memory;
     assert!(grown < MEMORY_BYTES_MAX, "{grown} bytes more");
     // Nobody can lock her out.
-    logs_in(cluster.on(node), "alice", PASSWORD).await.unwrap();
+    logs_in(cluster.on(node), "alice", OF_ALICE).await.unwrap();
 }
 
 pub(super) async fn a_lost_one_is_replaced_through_the_admin_socket(closed: &Closed) {

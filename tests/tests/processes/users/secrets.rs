@@ -9,6 +9,7 @@ use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Authorization, Refused};
 
 use super::closed::Closed;
+use super::passwords::OF_ALICE;
 use crate::tls::assert_says;
 
 #[track_caller]
@@ -20,14 +21,18 @@ fn assert_has_none(closed: &Closed, what: &str, text: &str) {
 
 pub(super) async fn none_is_shown(closed: &Closed) {
     let cluster = &closed.cluster;
-    // A token with a slip of the pen is nearly the secret.
+    // With a slip of the pen it is nearly the secret.
     let token = closed.user("clumsy", &[], "").await;
-    let mistyped = Authorization::token(&format!("{token}x"));
-    let mut clumsy = cluster.on(1).logged_in(&mistyped).users;
-    let refusal = clumsy.who_am_i(WhoAmIRequest {}).await.unwrap_err();
-    let refusal = format!("{:?}", Refused::from(&refusal));
-    assert_says(&refusal, &["NOT_LOGGED_IN"]);
-    assert_has_none(closed, "a refusal", &refusal);
+    for mistyped in [
+        Authorization::token(&format!("{token}x")),
+        Authorization::password("alice", &format!("{OF_ALICE}x")),
+    ] {
+        let mut clumsy = cluster.on(1).logged_in(&mistyped).users;
+        let refusal = clumsy.who_am_i(WhoAmIRequest {}).await.unwrap_err();
+        let refusal = format!("{:?}", Refused::from(&refusal));
+        assert_says(&refusal, &["NOT_LOGGED_IN"]);
+        assert_has_none(closed, "a refusal", &refusal);
+    }
 
     for line in [
         "audit --limit 1000 --output json",

@@ -109,7 +109,7 @@ async fn give_and_take_away(
         admin.update_user(update(vec![], rights)).await.unwrap();
         Instant::now()
     };
-    let programs = join_all(cluster.ids().into_iter().map(|id| through(id)));
+    let programs = join_all(cluster.ids().into_iter().map(&through));
     let both = timeout(secs(60), async { tokio::join!(programs, take_away) });
     let (refused, answered) = both.await.expect("each node refuses");
 
@@ -196,7 +196,8 @@ pub(super) async fn a_node_that_is_cut_off_serves_no_deleted_user(closed: &Close
     })
     .await;
     for (call, answer) in everything(&leaver, QUEUE).await {
-        assert_eq!(answer.expect_err(call).reason, "NOT_LOGGED_IN", "{call}");
+        let refused = Refused::from(&answer.expect_err(call));
+        assert_eq!(refused.reason, "NOT_LOGGED_IN", "{call}: {refused}");
     }
     let after = cluster.stats(QUEUE).await;
     assert_eq!(
@@ -214,10 +215,7 @@ async fn has_noticed(cluster: &Cluster, id: NodeId, log_from: usize) {
 }
 
 /// A call for each right on a queue.
-async fn everything(user: &Clients, queue: &str) -> [(&'static str, Result<(), Refused>); 6] {
-    fn told<T>(answer: Result<T, Status>) -> Result<(), Refused> {
-        answer.map(drop).map_err(|status| Refused::from(&status))
-    }
+async fn everything(user: &Clients, queue: &str) -> [(&'static str, Result<(), Status>); 6] {
     macro_rules! about_the_queue {
         ($kind:ident) => {{
             let request = $kind {
@@ -235,11 +233,11 @@ async fn everything(user: &Clients, queue: &str) -> [(&'static str, Result<(), R
     let receive = about_the_queue!(ReceiveRequest);
     let purge = about_the_queue!(PurgeQueueRequest);
     [
-        ("publish", told(user.publisher.publish(one).await)),
-        ("list", told(user.topology.list_queues(list).await)),
-        ("counts", told(user.admin.get_queue_stats(stats).await)),
-        ("peek", told(user.consumer.peek(peek).await)),
-        ("receive", told(user.consumer.receive(receive).await)),
-        ("purge", told(user.admin.purge_queue(purge).await)),
+        ("publish", user.publisher.publish(one).await.map(drop)),
+        ("list", user.topology.list_queues(list).await.map(drop)),
+        ("counts", user.admin.get_queue_stats(stats).await.map(drop)),
+        ("peek", user.consumer.peek(peek).await.map(drop)),
+        ("receive", user.consumer.receive(receive).await.map(drop)),
+        ("purge", user.admin.purge_queue(purge).await.map(drop)),
     ]
 }

@@ -26,8 +26,13 @@ impl Asking {
             allow: [publish.clone()]
         });
         self.expect(3, "a user", users.update_user(update).await);
+        // An older cluster has no other user.
+        let user = match self.version {
+            ..3 => "anonymous",
+            _ => &self.name,
+        };
         let add = with!(AddSecretRequest {
-            user: &self.name,
+            user: user,
             secret: token
         });
         let added = users.add_secret(add).await;
@@ -35,25 +40,29 @@ impl Asking {
             .as_ref()
             .map_or("0123456789abcdef", |added| &added.get_ref().secret_id);
         let end = with!(EndSecretRequest {
-            user: &self.name,
+            user: user,
             secret_id: secret_id
         });
         self.expect(3, "a user", added);
         self.expect(3, "a user", users.end_secret(end).await);
-        let delete = with!(DeleteUserRequest { name: &self.name });
+        let delete = DeleteUserRequest {
+            name: self.name.clone(),
+        };
         self.expect(3, "a user", users.delete_user(delete).await);
 
         let me = users.who_am_i(WhoAmIRequest {}).await.unwrap().into_inner();
         assert!(me.open, "{me:?}");
         assert_eq!(me.user.unwrap().name, "anonymous");
-        let get = with!(GetUserRequest { name: "anonymous" });
+        let get = GetUserRequest {
+            name: "anonymous".to_owned(),
+        };
         self.expect(1, "a user", users.get_user(get).await);
         let list = ListUsersRequest::default();
         self.expect(1, "the users", users.list_users(list).await);
-        let explain = with!(ExplainAccessRequest {
-            user: "anonymous",
-            wanted: publish
-        });
+        let explain = ExplainAccessRequest {
+            user: "anonymous".to_owned(),
+            wanted: Some(publish),
+        };
         let explained = users.explain_access(explain).await.unwrap();
         assert!(explained.get_ref().allowed, "{explained:?}");
         let activity = GetLoginActivityRequest::default();
