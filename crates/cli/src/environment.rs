@@ -6,7 +6,7 @@ use clap::CommandFactory;
 use ticketrail_proto::error::nearest_name;
 
 use crate::args::Arguments;
-use crate::contexts::FILE_VARIABLE;
+use crate::contexts::{FILE_VARIABLE, LOGIN_VARIABLES};
 use crate::failure::{Failure, Result};
 use crate::verbs::is_of_a_message;
 
@@ -54,7 +54,9 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let Some(rest) = name.strip_prefix(PREFIX) else {
             continue;
         };
-        let is_known = known.iter().any(|one| one.variable == rest) || name == FILE_VARIABLE;
+        let is_known = known.iter().any(|one| one.variable == rest)
+            || name == FILE_VARIABLE
+            || LOGIN_VARIABLES.contains(&name.as_str());
         if is_known || is_of_a_service(rest) || is_of_a_message(&name) {
             continue;
         }
@@ -140,6 +142,8 @@ mod tests {
             "TICKETRAIL_SERVER_NAME",
             "TICKETRAIL_CONTEXT",
             "TICKETRAIL_CONTEXTS_FILE",
+            "TICKETRAIL_TOKEN_FILE",
+            "TICKETRAIL_KEY",
             "TICKETRAIL_TLS_CERTIFICATE",
             "TICKETRAIL_TLS_REQUIRE",
             "TICKETRAIL_SERVICE_HOST",

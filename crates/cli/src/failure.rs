@@ -1,6 +1,7 @@
 //! How a verb fails: the sentence, what to do next, and the exit code.
 
 mod json;
+mod login;
 mod tls;
 
 use std::io;
@@ -13,6 +14,7 @@ use tokio::signal::unix::SignalKind;
 use crate::args::Format;
 use crate::show::option::{in_options, of_a_stream, option};
 use crate::signals;
+pub(crate) use login::with_origin;
 pub(crate) use tls::advice as tls_advice;
 
 /// What the exit codes mean, for `--help`.
@@ -29,7 +31,7 @@ Exit codes:
 With --output json, an error is one JSON object on the last line of standard error.";
 
 /// Calls and fields of the API, which no verb has: advice that names them is for programs.
-const FOR_PROGRAMS: [&str; 26] = [
+const FOR_PROGRAMS: [&str; 33] = [
     "CreateNamespace",
     "CreateQueue",
     "UpdateQueue",
@@ -54,6 +56,13 @@ const FOR_PROGRAMS: [&str; 26] = [
     "OpenProducer",
     "ListProducers",
     "DeleteProducer",
+    "ListUsers",
+    "GetUser",
+    "CreateUser",
+    "UpdateUser",
+    "AddSecret",
+    "EndSecret",
+    "SetQuota",
     "`mandatory`",
     "attempt id",
 ];
@@ -167,7 +176,10 @@ impl Failure {
             } if error.is_outcome_unknown() => UNAVAILABLE,
             Self::Cluster { error, .. } if error.is_outcome_unknown() => UNKNOWN,
             Self::Cluster { error, .. }
-                if matches!(error.reason(), "INVALID_ENDPOINT" | "INVALID_CA") =>
+                if matches!(
+                    error.reason(),
+                    "INVALID_ENDPOINT" | "INVALID_CA" | "INVALID_LOGIN"
+                ) =>
             {
                 USAGE
             }
@@ -250,6 +262,8 @@ pub(crate) fn for_people(error: &Error) -> &str {
     match error.reason() {
         // Its items are in the hints, as they were typed.
         "TRANSACTION_REFUSED" => "the transaction was refused, and nothing was done",
+        // Its advice is a command, with names that may look like calls.
+        "NOT_ALLOWED" | "NOT_LOGGED_IN" => error.message(),
         _ => without_calls(error.message()),
     }
 }
@@ -319,7 +333,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "UNIMPLEMENTED" => Some(
             "is this a Ticketrail server, of a version that fits this program? It may also be the port for nodes (7500), not that for clients (7400)",
         ),
-        _ => tls_advice(error),
+        _ => tls_advice(error).or_else(|| login::advice(error)),
     }
 }
 

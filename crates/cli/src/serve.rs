@@ -2,6 +2,7 @@
 
 use std::ffi::CString;
 use std::future::pending;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
@@ -88,7 +89,12 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
         Some(certificates) => ClientOptions::new().tls_connector(certificates.connector()),
         None => ClientOptions::new(),
     };
-    let client = client.connect_lazy([&config.address.client])?;
+    // The library sends the passwords of visitors in plain only to loopback.
+    let here = certificates
+        .is_none()
+        .then(|| on_loopback(&config.listen.to_string()));
+    let client =
+        client.connect_lazy([here.flatten().as_ref().unwrap_or(&config.address.client)])?;
     let address = lookup_host(listen).await.map_err(wrong)?.next();
     let nobody = || Failure::Local(format!("console.listen: `{listen}` has no address"));
     let options = Options {
@@ -103,6 +109,17 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     tracing::info!(address, hint, "the console is there");
     let console = console.with_topology_file(&Format);
     Ok(Some(console.admitting_while(has_files_to_spare)))
+}
+
+/// The address at which this machine reaches a node that listens on all of its addresses, or on loopback.
+fn on_loopback(listen: &str) -> Option<String> {
+    let mut address: SocketAddr = listen.parse().ok()?;
+    match address.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => address.set_ip(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
+        _ => {}
+    }
+    (address.ip().is_loopback() && address.port() != 0).then(|| address.to_string())
 }
 
 /// The configuration of a node, from flags, environment and file.

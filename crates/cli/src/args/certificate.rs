@@ -7,6 +7,7 @@ use clap::{Args, Subcommand, ValueEnum, value_parser};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Certificate {
     Create(CreateCertificates),
+    Client(ClientCertificate),
     /// Give files a new certificate and a new key, with the same names and from the same CA
     ///
     /// The files are changed in place, and everything else in them stays as it is. If a setting names a file, that file is changed.
@@ -63,6 +64,26 @@ pub(crate) struct CreateCertificates {
     pub(crate) ca_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) validity: Validity,
+}
+
+/// Make a certificate with which a program logs in, from the cluster's own CA
+///
+/// It writes NAME.pem and NAME.key. The certificate logs in as the user that has its name as a secret: see `ticketrail user create
+/// --certificate`.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  ticketrail certificate client billing --to billing")]
+pub(crate) struct ClientCertificate {
+    /// The name in the certificate
+    pub(crate) name: String,
+    /// The folder to write the files to
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    pub(crate) to: PathBuf,
+    /// The folder of ticketrail-ca.pem and ticketrail-ca.key
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    pub(crate) ca_dir: PathBuf,
+    /// The days for which the certificate is valid
+    #[arg(long, value_name = "N", default_value_t = 730, value_parser = value_parser!(u32).range(1..=36_500))]
+    pub(crate) days: u32,
 }
 
 /// The files of nodes, and the CA that issued their certificates.

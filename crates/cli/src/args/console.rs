@@ -8,8 +8,8 @@ use clap::Args;
 /// Show the cluster in a browser, with a playground for experiments
 ///
 /// The command prints the address to open. By default the console listens on loopback, so only this machine reaches it. On any
-/// other address, visitors need the token in the printed address. Anybody with the token can do everything that the console
-/// offers. Without --tls-certificate the token and the pages cross the network unencrypted.
+/// other address, visitors need the token in the printed address, or a login if the cluster is closed. On loopback the console
+/// acts as the user that this command logs in as. Without --tls-certificate the token and the pages cross the network unencrypted.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Console {
     /// The address to listen on. Port 0 picks a free port

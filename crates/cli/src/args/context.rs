@@ -4,14 +4,14 @@ use clap::Subcommand;
 
 const ADD_EXAMPLES: &str = "\
 Examples:
-  ticketrail context add prod --endpoints a:7400,b:7400,c:7400 --ca ticketrail-ca.pem
+  ticketrail context add prod --endpoints a:7400,b:7400,c:7400 --ca ticketrail-ca.pem --token-file admin.token
   ticketrail context add shop --endpoints https://queues.example.com:7400 --namespace shop --use";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Contexts {
-    /// Store --endpoints, --ca, --server-name and --namespace under a name
+    /// Store --endpoints, --ca, --server-name, --namespace and the token of --token-file under a name
     ///
-    /// The context gets a copy of the CA, so the file is not needed afterwards. Variables of the environment are not stored. The first
+    /// The context gets a copy of the CA and of the token, so the files are not needed afterwards. Variables of the environment are not stored. The first
     /// context becomes the current one.
     #[command(alias = "create", after_help = ADD_EXAMPLES)]
     Add {
@@ -21,7 +21,7 @@ pub(crate) enum Contexts {
         /// Make it the current context
         #[arg(long = "use")]
         make_current: bool,
-        /// Replace the context of this name, if there is one
+        /// Replace the context of this name, if there is one. Its login stays if an address and a CA stay the same
         #[arg(long)]
         replace: bool,
     },

@@ -1,13 +1,15 @@
 //! The options that every verb understands: which cluster, and how to show its answers.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use ticketrail_client::ClientOptions;
+use ticketrail_client::{ClientOptions, parse_endpoints};
 use ticketrail_tls::Connector;
 
 use super::Format;
+use crate::contexts::Chosen;
 use crate::units::parse_duration;
 
 /// The nodes of `ticketrail dev`.
@@ -20,7 +22,8 @@ const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// The nodes to connect to: host:port, separated by commas. A bare port uses the host before it. With https:// or --ca they use TLS
+    /// The nodes to connect to: host:port, separated by commas. A bare port uses the host before it. With https:// or --ca they use TLS.
+    /// unix:PATH is the admin socket of a node on this machine
     #[arg(
         long,
         global = true,
@@ -47,6 +50,9 @@ pub(crate) struct Global {
         value_name = "NAME"
     )]
     pub(crate) server_name: Option<String>,
+    /// Log in with the token in this file, instead of the login of the variables or of the context: see `ticketrail login --help`
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
     /// The context to use, instead of the current one and of the variables for endpoints and TLS
     #[arg(long, global = true, env = "TICKETRAIL_CONTEXT", value_name = "NAME")]
     pub(crate) context: Option<String>,
@@ -70,6 +76,9 @@ pub(crate) struct Global {
     /// Made of `ca` and `server_name` by [`crate::contexts::settle`], so that the CA is read once.
     #[arg(skip)]
     pub(crate) connector: Option<Connector>,
+    /// Chosen by [`crate::contexts::settle`].
+    #[arg(skip)]
+    pub(crate) login: Chosen,
 }
 
 /// How the options that a context can give were given.
@@ -94,14 +103,23 @@ pub(crate) enum By {
 impl Global {
     /// The options of a client that makes the calls of a command.
     pub(crate) fn client_options(&self) -> ClientOptions {
-        let options = ClientOptions::new()
+        let mut options = ClientOptions::new()
             .namespace(self.namespace.clone())
             .timeout(self.timeout)
             .unreachable_max(UNREACHABLE_MAX);
-        match self.connector.clone() {
-            Some(connector) => options.tls_connector(connector),
+        if let Some(connector) = self.connector.clone() {
+            options = options.tls_connector(connector);
+        }
+        match self.login.login.clone() {
+            Some(login) => options.login(login),
             None => options,
         }
+    }
+
+    /// Whether the endpoint is a node's admin socket, which takes no TLS and no login.
+    pub(crate) fn is_admin_socket(&self) -> bool {
+        let endpoints = parse_endpoints(&self.endpoints).unwrap_or_default();
+        endpoints.iter().any(|one| one.starts_with("unix:"))
     }
 
     /// Notes how each option was given. An empty variable counts as none. An empty flag does not: `--ca "$UNSET"` must not turn TLS off.

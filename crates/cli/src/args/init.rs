@@ -17,8 +17,8 @@ pub(crate) struct Init {
     /// Let the nodes join the cluster at --endpoints, with ids that were never used there. By default they form a new cluster
     #[arg(long)]
     pub(crate) join: bool,
-    /// Encrypt with TLS. Makes a certificate authority (CA), and puts a certificate and a key into each node's file. With --join, uses
-    /// the cluster's CA
+    /// Require TLS and a login. Makes a certificate authority (CA), puts a certificate and a key into each node's file, and writes
+    /// the token of the first user to admin.token. With --join, uses the cluster's CA and users
     #[arg(long)]
     pub(crate) secure: bool,
     /// The folder of ticketrail-ca.pem and ticketrail-ca.key. By default that of --to. A new cluster uses a CA that exists only if

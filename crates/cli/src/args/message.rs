@@ -137,8 +137,14 @@ pub(crate) struct Consume {
     /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA is that of a
     /// context which no option changes, it gets TICKETRAIL_CONTEXT, too. That wins over the other variables, so `ticketrail` in
     /// the command follows a change of the context.
+    ///
+    /// It gets the name of the login: the files of a token, a password or a certificate, or the context. It gets no secret itself,
+    /// unless --exec-login is given.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
+    /// Also give the command a token or a password that is in the environment, or the context's token as TICKETRAIL_TOKEN
+    #[arg(long, requires = "exec", conflicts_with = "ack")]
+    pub(crate) exec_login: bool,
     /// Run up to N commands at a time
     #[arg(long, default_value_t = 1, requires = "exec", value_name = "N",
           value_parser = clap::value_parser!(u16).range(1..=1000))]

@@ -8,7 +8,16 @@ use clap::{Command, Error};
 use crate::failure::Failure;
 
 /// Options that people of other systems look for: what they are called here.
-const ELSEWHERE: [(&str, &str); 13] = [
+const ELSEWHERE: [(&str, &str); 16] = [
+    (
+        "--token",
+        "no option takes a secret, which others would see in `ps`: write --token-file FILE, or set TICKETRAIL_TOKEN",
+    ),
+    (
+        "--password",
+        "no option takes a secret, which others would see in `ps`: log in with ticketrail login USER",
+    ),
+    ("--user", "log in with ticketrail login USER"),
     ("--json", "write --output json"),
     (
         "--key",

@@ -1,5 +1,6 @@
 //! The command line, as `--help` shows it.
 
+mod audit;
 mod backup;
 mod bench;
 mod binding;
@@ -17,8 +18,10 @@ mod keys;
 mod labels;
 mod lease;
 mod limits;
+mod login;
 mod message;
 mod mistake;
+mod namespace;
 mod node;
 mod position;
 mod producer;
@@ -32,6 +35,7 @@ mod stream;
 mod top;
 mod topology;
 mod transact;
+mod user;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -41,11 +45,14 @@ use clap_complete::Shell;
 
 use crate::failure::{EXIT_CODES, Failure};
 
+pub(crate) use audit::{Audit, Past};
 pub(crate) use backup::{Backup, BackupVerb, Restore};
 pub(crate) use bench::{Bench, Load, Timed};
 pub(crate) use binding::{Binding, BindingOptions, HeadersMatch};
 pub(crate) use cancel::{Cancel, Ids};
-pub(crate) use certificate::{CaStep, Certificate, CreateCertificates, NodeFiles, Validity};
+pub(crate) use certificate::{
+    CaStep, Certificate, ClientCertificate, CreateCertificates, NodeFiles, Validity,
+};
 pub(crate) use cluster::{Cluster, TlsChange};
 pub(crate) use console::Console;
 pub(crate) use context::Contexts;
@@ -63,7 +70,9 @@ pub(crate) use limits::{
     LimitOptions, OrNone, Overflow, parse_duration_or_none, parse_max_bytes, parse_max_messages,
     parse_rate,
 };
+pub(crate) use login::LogIn;
 pub(crate) use message::{Consume, Receive, Settle, SettleHow};
+pub(crate) use namespace::{Namespace, Quota};
 pub(crate) use node::{Dev, Serve};
 pub(crate) use position::{Position, parse_position};
 pub(crate) use producer::Producer;
@@ -80,6 +89,7 @@ pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
 pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, Topology};
 pub(crate) use transact::Transact;
+pub(crate) use user::{CreateUser, Permissions, Rights, Rotate, User, parse_right};
 
 /// Ticketrail: a replicated message broker. Every confirmed message is on the disks of a majority.
 #[derive(Debug, Parser)]
@@ -142,13 +152,22 @@ pub(crate) enum Verb {
     /// Apply or export a file of queues, exchanges and bindings
     #[command(subcommand)]
     Topology(Topology),
-    /// Create, show, label and delete namespaces
+    /// Create, show, label and delete namespaces, and limit what they hold
     #[command(subcommand)]
     Namespace(Namespace),
+    /// Create users, and say what each may do
+    #[command(subcommand)]
+    User(User),
+    Login(LogIn),
+    /// Remove the login from the context, and end the token that `login` got for a password
+    Logout,
+    /// Show which user this command logs in as, and what that user may do
+    Whoami,
+    Audit(Audit),
     /// Show the cluster, and change its members and its TLS policy
     #[command(subcommand)]
     Cluster(Cluster),
-    /// Make, renew and show the TLS certificates of nodes
+    /// Make, renew and show the TLS certificates of nodes and clients
     #[command(subcommand)]
     Certificate(Certificate),
     /// Store the endpoints and the CA of a cluster under a name, and choose the cluster that commands go to
@@ -176,42 +195,6 @@ pub(crate) enum Verb {
     Man {
         /// The folder. It is created if it does not exist
         folder: PathBuf,
-    },
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum Namespace {
-    /// Create a namespace, unless it exists
-    #[command(alias = "declare")]
-    Create {
-        /// The name
-        name: String,
-        #[command(flatten)]
-        labels: LabelOptions,
-    },
-    /// List the namespaces
-    #[command(alias = "ls")]
-    List,
-    /// Show a namespace
-    Show {
-        /// The name
-        name: String,
-    },
-    /// Set, remove or show the labels of a namespace
-    #[command(
-        after_help = "Example:\n  ticketrail namespace label shop team=billing --remove on-call"
-    )]
-    Label {
-        /// The name
-        name: String,
-        #[command(flatten)]
-        changes: LabelChanges,
-    },
-    /// Delete an empty namespace
-    #[command(alias = "rm")]
-    Delete {
-        /// The name
-        name: String,
     },
 }
 
@@ -384,6 +367,12 @@ mod tests {
             "ticketrail bench drain --count 1000",
             "ticketrail bench fanout --count 1000",
             "ticketrail --output json bench compare a.json b.json",
+            "ticketrail dev --secure",
+            "ticketrail user create ada --password --valid-for 30d --max-connections 5",
+            "ticketrail user update ada --description=",
+            "ticketrail --token-file admin.token user delete anonymous --yes",
+            "ticketrail consume orders --exec cat --exec-login",
+            "ticketrail audit --since 18:30 --until 5m -n 5",
             "ticketrail man pages",
             "ticketrail completions bash",
         ] {
@@ -476,6 +465,13 @@ mod tests {
             "ticketrail context use",
             "ticketrail context use prod --none",
             "ticketrail cluster tls allow-plain --force",
+            "ticketrail user create ada --password --write-token F",
+            "ticketrail user create ada --no-secret --valid-for 1d",
+            "ticketrail user allow ada read orders",
+            "ticketrail login ada --token",
+            "ticketrail audit --refused --action PurgeQueue",
+            "ticketrail namespace quota shop --max-queues 0",
+            "ticketrail consume orders --exec-login",
             "ticketrail dev --nodes 0",
             "ticketrail backup",
             "ticketrail backup --to b verify b",

@@ -23,6 +23,9 @@ pub(crate) struct Dev {
     /// Create the queues `demo.orders`, `demo.tasks` and `demo.orders.dead`, with light traffic
     #[arg(long)]
     pub(crate) demo: bool,
+    /// Require TLS and a login, as a cluster of `init --secure` does. The data folder gets ca.pem and admin.token
+    #[arg(long)]
+    pub(crate) secure: bool,
 }
 
 /// Run one node of a cluster.
@@ -87,7 +90,7 @@ pub(crate) struct Serve {
     /// Whether clients may fetch the protos by gRPC reflection [default: true]
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub(crate) reflection: Option<bool>,
-    /// A TOML file with these settings and further ones, in the sections `[tls]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
+    /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
     /// `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,

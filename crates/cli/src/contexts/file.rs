@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::StoredLogin;
 use crate::failure::{Failure, Result};
 
 /// Names another file.
@@ -36,6 +37,7 @@ pub(crate) struct Stored {
     pub(crate) server_name: Option<String>,
     /// PEM text.
     pub(crate) ca: Option<String>,
+    pub(crate) login: Option<StoredLogin>,
 }
 
 impl ContextsFile {
@@ -103,7 +105,7 @@ impl ContextsFile {
                 "contexts are stored in the home folder, and there is none: set HOME or {FILE_VARIABLE}"
             ))
         })?;
-        let text = toml::to_string(self).expect("it has only texts and tables");
+        let text = toml::to_string(self).expect("it has only texts, booleans and tables");
         replace(path, &text).map_err(|error| failed(path, error))
     }
 }

@@ -4,11 +4,14 @@
 //! | --- | --- | --- |
 //! | named, by `--context` or its variable | always | flags |
 //! | the current one | if no endpoints are given | flags and variables |
+//!
+//! [`login`] says which login it uses.
 
 mod ca;
 mod file;
+mod login;
 
-use ticketrail_client::Code;
+use ticketrail_client::{Code, Login};
 use ticketrail_tls::{Connector, Pem, Trust};
 
 use crate::args::{By, ENDPOINTS_DEFAULT, Global};
@@ -16,14 +19,20 @@ use crate::failure::{Failure, Result};
 
 pub(crate) use ca::Ca;
 pub(crate) use file::{ContextsFile, FILE_VARIABLE, Stored};
+pub(crate) use login::{Chosen, LOGIN_VARIABLES, Origin, StoredLogin, Token, login_variables};
 
 /// The options as they hold. After this, `context` is the one that is used, and `ca` is good for another process.
 pub(crate) fn settle(global: Global) -> Result<Global> {
-    settle_with(global, ContextsFile::read)
+    let of_variables = || Login::from_env().map_err(|error| Failure::Usage(error.message().into()));
+    settle_with(global, ContextsFile::read, of_variables)
 }
 
 /// `read` is called only if a context may be used: a damaged file must not stop a command that names its nodes.
-fn settle_with(mut global: Global, read: impl FnOnce() -> Result<ContextsFile>) -> Result<Global> {
+fn settle_with(
+    mut global: Global,
+    read: impl FnOnce() -> Result<ContextsFile>,
+    of_variables: impl FnOnce() -> Result<Option<Login>>,
+) -> Result<Global> {
     let used = match global.context.take() {
         Some(name) if name.is_empty() => None,
         Some(name) => Some((read()?.get(&name)?.clone(), name)),
@@ -35,9 +44,13 @@ fn settle_with(mut global: Global, read: impl FnOnce() -> Result<ContextsFile>) 
         }
     };
     let mut stored_ca = None;
-    if let Some((stored, name)) = used {
-        stored_ca = fill(&mut global, stored, &name);
-        global.context = Some(name);
+    if let Some((stored, name)) = &used {
+        stored_ca = fill(&mut global, stored.clone(), name);
+        global.context = Some(name.clone());
+    }
+    if global.is_admin_socket() {
+        // Whoever has lost a password still has the variables for TLS in the shell.
+        (stored_ca, global.ca, global.server_name) = (None, None, None);
     }
     let ca = match (stored_ca, &global.ca) {
         (Some(pem), _) => Some(Ca::of(pem)?),
@@ -50,6 +63,8 @@ fn settle_with(mut global: Global, read: impl FnOnce() -> Result<ContextsFile>) 
     if is_default && global.connector.is_some() {
         global.endpoints = ENDPOINTS_DEFAULT.replace("http:", "https:");
     }
+    let stored = used.as_ref().map(|(stored, _)| stored);
+    global.login = login::choose(&global, stored, of_variables)?;
     Ok(global)
 }
 
@@ -127,7 +142,7 @@ pub(crate) fn current() -> Option<(String, String)> {
     Some((name.to_owned(), stored.endpoints.clone()))
 }
 
-/// The variables that are set here and win over the current context, as far as the way to the nodes goes.
+/// The variables that are set here and win over the current context, as far as the way to the nodes and the login go.
 pub(crate) fn overriding_variables() -> Vec<&'static str> {
     let names = [
         "TICKETRAIL_CONTEXT",
@@ -136,7 +151,8 @@ pub(crate) fn overriding_variables() -> Vec<&'static str> {
         "TICKETRAIL_SERVER_NAME",
     ];
     let is_set = |name: &&str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    names.into_iter().filter(is_set).collect()
+    let set = names.into_iter().filter(is_set);
+    set.chain(login_variables()).collect()
 }
 
 #[cfg(test)]
@@ -152,7 +168,8 @@ mod tests {
         let (_, ca) = ticketrail_tls::Ca::create(now..now).unwrap();
         let text = format!(
             "current = 'prod'\n[contexts.test]\nendpoints = 'http://test:1'\n\
-             [contexts.prod]\nendpoints = 'https://prod:1'\nnamespace = 'shop'\nca = '''{}'''",
+             [contexts.prod]\nendpoints = 'https://prod:1'\nnamespace = 'shop'\nca = '''{}'''\n\
+             login.token = 'trk1_prod'",
             ca.certificate
         );
         ContextsFile::parse("contexts.toml".into(), &text)
@@ -177,7 +194,9 @@ mod tests {
                 context: by("context"),
                 namespace: by("namespace"),
             },
+            token_file: value("token_file").map(Into::into),
             connector: None,
+            login: Chosen::default(),
         }
     }
 
@@ -185,7 +204,7 @@ mod tests {
     fn flags_win_over_variables_and_those_over_the_current_context() {
         use By::{Flag, Variable};
         let settled = |options: &[(&str, By, &str)]| {
-            let global = settle_with(global(options), file).unwrap();
+            let global = settle_with(global(options), file, || Ok(None)).unwrap();
             let tls = global.connector.map_or("plain", |_| "TLS");
             let context = global.context.unwrap_or("-".to_owned());
             format!("{context} {} {} {tls}", global.endpoints, global.namespace)
@@ -209,9 +228,50 @@ mod tests {
     }
 
     #[test]
+    fn the_login_of_a_context_goes_only_to_its_nodes_with_its_ca() {
+        let now = SystemTime::now();
+        let (_, other) = ticketrail_tls::Ca::create(now..now).unwrap();
+        let prod = ("context", By::Flag, "prod");
+        let at = |endpoints| ("endpoints", By::Flag, endpoints);
+        for (options, origin) in [
+            (&[][..], Origin::Context),
+            (&[prod, at("prod:1")], Origin::Context),
+            (&[at("prod:1")], Origin::Nowhere),
+            (&[prod, at("prod:1,other:1")], Origin::Withheld),
+            (&[("server_name", By::Flag, "other")], Origin::Withheld),
+            (
+                &[("ca", By::Variable, &other.certificate)],
+                Origin::Withheld,
+            ),
+            (&[prod, at("unix:admin.sock")], Origin::AdminSocket),
+        ] {
+            let chosen = settle_with(global(options), file, || Ok(None))
+                .unwrap()
+                .login;
+            assert_eq!(chosen.origin, origin, "{options:?}");
+            assert_eq!(chosen.login.is_some(), origin == Origin::Context);
+        }
+    }
+
+    #[test]
+    fn the_flag_wins_over_the_variables_and_those_over_the_login_of_any_context() {
+        let origin = |options: &[(&str, By, &str)]| {
+            let of_variables = || Ok(Some(Login::Token("trk1_mine".to_owned())));
+            let settled = settle_with(global(options), file, of_variables);
+            settled.unwrap().login.origin
+        };
+        assert_eq!(origin(&[("context", By::Flag, "prod")]), Origin::Variables);
+        assert_eq!(origin(&[("token_file", By::Flag, "F")]), Origin::Flag);
+        let socket = ("endpoints", By::Flag, "unix:admin.sock");
+        assert_eq!(origin(&[socket]), Origin::AdminSocket);
+    }
+
+    #[test]
     fn a_command_that_names_its_nodes_reads_no_contexts() {
         let unread = || panic!("the file was read");
-        let global = settle_with(global(&[("endpoints", By::Flag, "a:1")]), unread);
+        let global = settle_with(global(&[("endpoints", By::Flag, "a:1")]), unread, || {
+            Ok(None)
+        });
         assert_eq!(global.unwrap().endpoints, "a:1");
     }
 
@@ -222,7 +282,8 @@ mod tests {
             ("ca", "", "INVALID_CA"),
             ("server_name", "", "INVALID_ENDPOINT"),
         ] {
-            let failure = settle_with(global(&[(option, By::Flag, value)]), file).unwrap_err();
+            let failure =
+                settle_with(global(&[(option, By::Flag, value)]), file, || Ok(None)).unwrap_err();
             assert!(failure.lines()[0].contains(words), "{failure:?}");
             assert_eq!(failure.exit_code(), 2);
         }

@@ -7,6 +7,7 @@ use ticketrail_client::proto::{GetClusterResponse, NodeRole};
 
 use super::plan::Plan;
 use crate::units::plural;
+use crate::verbs::quoted;
 use crate::{contexts, show};
 
 pub(super) const KEYS: &str =
@@ -38,12 +39,28 @@ pub(super) fn text(
     let context = contexts::current().filter(|(_, endpoints)| is_elsewhere(endpoints));
     let context = context.map(|(name, _)| name);
     let endpoints = (!plan.is_default() || context.is_some()).then(|| plan.endpoints_short());
-    let variables = contexts::overriding_variables();
+    let exports = plan.secure().into_iter().flat_map(|files| {
+        [
+            ("TICKETRAIL_CA", files.ca()),
+            ("TICKETRAIL_TOKEN_FILE", files.token()),
+        ]
+    });
+    let exports: Vec<_> = exports.collect();
+    let mut variables = contexts::overriding_variables();
+    variables.retain(|name| exports.iter().all(|(exported, _)| exported != name));
     lines.extend(way_here(
         context.as_deref(),
         &variables,
         endpoints.as_deref(),
     ));
+    for (name, file) in exports {
+        // The other terminal may be in another folder.
+        let file = std::path::absolute(&file).unwrap_or(file);
+        lines.push(format!(
+            "  export {name}={}",
+            quoted(&file.display().to_string())
+        ));
+    }
     for line in [
         "queue create hello",
         "publish hello 'first message'",
@@ -89,7 +106,7 @@ pub(super) fn table(plan: &Plan, seen: &GetClusterResponse, pids: &BTreeMap<u64,
             id.to_string(),
             role.to_owned(),
             pids.get(&id).map_or_else(|| "-".to_owned(), u32::to_string),
-            format!("http://{}", plan.client_address(id)),
+            plan.endpoint(id),
             plan.peer_address(id),
             plan.metrics_address(id),
             plan.log_file(id).display().to_string(),

@@ -1,6 +1,5 @@
 //! The console beside the nodes of `dev`, whose pages can kill and start them.
 
-use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, NodeOrder, Options};
 use tokio::sync::mpsc;
 
@@ -15,7 +14,7 @@ pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> Strin
         listen,
         nodes: Some(orders),
     };
-    let client = match ClientOptions::new().connect_lazy(plan.endpoints()) {
+    let client = match plan.options().connect_lazy(plan.endpoints()) {
         Ok(client) => client,
         Err(error) => return format!("There is no console: {error}."),
     };
@@ -29,7 +28,16 @@ pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> Strin
                     let _ = say(&format!("the console ended: {error}"));
                 }
             });
-            format!("See all of it in a browser: {address}")
+            let log_in = plan.secure().map(|files| {
+                format!(
+                    "\nLog in there with the token in {}",
+                    files.token().display()
+                )
+            });
+            format!(
+                "See all of it in a browser: {address}{}",
+                log_in.unwrap_or_default()
+            )
         }
         Err(error) => format!("There is no console on {listen}: {error}."),
     }

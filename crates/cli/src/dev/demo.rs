@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use ticketrail_client::{
-    Client, ClientOptions, DeadLetterTarget, Labels, Leased, Message, QueueSettings, Result,
-    RetryBackoff,
+    Client, ClientOptions, DeadLetterTarget, Labels, Leased, Message, QueueSettings, Reason,
+    Result, RetryBackoff,
 };
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -27,11 +27,11 @@ const NACK_ONE_IN: u32 = 12;
 const REJECT_ONE_IN: u32 = 60;
 
 /// Runs until it is aborted.
-pub(super) fn start(endpoints: Vec<String>) -> JoinHandle<()> {
+pub(super) fn start(options: ClientOptions, endpoints: Vec<String>) -> JoinHandle<()> {
     tokio::spawn(async move {
         loop {
             // The terminal may be gone; the traffic goes on.
-            match traffic(&endpoints).await {
+            match traffic(options.clone(), &endpoints).await {
                 Ok(Ended::ForNow) => {}
                 Ok(Ended::NotItsQueue(name)) => {
                     let (key, text) = LABEL;
@@ -39,6 +39,10 @@ pub(super) fn start(endpoints: Vec<String>) -> JoinHandle<()> {
                         "the demo does not run: it would take all messages of `{name}`, and that queue is not known as the demo's. To give \
                          it to the demo, run `ticketrail queue label {name} {key}={text}` and start again"
                     ));
+                    return;
+                }
+                Err(error) if error.is(Reason::NotLoggedIn) => {
+                    let _ = say(&format!("the demo ends: {error}"));
                     return;
                 }
                 Err(error) => drop(say(&format!("the demo pauses: {error}"))),
@@ -55,8 +59,8 @@ enum Ended {
     NotItsQueue(&'static str),
 }
 
-async fn traffic(endpoints: &[String]) -> Result<Ended> {
-    let client = ClientOptions::new()
+async fn traffic(options: ClientOptions, endpoints: &[String]) -> Result<Ended> {
+    let client = options
         .timeout(Duration::from_secs(10))
         .connect_lazy(endpoints)?;
     let mut missing = Vec::new();

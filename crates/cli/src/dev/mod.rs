@@ -5,14 +5,15 @@ mod banner;
 mod console;
 mod demo;
 mod keys;
+mod look;
 mod node;
 mod plan;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use ticketrail_client::Error;
 use ticketrail_client::proto::GetClusterResponse;
-use ticketrail_client::{Client, ClientOptions};
 use ticketrail_console::NodeOrder;
 use tokio::sync::mpsc;
 
@@ -20,6 +21,7 @@ use crate::args::Dev;
 use crate::failure::{Failure, Result};
 use crate::signals;
 use keys::Key;
+use look::Look;
 use node::{Exit, Process};
 use plan::Plan;
 
@@ -29,20 +31,16 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the cluster is asked who leads.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// How long one question to the cluster may take.
-const WATCH_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long nodes may take to stop before they are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(args: Dev) -> Result {
     let plan = Plan::make(&args)?;
-    let client = ClientOptions::new()
-        .timeout(WATCH_TIMEOUT)
-        .connect_lazy(plan.endpoints())?;
+    let look = Look::new(&plan)?;
     let (exits, exited) = mpsc::channel(16);
     let mut cluster = Cluster {
         plan,
-        client,
+        look,
         exits,
         exited,
         running: BTreeMap::new(),
@@ -58,7 +56,7 @@ pub(crate) async fn run(args: Dev) -> Result {
 
 struct Cluster {
     plan: Plan,
-    client: Client,
+    look: Look,
     exits: mpsc::Sender<Exit>,
     exited: mpsc::Receiver<Exit>,
     running: BTreeMap<u64, Process>,
@@ -82,7 +80,7 @@ impl Cluster {
             ready = self.until_ready() => ready?,
             () = &mut stop => return Ok(()),
         }
-        let demo = demo.then(|| demo::start(self.plan.endpoints()));
+        let demo = demo.then(|| demo::start(self.plan.admin_options(), self.plan.endpoints()));
         let mut keys = keys::read();
         let mut watch = tokio::time::interval(WATCH_EVERY);
         loop {
@@ -180,12 +178,7 @@ impl Cluster {
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
         for id in self.running.keys() {
-            let endpoint = format!("http://{}", self.plan.client_address(*id));
-            let client = ClientOptions::new()
-                .timeout(WATCH_TIMEOUT)
-                .connect_lazy([endpoint])
-                .ok()?;
-            let answer = client.cluster().await.ok()?;
+            let answer = self.look.of_node(&self.plan, *id).await.ok()?;
             let agrees = seen
                 .as_ref()
                 .is_none_or(|one| one.leader_node_id == answer.leader_node_id);
@@ -195,6 +188,11 @@ impl Cluster {
             seen = Some(answer);
         }
         seen
+    }
+
+    async fn ask_any(&self) -> Result<GetClusterResponse, Error> {
+        let running = self.running.keys().next().copied();
+        self.look.of_any(&self.plan, running.unwrap_or(1)).await
     }
 
     fn exited(&mut self, exit: &Exit) -> Result {
@@ -245,7 +243,7 @@ impl Cluster {
     }
 
     async fn status(&self) -> Result {
-        match self.client.cluster().await {
+        match self.ask_any().await {
             Ok(seen) => {
                 let pids = self
                     .running
@@ -264,7 +262,7 @@ impl Cluster {
         if self.running.is_empty() {
             return Ok(());
         }
-        let Ok(seen) = self.client.cluster().await else {
+        let Ok(seen) = self.ask_any().await else {
             return Ok(());
         };
         let leader = seen.leader_node_id;

@@ -83,6 +83,9 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         // Ctrl-C at the terminal is for us; we stop the nodes in our own time.
         .process_group(0)
         .kill_on_drop(true);
+    if let Some(files) = plan.secure() {
+        command.arg("--config").arg(files.settings(id));
+    }
     stop_with_parent(&mut command);
     let child = command
         .spawn()

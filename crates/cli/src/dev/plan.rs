@@ -6,9 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use ticketrail_client::{ClientOptions, Login};
 
 use crate::args::Dev;
 use crate::failure::{Failure, Result};
+use crate::verbs::SecureFiles;
 
 /// How far behind the clients' ports those of the peers are.
 const PEER_PORTS: u16 = 100;
@@ -26,6 +28,8 @@ pub(super) struct Plan {
     base_port: u16,
     data_dir: PathBuf,
     cluster_id: String,
+    /// Only with --secure.
+    secure: Option<SecureFiles>,
 }
 
 impl Plan {
@@ -38,8 +42,9 @@ impl Plan {
             base_port: args.base_port,
             data_dir,
             cluster_id: String::new(),
+            secure: None,
         };
-        let remembered = plan.remembered_id()?;
+        let remembered = plan.remembered_id(args.secure)?;
         for id in plan.ids() {
             plan.check_port(plan.client_port(id))?;
             plan.check_port(plan.peer_port(id))?;
@@ -48,8 +53,11 @@ impl Plan {
         // Only now: the same folder may be tried with other ports.
         plan.cluster_id = match remembered {
             Some(id) => id,
-            None => plan.new_id()?,
+            None => plan.new_id(args.secure)?,
         };
+        if args.secure {
+            plan.secure = Some(SecureFiles::in_folder(&plan.data_dir, plan.nodes.into())?);
+        }
         Ok(plan)
     }
 
@@ -89,10 +97,36 @@ impl Plan {
         (Ipv4Addr::LOCALHOST, self.base_port + CONSOLE_PORT).into()
     }
 
+    pub(super) fn secure(&self) -> Option<&SecureFiles> {
+        self.secure.as_ref()
+    }
+
+    /// The options of a client without a login.
+    pub(super) fn options(&self) -> ClientOptions {
+        match &self.secure {
+            Some(files) => ClientOptions::new().ca_file(files.ca()),
+            None => ClientOptions::new(),
+        }
+    }
+
+    /// The options of a client that may do everything.
+    pub(super) fn admin_options(&self) -> ClientOptions {
+        match self.secure.as_ref().map(SecureFiles::token) {
+            Some(token) if token.exists() => self.options().login(Login::TokenFile(token)),
+            _ => self.options(),
+        }
+    }
+
+    fn scheme(&self) -> &'static str {
+        self.secure.as_ref().map_or("http", |_| "https")
+    }
+
+    pub(super) fn endpoint(&self, id: u64) -> String {
+        format!("{}://{}", self.scheme(), self.client_address(id))
+    }
+
     pub(super) fn endpoints(&self) -> Vec<String> {
-        self.ids()
-            .map(|id| format!("http://{}", self.client_address(id)))
-            .collect()
+        self.ids().map(|id| self.endpoint(id)).collect()
     }
 
     /// The endpoints as people write them.
@@ -101,12 +135,12 @@ impl Plan {
             .ids()
             .map(|id| self.client_port(id).to_string())
             .collect();
-        format!("http://127.0.0.1:{}", ports.join(","))
+        format!("{}://127.0.0.1:{}", self.scheme(), ports.join(","))
     }
 
     /// Verbs find the cluster without being told where it is.
     pub(super) fn is_default(&self) -> bool {
-        self.nodes == 3 && self.base_port == 7400
+        self.nodes == 3 && self.base_port == 7400 && self.secure.is_none()
     }
 
     pub(super) fn bootstrap(&self) -> String {
@@ -162,13 +196,13 @@ impl Plan {
     }
 
     /// The identity of the cluster in the data directory, where there is one.
-    fn remembered_id(&self) -> Result<Option<String>> {
+    fn remembered_id(&self, is_secure: bool) -> Result<Option<String>> {
         let path = self.memory();
         let local = |error: &dyn std::fmt::Display| Failure::local(path.display(), error);
         match fs::read_to_string(&path) {
             Ok(text) => {
                 let value: Value = serde_json::from_str(&text).map_err(|error| local(&error))?;
-                self.check_same(&value)?;
+                self.check_same(&value, is_secure)?;
                 let id = value["cluster_id"].as_str();
                 id.map(|id| Some(id.to_owned()))
                     .ok_or_else(|| local(&"it has no `cluster_id`"))
@@ -179,22 +213,28 @@ impl Plan {
     }
 
     /// A random identity, so that two clusters never take each other's nodes for their own, even on the same ports.
-    fn new_id(&self) -> Result<String> {
+    fn new_id(&self, is_secure: bool) -> Result<String> {
         let path = self.memory();
         let id = format!("{:032x}", rand::random_range(1..=u128::MAX));
-        let value = json!({ "cluster_id": id, "nodes": self.nodes, "base_port": self.base_port });
+        let value = json!({ "cluster_id": id, "nodes": self.nodes, "base_port": self.base_port, "secure": is_secure });
         fs::write(&path, format!("{value}\n"))
             .map_err(|error| Failure::local(path.display(), error))?;
         Ok(id)
     }
 
-    fn check_same(&self, value: &Value) -> Result {
+    fn check_same(&self, value: &Value, is_secure: bool) -> Result {
         let (nodes, base_port) = (&value["nodes"], &value["base_port"]);
-        if *nodes == self.nodes && *base_port == self.base_port {
+        let was_secure = value["secure"] == true;
+        if *nodes == self.nodes && *base_port == self.base_port && was_secure == is_secure {
             return Ok(());
         }
+        let secure = match (was_secure, is_secure) {
+            (true, _) => " --secure",
+            (false, true) => " without --secure",
+            (false, false) => "",
+        };
         Err(Failure::Usage(format!(
-            "{} holds a cluster of --nodes {nodes} --base-port {base_port}: say the same, or choose another \
+            "{} holds a cluster of --nodes {nodes} --base-port {base_port}{secure}: say the same, or choose another \
              --data-dir",
             self.data_dir.display()
         )))
@@ -211,6 +251,7 @@ mod tests {
             base_port,
             data_dir: data_dir.to_owned(),
             demo: false,
+            secure: false,
         }
     }
 
@@ -230,6 +271,12 @@ mod tests {
         assert_eq!(first.cluster_id().len(), 32);
         let other = Plan::make(&args(folder.path(), 5, port)).unwrap_err();
         assert!(other.lines()[0].contains("--nodes 3"), "{other:?}");
+        let secure = Dev {
+            secure: true,
+            ..args(folder.path(), 3, port)
+        };
+        let other = Plan::make(&secure).unwrap_err();
+        assert!(other.lines()[0].contains("without --secure"), "{other:?}");
     }
 
     #[test]
@@ -254,6 +301,7 @@ mod tests {
             base_port: 7400,
             data_dir: PathBuf::from("d"),
             cluster_id: String::new(),
+            secure: None,
         };
         let expected = "1=127.0.0.1:7500@127.0.0.1:7400,2=127.0.0.1:7501@127.0.0.1:7401";
         assert_eq!(plan.bootstrap(), expected);

@@ -1,5 +1,6 @@
 //! How things look: tables for people, JSON for programs.
 
+pub(crate) mod access;
 pub(crate) mod binding;
 pub(crate) mod change;
 pub(crate) mod consumer;
@@ -25,6 +26,7 @@ pub(crate) mod queue;
 pub(crate) mod route;
 mod stream;
 pub(crate) mod tls;
+pub(crate) mod user;
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
@@ -140,7 +142,7 @@ pub(crate) fn table_of<const N: usize>(
 }
 
 /// The same with several such columns.
-fn table_with_optional<const N: usize>(
+pub(crate) fn table_with_optional<const N: usize>(
     titles: &[&str; N],
     rows: &[[String; N]],
     optional: &[&str],
@@ -180,6 +182,12 @@ pub(crate) fn pairs(pairs: &[(&str, String)]) -> String {
 /// A point in time for people: with milliseconds only where it has some. JSON takes [`time_json`].
 pub(crate) fn time(time: Option<&prost_types::Timestamp>) -> Option<String> {
     time.map(ToString::to_string)
+}
+
+/// A point in time for a table: to the second, and `-` for none.
+pub(crate) fn second(time: Option<&prost_types::Timestamp>) -> String {
+    let whole = time.map(|time| prost_types::Timestamp { nanos: 0, ..*time });
+    whole.map_or_else(|| "-".to_owned(), |time| time.to_string())
 }
 
 pub(crate) fn about(value: Option<&prost_types::Duration>) -> String {

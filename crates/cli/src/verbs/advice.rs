@@ -9,14 +9,20 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// The files and folders that speak for some verbs only.
-const SPEAK_FOR: [(&str, &[&str]); 28] = [
+const SPEAK_FOR: [(&str, &[&str]); 34] = [
     ("dev/", &["dev", "serve"]),
+    ("show/user", &["user"]),
     (
         "show/option",
         &[
             "consume", "dead", "exchange", "publish", "queue", "receive", "transact",
         ],
     ),
+    ("verbs/audit", &["audit"]),
+    ("verbs/login", &["login"]),
+    ("verbs/namespace", &["namespace"]),
+    ("verbs/secret", &["login", "user"]),
+    ("verbs/user", &["user"]),
     ("verbs/backup", &["backup", "restore"]),
     ("verbs/bench", &["bench"]),
     ("verbs/binding", &["binding"]),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use ticketrail_client::proto::BackupBegun;
-use ticketrail_client::{Backup as BackupStream, BackupPart};
+use ticketrail_client::{Backup as BackupStream, BackupPart, Reason};
 use ticketrail_server::backup::{
     self, BackupContents, BackupError, BackupWriter, Identity, LogPosition, Overdue, RestoreError,
 };
@@ -71,6 +71,10 @@ async fn begin(context: &Context) -> Result<BackupStream> {
         let client = context.global.client_options().connect_lazy([&endpoint])?;
         match client.backup().await {
             Ok(copy) => return Ok(copy),
+            // Every node would say the same.
+            Err(error) if error.is(Reason::NotAllowed) || error.is(Reason::NotLoggedIn) => {
+                return Err(error.into());
+            }
             Err(error) => {
                 let why = error.message().to_owned();
                 show::remark(&format!("{endpoint} makes no backup now: {why}"));
@@ -205,6 +209,7 @@ async fn checked(folder: PathBuf) -> Result<BackupContents> {
 pub(super) async fn restore(show: Show, args: Restore) -> Result {
     environment::check()?;
     let config = serve::config(args.serve)?;
+    let has_first_admin = config.users.first_admin.is_some();
     let (from, keep) = (args.from, args.keep_expired);
     let shown = format!("`{}`", from.display());
     let restore = move || backup::restore(&config, &from, now_ms(), keep);
@@ -215,8 +220,13 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
         error => Failure::local("the settings", error),
     })?;
     let data_dir = restored.data_dir.display();
+    let users = users(
+        restored.contents.users,
+        restored.contents.is_open,
+        has_first_admin,
+    );
     let sentence = format!(
-        "`{data_dir}` is node {} of the new cluster {:032x}: {}{}\nstart it with the same settings; add other nodes with `ticketrail init --join`",
+        "`{data_dir}` is node {} of the new cluster {:032x}: {}{}{}\nstart it with the same settings; add other nodes with `ticketrail init --join`",
         restored.node,
         restored.cluster_id,
         in_words(&restored.contents),
@@ -224,6 +234,7 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
             0 => String::new(),
             _ => format!("\n{}", states(restored.overdue, keep)),
         },
+        users.map(|text| format!("\n{text}")).unwrap_or_default(),
     );
     let mut object = as_json(&restored.contents);
     // `cluster_id` and `node_id` are the backup's, though they read as the new ones.
@@ -245,6 +256,24 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
         show::remark(&expiring(restored.overdue));
     }
     Ok(show.done(&sentence, &object)?)
+}
+
+/// Who can log in. `has_first_admin`: the settings are those of a closed cluster, which somebody may take this one for.
+fn users(count: u64, is_open: bool, has_first_admin: bool) -> Option<String> {
+    let back = (count > 0).then(|| {
+        format!(
+            "{} user{} came back with the rights and secrets of that time, also any that were deleted or ended since: check `ticketrail user list`",
+            show_count(count),
+            plural(count)
+        )
+    });
+    let first = has_first_admin.then_some(match is_open {
+        true => "warning: the backup is of an open cluster, so this one is open, too, and a token that `init` has just written does not work: \
+                 `ticketrail user show anonymous` says how to close it",
+        false => "log in as in the old cluster: a token that `init` has just written does not work",
+    });
+    let lines = back.into_iter().chain(first.map(str::to_owned));
+    lines.reduce(|one, other| format!("{one}\n{other}"))
 }
 
 fn states(overdue: Overdue, keep: bool) -> String {
@@ -298,6 +327,7 @@ fn in_words(contents: &BackupContents) -> String {
         queues,
         messages,
         message_bytes,
+        ..
     } = contents;
     format!(
         "{} message{} ({}) in {} queue{}, up to entry {} of cluster {:032x}, {} of files",
@@ -323,6 +353,8 @@ fn as_json(contents: &BackupContents) -> Value {
         "taken_at": show::time_json(Some(&taken_at.into())),
         "taken_at_ms": manifest.taken_at_ms,
         "queues": contents.queues,
+        "users": contents.users,
+        "open": contents.is_open,
         "messages": contents.messages,
         "message_bytes": contents.message_bytes,
         "file_bytes": manifest.file_bytes(),

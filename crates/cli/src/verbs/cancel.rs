@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use ticketrail_client::proto::PeekRequest;
+use ticketrail_client::proto::{PeekRequest, Right};
 use ticketrail_client::{MessageFilter, MessageState, Reason};
 
 use super::queue::each_message;
+use super::rights::OwnRights;
 use super::{Context, consent};
 use crate::args::{Cancel, Ids};
 use crate::failure::{Effect, Failure, Result};
@@ -71,7 +72,14 @@ async fn copies(context: &Context, ids: &[u64]) -> Result<BTreeMap<u64, Vec<Stri
     if queues.len() < 2 {
         return Ok(copies);
     }
+    let (rights, namespace) = (
+        OwnRights::ask(&context.client).await,
+        &context.global.namespace,
+    );
     for queue in queues {
+        if !rights.may(Right::Peek, namespace, &queue, "") {
+            continue;
+        }
         let request = PeekRequest {
             queue: queue.clone(),
             states: vec![MessageState::Delayed.into()],

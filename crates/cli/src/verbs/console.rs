@@ -109,6 +109,7 @@ impl Files {
             for_clients: KeyPair { certificate, key },
             for_nodes: None,
             ca: None,
+            client_ca: None,
             node_name: None,
         })
     }

@@ -5,7 +5,7 @@ use ticketrail_client::ClientOptions;
 use ticketrail_tls::{Certificate, time_text};
 
 use crate::args::{By, Contexts, Global};
-use crate::contexts::{self, Ca, ContextsFile, Stored};
+use crate::contexts::{self, Ca, ContextsFile, Stored, StoredLogin, Token};
 use crate::failure::{Failure, Result};
 use crate::show::{self, Show};
 
@@ -84,12 +84,19 @@ fn of_flags(global: &Global) -> Result<Stored> {
             CA_BYTES_MAX >> 10
         )));
     }
+    let token = global.token_file.as_deref().map(Token::of_file);
+    let login = token.transpose()?.map(|token| StoredLogin {
+        user: None,
+        token,
+        is_session: false,
+    });
     Ok(Stored {
         // With their scheme, so that they stay encrypted if somebody takes the CA out of the file.
         endpoints: client.endpoints().collect::<Vec<_>>().join(","),
         namespace: (given.namespace == By::Flag).then(|| global.namespace.clone()),
         server_name,
         ca,
+        login,
     })
 }
 
@@ -97,10 +104,15 @@ fn add(
     show: Show,
     mut file: ContextsFile,
     name: &str,
-    stored: Stored,
+    mut stored: Stored,
     make_current: bool,
     replace: bool,
 ) -> Result {
+    let old = file.contexts.get(name);
+    if let Some(old) = old.filter(|old| stored.login.is_none() && is_same_cluster(old, &stored)) {
+        stored.login = old.login.clone();
+    }
+    let loses_login = stored.login.is_none() && old.is_some_and(|old| old.login.is_some());
     let done = match file.contexts.get(name) {
         None => "added",
         Some(old) if *old == stored => "unchanged",
@@ -125,10 +137,27 @@ fn add(
         false => format!("context `{name}` {done}; to use it: ticketrail context use {name}"),
     };
     show.done(&sentence, &object)?;
+    if loses_login {
+        show::remark(
+            "its login is removed, because these may be the nodes of another cluster: `ticketrail login` adds one",
+        );
+    }
     if is_current {
         remark_variables();
     }
     Ok(())
+}
+
+/// A cluster keeps some address when its members change, and some CA while that is replaced.
+fn is_same_cluster(old: &Stored, new: &Stored) -> bool {
+    let addresses = |stored: &Stored| -> Vec<String> {
+        let endpoints = stored.endpoints.split(',');
+        let address = |endpoint: &str| endpoint.rsplit("://").next().map(str::to_owned);
+        endpoints.filter_map(address).collect()
+    };
+    let (new_addresses, new_cas) = (addresses(new), cas("", new));
+    addresses(old).iter().any(|one| new_addresses.contains(one))
+        && (old.ca.is_none() || cas("", old).iter().any(|ca| new_cas.contains(ca)))
 }
 
 fn list(show: Show, file: &ContextsFile) -> Result {
@@ -171,6 +200,10 @@ fn details(show: Show, file: &ContextsFile, name: &str) -> Result {
             stored.namespace.as_deref().unwrap_or("default").to_owned(),
         ),
     ];
+    pairs.extend(stored.login.as_ref().map(|login| match &login.user {
+        Some(user) => ("login", format!("a token of user `{}`", show::name(user))),
+        None => ("login", "a token".to_owned()),
+    }));
     pairs.extend(stored.server_name.clone().map(|name| ("server name", name)));
     let cas = cas(name, stored);
     let told = |ca: &Certificate| format!("{}, until {}", ca.subject, time_text(ca.not_after));
@@ -197,6 +230,7 @@ fn object(file: &ContextsFile, name: &str, stored: &Stored) -> Value {
         "current": file.current.as_deref() == Some(name),
         "endpoints": stored.endpoints,
         "namespace": stored.namespace,
+        "login": stored.login.as_ref().map(|login| json!({ "user": login.user })),
         "encrypted": is_encrypted(stored),
         "server_name": stored.server_name,
         "ca": stored.ca,

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::Context;
 use super::cluster::refused_json;
+use super::rights::is_shut_out;
 use crate::args::Health;
 use crate::contexts;
 use crate::failure::{Failure, Result, tls_advice};
@@ -108,6 +109,8 @@ async fn look(context: &Context, of: HealthOf) -> Vec<Said> {
 async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetClusterResponse>) {
     let is_well = client.health(of).await;
     let seen = match (&is_well, of) {
+        // A probe without a login would be among the refusals for ever.
+        (Ok(true), HealthOf::Readiness) if is_shut_out(client).await => None,
         // Whoever cannot say more has answered all the same.
         (Ok(_), HealthOf::Readiness) => client.cluster().await.ok(),
         _ => None,

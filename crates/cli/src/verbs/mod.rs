@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod advice;
+mod audit;
 mod backup;
 mod bench;
 mod binding;
@@ -24,6 +25,7 @@ mod host;
 mod init;
 mod labels;
 mod lease;
+mod login;
 mod man;
 mod message;
 mod namespace;
@@ -33,7 +35,9 @@ mod producer;
 mod publish;
 mod queue;
 mod receive;
+mod rights;
 mod route;
+mod secret;
 mod source;
 mod stream;
 mod suggest;
@@ -41,6 +45,7 @@ mod target;
 mod top;
 pub(crate) mod topology;
 mod transact;
+mod user;
 
 use std::time::Duration;
 
@@ -48,13 +53,15 @@ use ticketrail_client::{Client, ClientOptions, Clock, Error};
 
 use crate::args::{
     Arguments, Binding, Dead, Exchange, Global, Group, Lease, Message, Namespace, Producer, Queue,
-    Verb,
+    User, Verb,
 };
-use crate::failure::{Effect, Failure, Result};
+use crate::failure::{Effect, Failure, Result, with_origin};
 use crate::show::Show;
 use crate::{contexts, dev, serve};
-pub(crate) use consume::variables::is_of_a_message;
+pub(crate) use consume::variables::{is_in_a_command, is_of_a_message};
+pub(crate) use init::local::SecureFiles;
 use suggest::OfVerb;
+pub(crate) use suggest::quoted;
 
 /// What every verb that talks to a cluster has at hand.
 pub(crate) struct Context {
@@ -86,7 +93,9 @@ impl Context {
 
     /// A client of one node alone, which is not waited for if it is not there.
     fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
-        let options = ClientOptions::new().tls_of(&self.client);
+        let options = ClientOptions::new()
+            .tls_of(&self.client)
+            .login_of(&self.client);
         let options = options.timeout(self.global.timeout.min(timeout));
         options
             .unreachable_max(Duration::ZERO)
@@ -109,6 +118,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
         with_group: with_group(&arguments.verb),
         wants_stream: wants_stream(&arguments.verb),
     };
+    // The login that it tries is the one that was typed.
+    let has_own_login = matches!(arguments.verb, Verb::Login(_));
     let global = arguments.global.clone();
     let Err(failure) = dispatch(arguments).await else {
         return Ok(());
@@ -116,6 +127,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     let (failure, global) = match Context::new(global.clone()) {
         Ok(context) => {
             let failure = suggest::explained(&context, failure, of_verb).await;
+            let failure = match has_own_login {
+                true => failure,
+                false => with_origin(failure, &context.global),
+            };
             (contexts::named_in(failure, &context.global), context.global)
         }
         Err(_) => (failure, global),
@@ -181,6 +196,12 @@ fn removes(verb: &Verb) -> bool {
             | Verb::Binding(Binding::Delete(_))
             | Verb::Producer(Producer::Delete { .. })
             | Verb::Namespace(Namespace::Delete { .. })
+            | Verb::User(
+                User::Delete { .. }
+                    | User::Disable { .. }
+                    | User::Disallow(_)
+                    | User::EndSecret { .. }
+            )
     )
 }
 
@@ -198,6 +219,11 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Binding(verb) => !matches!(verb, Binding::Delete(_)),
         Verb::Producer(verb) => !matches!(verb, Producer::Delete { .. }),
         Verb::Namespace(verb) => !matches!(verb, Namespace::Delete { .. }),
+        Verb::User(verb) => !matches!(
+            verb,
+            User::Create(_) | User::Rotate(_) | User::Delete { .. }
+        ),
+        Verb::Login(_) | Verb::Logout | Verb::Whoami | Verb::Audit(_) => true,
         _ => false,
     }
 }
@@ -226,6 +252,11 @@ async fn dispatch(arguments: Arguments) -> Result {
         Verb::Route(verb) => route::run(&context()?, verb).await,
         Verb::Topology(verb) => topology::run(&context()?, verb).await,
         Verb::Namespace(verb) => namespace::run(&context()?, verb).await,
+        Verb::User(verb) => user::run(&context()?, verb).await,
+        Verb::Login(args) => login::log_in(&context()?, args).await,
+        Verb::Logout => login::log_out(&context()?).await,
+        Verb::Whoami => login::who_am_i(&context()?).await,
+        Verb::Audit(args) => audit::run(&context()?, &args).await,
         Verb::Cluster(verb) => cluster::run(&context()?, verb).await,
         Verb::Context(verb) => self::context::run(&arguments.global, verb),
         Verb::Health(args) => health::run(&context()?, args).await,

@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 use ticketrail_client::{Labelled, Labels, proto};
 
 use super::{Context, labels};
-use crate::args::Namespace;
+use crate::args::{Namespace, Quota};
 use crate::failure::Result;
 use crate::show;
+use crate::units::{show_bytes, show_count};
 
 pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
     match verb {
@@ -18,6 +19,7 @@ pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
             let its = context.client.with_namespace(name);
             labels::run(context, &its, Labelled::Namespace, &changes).await
         }
+        Namespace::Quota(args) => quota(context, args).await,
         Namespace::List => list(context).await,
         Namespace::Delete { name } => delete(context, name).await,
     }
@@ -65,6 +67,8 @@ async fn show(context: &Context, name: &str) -> Result {
     let mut pairs = vec![("name", show::name(&namespace.name))];
     let created = show::time(namespace.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
+    let limited = limits(&namespace).filter(|(.., limit)| limit != "none");
+    pairs.extend(limited.map(|(what, used, limit)| (what, format!("{used} of {limit}"))));
     pairs.extend(show::labels::pairs(&namespace.labels));
     Ok(context
         .show
@@ -73,7 +77,55 @@ async fn show(context: &Context, name: &str) -> Result {
 
 fn object(namespace: &proto::Namespace) -> Value {
     let created_at = show::time(namespace.created_at.as_ref());
-    json!({ "name": namespace.name, "created_at": created_at, "labels": namespace.labels })
+    let mut object =
+        json!({ "name": namespace.name, "created_at": created_at, "labels": namespace.labels });
+    if let Some(quota) = namespace.quota {
+        let used = namespace.quota_use.unwrap_or_default();
+        let limit = |limit: u64| (limit > 0).then_some(limit);
+        object["quota"] = json!({
+            "max_queues": limit(quota.max_queues), "max_bytes": limit(quota.max_bytes), "max_routes": limit(quota.max_routes),
+            "queues": used.queues, "bytes": used.bytes, "routes": used.routes,
+        });
+    }
+    object
+}
+
+async fn quota(context: &Context, args: Quota) -> Result {
+    let namespace = match (args.max_queues, args.max_bytes, args.max_routes) {
+        (None, None, None) => context.client.get_namespace(&args.name).await?,
+        (max_queues, max_bytes, max_routes) => {
+            let request = proto::SetQuotaRequest {
+                namespace: args.name,
+                max_queues,
+                max_bytes,
+                max_routes,
+            };
+            context.client.set_quota(request).await?
+        }
+    };
+    let mut table = show::table(&["QUOTA", "#USED", "#LIMIT"]);
+    table.add_rows(limits(&namespace).map(|(what, used, limit)| [what.to_owned(), used, limit]));
+    let text = match namespace.quota {
+        Some(_) => show::lines(&table),
+        None => format!("namespace `{}` has no quota", show::name(&namespace.name)),
+    };
+    Ok(context.show.done(&text, &object(&namespace))?)
+}
+
+/// For each part of a quota: its name, how much is used, and the limit.
+fn limits(namespace: &proto::Namespace) -> impl Iterator<Item = (&'static str, String, String)> {
+    let quota = namespace.quota.unwrap_or_default();
+    let used = namespace.quota_use.unwrap_or_default();
+    let part = |what, used, limit, shown: fn(u64) -> String| match limit {
+        0 => (what, shown(used), "none".to_owned()),
+        limit => (what, shown(used), shown(limit)),
+    };
+    [
+        part("queues", used.queues, quota.max_queues, show_count),
+        part("bytes", used.bytes, quota.max_bytes, show_bytes),
+        part("routes", used.routes, quota.max_routes, show_count),
+    ]
+    .into_iter()
 }
 
 async fn delete(context: &Context, name: String) -> Result {

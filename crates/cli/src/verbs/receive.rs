@@ -5,12 +5,13 @@ use std::io;
 use std::time::Duration;
 
 use serde_json::json;
-use ticketrail_client::proto::PeekRequest;
+use ticketrail_client::proto::{PeekRequest, Right};
 use ticketrail_client::{
     Delivery, Error, MessageState, QueueSettings, Receipt, SettleOutcome, Settlement, Wanted,
 };
 
 use super::fate::{Failed, Fates};
+use super::rights::may_here;
 use super::source::Source;
 use super::{Context, queue};
 use crate::args::{Receive, Settle, SettleHow};
@@ -190,6 +191,9 @@ async fn failures(
         return Vec::new();
     }
     let source = Source::given(&args.queue, &args.in_group);
+    if !may_here(&context.client, Right::Peek, &source.queue, &source.group).await {
+        return Vec::new();
+    }
     let counts = delivery_counts(context, &source, receipts).await;
     let counts = counts.unwrap_or_default().into_iter();
     let failed = |delivery_count| Failed::Nacked { delivery_count };
@@ -202,14 +206,11 @@ async fn delivery_counts(
     source: &Source,
     receipts: &[Receipt],
 ) -> Result<Vec<Option<u32>>, Error> {
-    let cluster_id = context.client.cluster().await?.cluster_id;
-    let cluster_id = <[u8; 16]>::try_from(&cluster_id[..]).unwrap_or_default();
     // To other programs a receipt is opaque. This one is released with the nodes that make them, and does without where it
     // cannot read one.
     let offset = |receipt: &Receipt| {
-        let cluster_id = u128::from_be_bytes(cluster_id);
-        let read = ticketrail_proto::receipt::Receipt::decode(cluster_id, receipt.as_bytes());
-        read.ok().map(|receipt| receipt.offset.0)
+        let read = ticketrail_proto::receipt::Receipt::unchecked_offset(receipt.as_bytes());
+        read.map(|offset| offset.0)
     };
     let offsets: Vec<Option<u64>> = receipts.iter().map(offset).collect();
     let mut left: BTreeSet<u64> = offsets.iter().flatten().copied().collect();

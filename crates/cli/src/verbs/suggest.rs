@@ -1,10 +1,14 @@
 //! What may help after a refusal: names close to the one that does not exist, most of all.
 
+use std::path::Path;
+
 use ticketrail_client::Error;
+use ticketrail_client::proto::Right;
 use ticketrail_proto::error::nearest_name;
 
 use super::Context;
 use super::consume::variables::is_in_a_command;
+use super::rights::OwnRights;
 use crate::args::{By, ENDPOINTS_DEFAULT, Global};
 use crate::failure::{Failure, for_people};
 use crate::{contexts, show};
@@ -51,6 +55,8 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb)
         "GROUP_NOT_FOUND" => group(error, may_create),
         "GROUP_REQUIRED" => group_required(error, verb.with_group),
         "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
+        "USER_NOT_FOUND" => user(context, error, may_create).await,
+        "QUOTA_EXCEEDED" | "QUEUE_FULL" => quota(error),
         "NODE_NOT_FOUND" => members(context).await,
         _ => None,
     };
@@ -73,7 +79,10 @@ async fn queue(context: &Context, error: &Error, key: &str, verb: OfVerb) -> Opt
         return Some(is_exchange(wanted, verb.with_exchange));
     }
     let default = context.client.with_namespace("default");
-    if is_elsewhere(context) && default.get_queue(wanted).await.is_ok() {
+    if is_elsewhere(context)
+        && may_watch_in_default(context, wanted).await
+        && default.get_queue(wanted).await.is_ok()
+    {
         return Some(in_default("a queue", wanted));
     }
     if wanted.is_empty() {
@@ -123,9 +132,13 @@ async fn in_other_namespace(context: &Context, wanted: &str) -> Option<String> {
         return None;
     }
     let namespaces = context.client.list_namespaces().await.ok()?;
+    let rights = OwnRights::ask(&context.client).await;
     for namespace in namespaces.iter().take(NAMESPACES_ASKED_MAX) {
         let there = context.client.with_namespace(&namespace.name);
-        if namespace.name != "default" && there.get_queue(wanted).await.is_ok() {
+        if namespace.name != "default"
+            && rights.may(Right::Watch, &namespace.name, wanted, "")
+            && there.get_queue(wanted).await.is_ok()
+        {
             let (shown, typed) = (show::name(&namespace.name), quoted(&namespace.name));
             return Some(format!(
                 "namespace `{shown}` has a queue of this name: for that one give --namespace {typed}"
@@ -138,6 +151,11 @@ async fn in_other_namespace(context: &Context, wanted: &str) -> Option<String> {
 /// Whether the command works in another namespace than `default`.
 fn is_elsewhere(context: &Context) -> bool {
     !matches!(context.global.namespace.as_str(), "" | "default")
+}
+
+async fn may_watch_in_default(context: &Context, name: &str) -> bool {
+    let rights = OwnRights::ask(&context.client).await;
+    rights.may(Right::Watch, "default", name, "")
 }
 
 /// What is missing here is in `default`, where the commands of `consume --exec` worked up to release 0.2.0.
@@ -175,7 +193,10 @@ pub(super) async fn missing_queue(
 async fn exchange(context: &Context, error: &Error, may_create: bool) -> Option<String> {
     let wanted = error.metadata("exchange")?;
     let default = context.client.with_namespace("default");
-    if is_elsewhere(context) && default.get_exchange(wanted).await.is_ok() {
+    if is_elsewhere(context)
+        && may_watch_in_default(context, wanted).await
+        && default.get_exchange(wanted).await.is_ok()
+    {
         return Some(in_default("an exchange", wanted));
     }
     let exchanges = context.client.list_exchanges().await.unwrap_or_default();
@@ -198,6 +219,23 @@ async fn producer(context: &Context, error: &Error) -> Option<String> {
     let producers = page.unwrap_or_default().producers;
     let names = producers.iter().map(|producer| producer.name.as_str());
     hint("producer", wanted, nearest_name(wanted, names), false)
+}
+
+async fn user(context: &Context, error: &Error, may_create: bool) -> Option<String> {
+    let wanted = error.metadata("user")?;
+    let users = context.client.users().await.unwrap_or_default();
+    let names = users.iter().map(|user| user.name.as_str());
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(for_people(error), name));
+    hint("user", wanted, nearest, may_create)
+}
+
+/// Only for the quota of a namespace.
+fn quota(error: &Error) -> Option<String> {
+    let option = error.metadata("quota")?.replace('_', "-");
+    let namespace = quoted(error.metadata("namespace")?);
+    Some(format!(
+        "see what it holds: ticketrail namespace quota {namespace}\n  an administrator raises the limit by the same command with --{option}"
+    ))
 }
 
 /// Whether the refusal itself says which name may have been meant.
@@ -257,8 +295,12 @@ pub(super) fn in_same_place(text: &str, global: &Global) -> String {
         ),
     ];
     let flags = flags.into_iter().filter(|(_, by, _)| *by == By::Flag);
+    let token_file = global.token_file.as_ref().and_then(|path| path.to_str());
+    // What is no file may be a token that was typed in its place.
+    let token_file = token_file.filter(|path| Path::new(path).is_file());
     let cluster: Vec<_> = flags
         .filter_map(|(name, _, value)| Some((name, value?.as_str())))
+        .chain(token_file.map(|path| ("token-file", path)))
         .collect();
     // The variable may be set for this command alone, so it does not spare the option.
     let is_usual = global.namespace == "default"
@@ -277,7 +319,8 @@ fn with_options(text: &str, cluster: &[(&str, &str)], namespace: Option<&str>) -
         .collect();
     let namespace = namespace.map_or_else(String::new, |value| option("namespace", value));
     let in_one = IN_A_NAMESPACE.map(|verb| (verb, namespace.as_str()));
-    let verbs = in_one.into_iter().chain([("namespace", "")]);
+    let in_none = ["namespace", "user", "audit"].map(|verb| (verb, ""));
+    let verbs = in_one.into_iter().chain(in_none);
     verbs.fold(text.to_owned(), |text, (verb, namespace)| {
         text.replace(
             &format!("ticketrail {verb} "),
@@ -287,7 +330,7 @@ fn with_options(text: &str, cluster: &[(&str, &str)], namespace: Option<&str>) -
 }
 
 /// As the shell wants it.
-pub(super) fn quoted(name: &str) -> String {
+pub(crate) fn quoted(name: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "-_./:".contains(c);
     if !name.is_empty() && name.chars().all(plain) {
         name.to_owned()

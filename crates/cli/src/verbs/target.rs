@@ -3,7 +3,10 @@
 use std::fmt;
 
 use ticketrail_client::overview::is_full;
+use ticketrail_client::proto::Right;
 use ticketrail_client::{Client, QueueSettings, Reason};
+
+use super::rights::may_here;
 
 /// The target of a queue's dead letters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +36,10 @@ impl fmt::Display for Target<'_> {
 
 /// What dead letters for this target wait for, parked, as far as can be told: the end of a sentence with "until".
 pub(super) async fn obstacle(client: &Client, target: Target<'_>) -> Option<String> {
+    let (Target::Queue(name) | Target::Exchange(name)) = target;
+    if !may_here(client, Right::Watch, name, "").await {
+        return None;
+    }
     match target {
         Target::Queue(name) => {
             let found = match client.get_queue(name).await {

@@ -5,6 +5,7 @@
 
 mod blocks;
 mod ca_folder;
+mod client;
 mod create;
 mod in_use;
 mod node_file;
@@ -47,6 +48,7 @@ pub(super) async fn run(
 ) -> Result {
     match verb {
         args::Certificate::Create(args) => create::run(show, context, &args).await,
+        args::Certificate::Client(args) => client::run(show, &args),
         args::Certificate::Renew(nodes) => renew::run(show, &nodes),
         args::Certificate::Show { files } => self::show::run(show, &files),
         args::Certificate::ReplaceCa {
@@ -114,7 +116,8 @@ pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Cert
 /// The cluster that a context is advised for.
 #[derive(Clone, Copy)]
 pub(super) enum Advised<'a> {
-    New,
+    /// With the file of its first token.
+    New(Option<&'a Path>),
     /// With the context by which the command has reached it.
     Running(Option<&'a str>),
 }
@@ -139,6 +142,9 @@ pub(super) fn to_use_context(
     );
     if let Some(namespace) = stored.and_then(|stored| stored.namespace.as_ref()) {
         cluster = format!("{cluster} --namespace {namespace}");
+    }
+    if let Advised::New(Some(token_file)) = advised {
+        cluster = format!("{cluster} --token-file {}", quoted_path(token_file));
     }
     let lines = format!("  {}", add.replace("NAME", &cluster));
     match std::env::var_os("TICKETRAIL_ENDPOINTS") {
@@ -211,7 +217,7 @@ mod tests {
     fn the_context_of_another_cluster_is_never_advised() {
         let file: ContextsFile = toml::from_str("contexts.a.endpoints = 'https://a:1'").unwrap();
         let name = |address: &str, advised| context_name(&file, &[address.to_owned()], advised);
-        assert_eq!(name("a:1", Advised::New), "a-2");
+        assert_eq!(name("a:1", Advised::New(None)), "a-2");
         assert_eq!(name("a:2", Advised::Running(None)), "a-2");
         assert_eq!(name("a:1", Advised::Running(None)), "a");
         assert_eq!(name("a:1", Advised::Running(Some("shop"))), "shop");

@@ -139,6 +139,7 @@ impl Pair {
             },
             for_nodes: None,
             ca: None,
+            client_ca: None,
             node_name: None,
         };
         Certificates::new(settings).map(drop).map_err(refused)

@@ -9,15 +9,17 @@ use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListCl
 
 use super::super::Context;
 use crate::failure::Result;
+use crate::show::user::ANONYMOUS;
 use crate::show::{self, about, duration, hex, name};
 use crate::units::{plural, show_count};
 
 /// How long one node may take.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-const TITLES: [&str; 8] = [
+const TITLES: [&str; 9] = [
     "#NODE",
     "CLIENT",
+    "USER",
     "TLS",
     "#FOR",
     "PROGRAM",
@@ -69,11 +71,16 @@ pub(super) async fn run(
     }
     if !rows.is_empty() {
         let namespace = &context.global.namespace;
+        let has_users = rows
+            .iter()
+            .any(|(_, client)| !["", ANONYMOUS].contains(&&*client.user));
         let rows = rows
             .iter()
-            .map(|(node, client)| cells(*node, client, namespace, has_tls));
+            .map(|(node, client)| cells(*node, client, namespace, has_tls, has_users));
         let rows: Vec<_> = rows.collect();
-        context.show.line(&show::table_of(&TITLES, &rows, "TLS"))?;
+        context
+            .show
+            .line(&show::table_with_optional(&TITLES, &rows, &["USER", "TLS"]))?;
     }
     let count = rows.len() as u64;
     let more = match others {
@@ -97,8 +104,15 @@ pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClient
     context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
 }
 
-/// `namespace`: that of this command, which need not be named. `has_tls`: some node has a certificate.
-fn cells(node: u64, client: &Client, namespace: &str, has_tls: bool) -> [String; 8] {
+/// `namespace`: that of this command, which need not be named. `has_tls`: some node has a certificate. `has_users`: some
+/// client has logged in.
+fn cells(
+    node: u64,
+    client: &Client,
+    namespace: &str,
+    has_tls: bool,
+    has_users: bool,
+) -> [String; 9] {
     let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
     let destinations = client.destinations.iter();
     let publishes: Vec<String> = destinations
@@ -114,6 +128,10 @@ fn cells(node: u64, client: &Client, namespace: &str, has_tls: bool) -> [String;
     [
         node.to_string(),
         client.address.clone(),
+        match has_users {
+            true => or_dash(name(&client.user)),
+            false => String::new(),
+        },
         match (has_tls, client.encrypted) {
             (false, _) => String::new(),
             (true, true) => "yes".to_owned(),
@@ -180,6 +198,7 @@ fn object(node: u64, client: &Client) -> Value {
     json!({
         "node_id": node,
         "address": client.address,
+        "user": (!client.user.is_empty()).then_some(&client.user),
         "connected_for_seconds": connected_for.map(|time| time.as_secs_f64()),
         "program": client.program,
         "calls": client.calls,

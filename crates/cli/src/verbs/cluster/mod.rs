@@ -3,6 +3,7 @@
 mod can_stop;
 mod clients;
 mod members;
+mod openness;
 mod status;
 mod tls;
 mod upgrade;

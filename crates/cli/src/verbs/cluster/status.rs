@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
+use ticketrail_client::Reason;
 use ticketrail_client::overview::{self, Answers, KnownNode};
 use ticketrail_client::proto::{DiskUse, GetClusterResponse, PublishesRefused};
 
 use super::super::Context;
+use super::openness;
 use super::upgrade::Upgrade;
 use crate::failure::{Failure, Result, tls_advice};
 use crate::show::{self, hex, node, tls};
@@ -71,8 +73,9 @@ pub(super) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
     answers.newest().ok_or_else(|| {
         // A node that refuses this client says more than one that is away.
         let mut errors = answers.iter().filter_map(|one| one.answer.as_ref().err());
-        let of_tls = errors.find(|error| tls_advice(error).is_some());
-        let error = of_tls.or(answers.first_error()).cloned();
+        let refusal =
+            errors.find(|error| tls_advice(error).is_some() || error.is(Reason::NotLoggedIn));
+        let error = refusal.or(answers.first_error()).cloned();
         error.map_or_else(|| Failure::Usage("no endpoints".to_owned()), Failure::from)
     })
 }
@@ -270,6 +273,11 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     );
     remarks.extend(Upgrade::of(newest, answers).map(|upgrade| upgrade.to_string()));
     remarks.extend(tls_remarks(newest, &rows));
+    remarks.extend(
+        openness::of(newest, answers)
+            .as_ref()
+            .and_then(openness::remark),
+    );
     remarks
 }
 
@@ -348,6 +356,8 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
             "waits_for": waits_for.collect::<Vec<_>>(),
         })
     });
+    let openness = openness::of(newest, answers);
+    let openness = openness.as_ref();
     json!({
         "cluster_id": hex(&newest.cluster_id),
         "leader_node_id": newest.leader_node_id,
@@ -357,6 +367,9 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
         "upgrade": upgrade,
         "changing_voters": newest.changing_voters,
         "publishes_refused": answers.publishes_refused().map(refused_json),
+        "open": openness.is_none_or(|openness| !openness.anonymous_rights.is_empty()),
+        "anonymous_rights": openness.map(|openness| &openness.anonymous_rights),
+        "reachable_by_others": openness.map(|openness| openness.reachable_by_others),
         "nodes": nodes,
     })
 }

@@ -72,6 +72,7 @@ impl<'a> Work<'a> {
         let worker = Worker {
             command: command.to_owned(),
             global: global.clone(),
+            with_secret: args.exec_login,
             source: super::source(args),
             limit,
             retry_after: args.retry_after,
@@ -195,6 +196,8 @@ impl<'a> Work<'a> {
 struct Worker {
     command: String,
     global: Global,
+    /// Commands get the token or the password itself.
+    with_secret: bool,
     source: Source,
     /// How long the command may take.
     limit: Duration,
@@ -289,7 +292,13 @@ impl Worker {
     fn command_for(&self, delivery: &Leased) -> Command {
         let mut command = Command::new("sh");
         command.args(["-c", self.command.as_str()]);
-        variables::set(&mut command, &self.global, &self.source, delivery);
+        variables::set(
+            &mut command,
+            &self.global,
+            self.with_secret,
+            &self.source,
+            delivery,
+        );
         command
     }
 }

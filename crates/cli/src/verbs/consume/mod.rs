@@ -13,11 +13,13 @@ mod view;
 
 use std::time::Duration;
 
+use ticketrail_client::proto::{Queue, Right};
 use ticketrail_client::{CancellationToken, Consumer, Leased, Settling};
 
 use super::Context;
 use super::fate::Fates;
 use super::receive::is_settled;
+use super::rights::may_here;
 use super::source::Source;
 use crate::args::Consume;
 use crate::failure::{Failure, Result};
@@ -94,8 +96,12 @@ async fn consume(
 ) -> Result<u64> {
     // Without an answer it is taken for one with the usual settings: they only say what is told of it.
     let source = source(args);
-    let queue = source.get(&context.client).await;
-    let queue = queue.unwrap_or_default();
+    // Who may publish may have an exclusive queue, without a right on its name.
+    let queue =
+        match !args.exclusive || may_here(&context.client, Right::Watch, &args.queue, "").await {
+            true => source.get(&context.client).await.unwrap_or_default(),
+            false => Queue::default(),
+        };
     if queue.paused {
         remark(&super::queue::paused(&source));
     }

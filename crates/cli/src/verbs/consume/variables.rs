@@ -1,13 +1,17 @@
 //! What the environment tells a command: where its parent works, and all of its message but the body.
 
-use ticketrail_client::Delivery;
+use std::ffi::OsString;
+
+use ticketrail_client::{Delivery, Login};
 use tokio::process::Command;
 
 use crate::args::{By, Global};
+use crate::contexts::{LOGIN_VARIABLES, Origin};
 use crate::show::message::header_text;
 use crate::verbs::source::Source;
 
 const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
+const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
 const HEADER: &str = "TICKETRAIL_HEADER_";
 /// Each is set for each message, empty where it has no such thing: none is left over from a `consume` around this one.
 const OF_A_MESSAGE: [&str; 12] = [
@@ -35,8 +39,14 @@ pub(crate) fn is_of_a_message(name: &str) -> bool {
     name.starts_with(HEADER) || OF_A_MESSAGE.contains(&name)
 }
 
-/// Gives a command its variables.
-pub(super) fn set(command: &mut Command, global: &Global, source: &Source, delivery: &Delivery) {
+/// Gives a command its variables. `with_secret`: it may have a token or a password itself.
+pub(super) fn set(
+    command: &mut Command,
+    global: &Global,
+    with_secret: bool,
+    source: &Source,
+    delivery: &Delivery,
+) {
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(is_of_a_message) {
             command.env_remove(name);
@@ -45,8 +55,15 @@ pub(super) fn set(command: &mut Command, global: &Global, source: &Source, deliv
     command
         .env("TICKETRAIL_ENDPOINTS", &global.endpoints)
         .env("TICKETRAIL_NAMESPACE", &global.namespace);
-    // The other variables say all that the context said, also to programs that know no contexts.
-    let context = global.context.clone().filter(|_| follows_context(global));
+    let has_password_file = std::env::var_os(PASSWORD_FILE).is_some_and(|path| !path.is_empty());
+    let login = HandedOn::of(global, with_secret, has_password_file);
+    if !login.keeps_variables {
+        for name in LOGIN_VARIABLES {
+            command.env_remove(name);
+        }
+    }
+    command.envs(login.variable);
+    let context = global.context.clone().filter(|_| login.names_context);
     for (name, value) in [
         ("TICKETRAIL_CONTEXT", &context),
         ("TICKETRAIL_CA", &global.ca),
@@ -78,6 +95,45 @@ pub(super) fn set(command: &mut Command, global: &Global, source: &Source, deliv
     let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
     // The environment cannot hold a zero byte; it stays in the message.
     command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
+}
+
+/// What a command gets of its parent's login. Commands log their environment, and so do the programs that they start.
+struct HandedOn {
+    /// Those of a login that are set here.
+    keeps_variables: bool,
+    variable: Option<(&'static str, OsString)>,
+    names_context: bool,
+}
+
+impl HandedOn {
+    fn of(global: &Global, with_secret: bool, has_password_file: bool) -> Self {
+        let chosen = &global.login;
+        let mut handed = Self {
+            keeps_variables: false,
+            variable: None,
+            // Apart from the login, the other variables say all that the context said, also to programs that know no contexts.
+            names_context: follows_context(global),
+        };
+        match (&chosen.login, chosen.origin) {
+            (None, _) => {}
+            (Some(Login::TokenFile(path)), _) => {
+                // The command may change its folder.
+                let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+                handed.variable = Some(("TICKETRAIL_TOKEN_FILE", path.into()));
+            }
+            (Some(Login::Token(token)), _) if with_secret => {
+                handed.variable = Some(("TICKETRAIL_TOKEN", token.into()));
+            }
+            (Some(_), Origin::Context) => handed.names_context = chosen.keeps_namespace,
+            (Some(Login::Certificate { .. }), _) => handed.keeps_variables = true,
+            (Some(Login::Password { .. }), _) if with_secret || has_password_file => {
+                handed.keeps_variables = true;
+            }
+            // With the context, the command would act as another user than its parent.
+            (Some(_), _) => handed.names_context = false,
+        }
+        handed
+    }
 }
 
 /// Whether a command is to read the context again, whose CA may be replaced meanwhile. A named context wins over the variables, so

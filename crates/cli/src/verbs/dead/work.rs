@@ -1,7 +1,7 @@
 //! `ticketrail dead redrive`, `dead delete` and `dead undo`: each shows what it is about, asks where that matters, and begins a job.
 
 use serde_json::json;
-use ticketrail_client::proto::{Job, JobKind, RedriveDeadLettersRequest};
+use ticketrail_client::proto::{Job, JobKind, RedriveDeadLettersRequest, Right};
 use ticketrail_client::{
     DeadLetterSummary, DeadLetterTarget, Error, JobState, MessageFilter, Reason, Target,
 };
@@ -12,6 +12,7 @@ use crate::args::{LetterFilter, Redrive};
 use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter::letters;
 use crate::show::job;
+use crate::verbs::rights::may_here;
 use crate::verbs::route::leads_nowhere;
 use crate::verbs::source::Source;
 use crate::verbs::suggest::quoted;
@@ -19,20 +20,22 @@ use crate::verbs::suggest::quoted;
 pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     let source = Source::given(&args.queue, &args.in_group);
     let (mut filter, summary) = chosen(context, &source, &args.filter).await?;
-    if summary.count() == 0 {
+    if summary.as_ref().is_some_and(|summary| summary.count() == 0) {
         return nothing(context, &source, &args.filter).await;
     }
     let checked = check_target(context, args).await;
     checked.map_err(|failure| failure.with_effect(Effect::Nothing))?;
-    if !context.show.is_json() {
-        tell(context, &source, &summary);
+    if let Some(summary) = summary.as_ref().filter(|_| !context.show.is_json()) {
+        tell(context, &source, summary);
     }
     // A script is not asked: what is sent can be taken back.
     if !args.yes && consent::can_ask() {
         if !consent::ask(context, question(args)).await? {
             return Err(Failure::Refused("nothing was sent".to_owned()));
         }
-        filter = choice::as_counted(filter, &summary);
+        if let Some(summary) = &summary {
+            filter = choice::as_counted(filter, summary);
+        }
     }
     let request = RedriveDeadLettersRequest {
         queue: source.queue,
@@ -46,20 +49,23 @@ pub(super) async fn redrive(context: &Context, args: &Redrive) -> Result {
     wait_for(context, &job, args.detach).await
 }
 
-/// The filter for a job, and the letters that fit it now.
+/// The filter for a job, and the letters that fit it now. A user who may not peek cannot count them, and does without.
 async fn chosen(
     context: &Context,
     source: &Source,
     filter: &LetterFilter,
-) -> Result<(Option<MessageFilter>, DeadLetterSummary)> {
+) -> Result<(Option<MessageFilter>, Option<DeadLetterSummary>)> {
     let mut wanted = filter::wanted(context, filter).await?;
+    if !may_here(&context.client, Right::Peek, &source.queue, &source.group).await {
+        return Ok((wanted, None));
+    }
     if let Some(filter) = &mut wanted
         && !choice::named(context, source, filter).await?
     {
-        return Ok((wanted, DeadLetterSummary::default()));
+        return Ok((wanted, Some(DeadLetterSummary::default())));
     }
     let summary = counted(context, source, wanted.clone()).await?;
-    Ok((wanted, summary))
+    Ok((wanted, Some(summary)))
 }
 
 /// Where no letter fits there is no job.
@@ -130,19 +136,22 @@ pub(super) async fn delete(
     detach: bool,
 ) -> Result {
     let (mut wanted, summary) = chosen(context, source, filter).await?;
-    let count = summary.count();
-    if count == 0 {
+    let count = summary.as_ref().map(DeadLetterSummary::count);
+    if count == Some(0) {
         return nothing(context, source, filter).await;
     }
-    if !context.show.is_json() {
-        tell(context, source, &summary);
+    if let Some(summary) = summary.as_ref().filter(|_| !context.show.is_json()) {
+        tell(context, source, summary);
     }
     if !yes {
-        let what = format!("{} in {source}", letters(count));
+        let which = count.map_or_else(|| "all dead letters that fit".to_owned(), letters);
+        let what = format!("{which} in {source}");
         if !consent::to_delete(context, what).await? {
             return Err(Failure::Refused("nothing was deleted".to_owned()));
         }
-        wanted = choice::as_counted(wanted, &summary);
+        if let Some(summary) = &summary {
+            wanted = choice::as_counted(wanted, summary);
+        }
     }
     let job = source
         .calls(&context.client)

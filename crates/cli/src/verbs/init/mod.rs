@@ -1,6 +1,8 @@
 //! `ticketrail init`: a file of settings for each of some new nodes.
 
 mod cluster;
+mod first_admin;
+pub(super) mod local;
 mod secure;
 mod service;
 
@@ -11,6 +13,7 @@ use serde_json::json;
 use ticketrail_server::WrittenConfig;
 
 use self::cluster::{Cluster, Member};
+use self::first_admin::FirstAdmin;
 use self::secure::Secure;
 use super::Context;
 use super::certificate::{Advised, time_for_programs, to_use_context};
@@ -71,8 +74,10 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
         (false, Some(cluster)) => secure::check_plain_join(cluster).map(|()| None)?,
         (false, None) => None,
     };
+    let admin = (args.secure && !args.join).then(|| FirstAdmin::create(&args.to, &mut files));
     for (place, node) in nodes.iter().enumerate() {
-        let plain = text(node, &entrance);
+        let mut plain = text(node, &entrance);
+        plain.extend(admin.as_ref().map(FirstAdmin::text));
         let (text, readers) = match &secure {
             Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
             None => (plain, Readers::Anybody),
@@ -83,6 +88,9 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
     files.write()?;
     if let Some(secure) = &secure {
         secure.folder.tell_if_new();
+    }
+    if let Some(admin) = &admin {
+        admin.tell();
     }
     for (place, node) in nodes.iter().enumerate() {
         let file = quoted_path(&node.file);
@@ -109,11 +117,14 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
             object["ca_file"] = json!(secure.folder.bundle_file().display().to_string());
             object["expires_at"] = time_for_programs(secure.expires_at(place));
         }
+        if let Some(admin) = &admin {
+            object["token_file"] = json!(admin.token_file.display().to_string());
+        }
         show.done(&sentence, &object)?;
     }
     let advised = match args.join {
         true => Advised::Running(context.global.context.as_deref()),
-        false => Advised::New,
+        false => Advised::New(admin.as_ref().map(|admin| admin.token_file.as_path())),
     };
     tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref(), advised);
     Ok(())

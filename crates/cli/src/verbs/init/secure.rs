@@ -92,6 +92,7 @@ impl Secure {
             for_clients: first.pem.pair(),
             for_nodes: None,
             ca: Some(Pem::file(self.folder.bundle_file()).map_err(refused)?),
+            client_ca: None,
             node_name: self.between_nodes.then(|| NODE_NAME.to_owned()),
         };
         let connector = Certificates::new(settings).map_err(refused)?.connector();

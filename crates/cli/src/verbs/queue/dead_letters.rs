@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use ticketrail_client::proto::{DeclaredQueue, Queue, Topology};
+use ticketrail_client::proto::{DeclaredQueue, Queue, Right, Topology};
 use ticketrail_client::{Reason, RejectPolicy};
 use ticketrail_proto::error::nearest_name;
 
 use crate::show;
 use crate::units::show_count;
 use crate::verbs::Context;
+use crate::verbs::rights::may_here;
 use crate::verbs::suggest::{in_same_place, quoted};
 use crate::verbs::target::Target;
 
@@ -23,6 +24,9 @@ pub(super) async fn look_at(context: &Context, queue: &str, target: Target<'_>) 
     };
     let mut there = Vec::new();
     if target != queue {
+        if !may_here(&context.client, Right::Watch, target, "").await {
+            return;
+        }
         // What was asked for is done, whatever comes of this.
         let found = context.client.get_queue(target).await;
         if !found.is_err_and(|error| error.reason() == "QUEUE_NOT_FOUND") {
@@ -53,6 +57,9 @@ pub(super) fn tell_dropped(context: &Context, queue: &Queue) {
 
 /// What goes to an exchange that is not there, or leads nowhere, stays where it is.
 async fn look_at_exchange(context: &Context, queue: &str, exchange: &str) {
+    if !may_here(&context.client, Right::Watch, exchange, "").await {
+        return;
+    }
     let name = quoted(exchange);
     let (what, command) = match context.client.get_exchange(exchange).await {
         Ok(found) if found.bindings == 0 => (

@@ -1,0 +1,68 @@
+//! How `dev` asks its nodes who leads: as a client, and by their admin sockets once it is not let in.
+//!
+//! Whoever tries things out closes the cluster, or ends the token of `admin`. That must not blind `dev`, nor fill the refusals.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use ticketrail_client::proto::GetClusterResponse;
+use ticketrail_client::{Client, ClientOptions, Error, Reason};
+
+use super::plan::Plan;
+
+/// How long one question to the cluster may take.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// See the top of the file.
+pub(super) struct Look {
+    all: Client,
+    is_shut_out: AtomicBool,
+}
+
+impl Look {
+    pub(super) fn new(plan: &Plan) -> Result<Self, Error> {
+        let options = plan.admin_options().timeout(TIMEOUT);
+        Ok(Self {
+            all: options.connect_lazy(plan.endpoints())?,
+            is_shut_out: AtomicBool::new(false),
+        })
+    }
+
+    /// What this node says.
+    pub(super) async fn of_node(&self, plan: &Plan, id: u64) -> Result<GetClusterResponse, Error> {
+        if !self.is_shut_out.load(Ordering::Relaxed) {
+            let options = plan.admin_options().timeout(TIMEOUT);
+            if let Some(answer) = self.ask(&options.connect_lazy(plan.endpoint(id))?).await {
+                return answer;
+            }
+        }
+        let socket = format!("unix:{}", plan.node_dir(id).join("admin.sock").display());
+        let options = ClientOptions::new().timeout(TIMEOUT);
+        options.connect_lazy(socket)?.cluster().await
+    }
+
+    /// What any node says. `running`: one that runs.
+    pub(super) async fn of_any(
+        &self,
+        plan: &Plan,
+        running: u64,
+    ) -> Result<GetClusterResponse, Error> {
+        if !self.is_shut_out.load(Ordering::Relaxed)
+            && let Some(answer) = self.ask(&self.all).await
+        {
+            return answer;
+        }
+        self.of_node(plan, running).await
+    }
+
+    /// `None` if the login is refused.
+    async fn ask(&self, client: &Client) -> Option<Result<GetClusterResponse, Error>> {
+        match client.cluster().await {
+            Err(error) if error.is(Reason::NotLoggedIn) => {
+                self.is_shut_out.store(true, Ordering::Relaxed);
+                None
+            }
+            answer => Some(answer),
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! `user export` and `user apply`.
+
+use std::fs::File;
+use std::io::{self, BufReader};
+use std::path::Path;
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::{CreateUserRequest, Permission, UpdateUserRequest, User};
+use ticketrail_client::{Client, Error};
+
+use super::file::UsersFile;
+use super::{before_any_change, named, remark};
+use crate::failure::{Failure, Result};
+use crate::records::read_text;
+use crate::show::user::{self as shown, ANONYMOUS, grants};
+use crate::units::plural;
+use crate::verbs::Context;
+
+pub(super) async fn export(context: &Context) -> Result {
+    let file = UsersFile::of(&context.client.users().await?);
+    Ok(context.show.done(file.text().trim_end(), &json!(file))?)
+}
+
+pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Result {
+    let declared = read(path)?;
+    let users = context.client.users().await.map_err(before_any_change)?;
+    let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
+    for (done, change) in changes.iter().enumerate() {
+        if !dry_run {
+            change.make(&context.client).await.map_err(|error| {
+                Failure::from(error).hint(format!(
+                    "that was {}, after {done} of {} changes; the same command does the rest",
+                    named(&change.wanted.name),
+                    changes.len()
+                ))
+            })?;
+        }
+        context.show.done(&change.lines(), &change.json(dry_run))?;
+    }
+    if context.show.is_json() {
+        return Ok(());
+    }
+    let count = changes.len() as u64;
+    context.show.line(&match (count, dry_run) {
+        (0, _) => "nothing to change".to_owned(),
+        (_, true) => format!(
+            "{count} user{} would change; nothing was done",
+            plural(count)
+        ),
+        (_, false) => format!("{count} user{} changed", plural(count)),
+    })?;
+    if !dry_run && changes.iter().any(|change| change.before.is_none()) {
+        remark(
+            context,
+            "a new user has no secret yet: ticketrail user rotate NAME, or ticketrail user password NAME",
+        );
+    }
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<Vec<User>> {
+    let (source, text) = match path.as_os_str() == "-" {
+        true => (
+            "standard input".to_owned(),
+            read_text(Box::new(BufReader::new(io::stdin()))),
+        ),
+        false => (
+            path.display().to_string(),
+            File::open(path).and_then(|file| read_text(Box::new(BufReader::new(file)))),
+        ),
+    };
+    let text = text.map_err(|error| Failure::local(&source, error))?;
+    UsersFile::read(&text).map_err(|why| Failure::Usage(format!("{source}: {why}")))
+}
+
+/// One user that is not as the file says.
+struct Change<'a> {
+    before: Option<&'a User>,
+    wanted: &'a User,
+    added: Vec<Permission>,
+    removed: Vec<Permission>,
+}
+
+/// Administrators come first, so that the last one is never missing in between. `anonymous` and the caller come last: the others
+/// have their rights by then, and the caller may lose the right to go on.
+fn plan<'a>(declared: &'a [User], users: &'a [User], me: &str) -> Vec<Change<'a>> {
+    let changes = declared.iter().map(|wanted| {
+        let before = users.iter().find(|user| user.name == wanted.name);
+        let own = before.map_or(&[][..], |user| &user.permissions);
+        let only_in = |these: &[Permission], others: &[Permission]| {
+            these
+                .iter()
+                .filter(|one| !others.contains(one))
+                .cloned()
+                .collect()
+        };
+        Change {
+            before,
+            wanted,
+            added: only_in(&wanted.permissions, own),
+            removed: only_in(own, &wanted.permissions),
+        }
+    });
+    let mut changes: Vec<Change<'_>> = changes.filter(Change::is_any).collect();
+    changes.sort_by_key(|Change { wanted, .. }| {
+        let stays_admin = shown::is_admin(wanted) && !wanted.disabled;
+        (!stays_admin, wanted.name == me, wanted.name == ANONYMOUS)
+    });
+    changes
+}
+
+impl Change<'_> {
+    fn is_any(&self) -> bool {
+        self.before.is_none() || self.added.len() + self.removed.len() + self.settings().len() > 0
+    }
+
+    /// Those that change, as they will be.
+    fn settings(&self) -> Vec<String> {
+        let (new, wanted) = (User::default(), self.wanted);
+        let before = self.before.unwrap_or(&new);
+        let settings = [
+            (
+                "description",
+                json!(before.description),
+                json!(wanted.description),
+            ),
+            ("disabled", json!(before.disabled), json!(wanted.disabled)),
+            (
+                "max_connections",
+                json!(before.max_connections),
+                json!(wanted.max_connections),
+            ),
+        ];
+        let changed = settings
+            .into_iter()
+            .filter(|(_, before, wanted)| before != wanted);
+        changed
+            .map(|(key, _, wanted)| format!("{key} = {wanted}"))
+            .collect()
+    }
+
+    async fn make(&self, client: &Client) -> Result<(), Error> {
+        let wanted = self.wanted.clone();
+        if self.before.is_none() {
+            let request = CreateUserRequest {
+                name: wanted.name.clone(),
+                description: wanted.description.clone(),
+                permissions: wanted.permissions.clone(),
+                secret: None,
+                max_connections: wanted.max_connections,
+            };
+            client.create_user(request).await?;
+            if !wanted.disabled {
+                return Ok(());
+            }
+        }
+        let request = UpdateUserRequest {
+            name: wanted.name,
+            description: Some(wanted.description),
+            disabled: Some(wanted.disabled),
+            max_connections: Some(wanted.max_connections),
+            allow: wanted.permissions,
+            disallow: Vec::new(),
+            replace_permissions: true,
+        };
+        client.update_user(request).await.map(drop)
+    }
+
+    fn lines(&self) -> String {
+        let sign = if self.before.is_none() { '+' } else { '~' };
+        let mut lines = vec![format!("{sign} {}", named(&self.wanted.name))];
+        lines.extend(
+            self.settings()
+                .iter()
+                .map(|setting| format!("    {setting}")),
+        );
+        for (sign, these) in [('+', &self.added), ('-', &self.removed)] {
+            let grants = grants(these).into_iter();
+            lines.extend(grants.map(|grant| format!("    {sign} {}", grant.in_words())));
+        }
+        lines.join("\n")
+    }
+
+    fn json(&self, dry_run: bool) -> Value {
+        json!({
+            "name": self.wanted.name,
+            "change": if self.before.is_none() { "create" } else { "update" },
+            "description": self.wanted.description,
+            "disabled": self.wanted.disabled,
+            "max_connections": self.wanted.max_connections,
+            "added": shown::permissions_json(&self.added),
+            "removed": shown::permissions_json(&self.removed),
+            "dry_run": dry_run,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_caller_gives_up_admin_last_and_users_outside_of_the_file_stay() {
+        let admin = "{ allow = [{ rights = ['admin'] }] }";
+        let users = |lines: &str| UsersFile::read(&format!("[users]\n{lines}")).unwrap();
+        let before = users(&format!(
+            "ada = {admin}\nanonymous = {admin}\nold = {{}}\nsame = {{}}"
+        ));
+        let wanted = users(&format!(
+            "ada = {{}}\nanonymous = {{}}\nbob = {{}}\nsame = {{}}\nzoe = {admin}"
+        ));
+        let lines: Vec<String> = plan(&wanted, &before, "ada")
+            .iter()
+            .map(Change::lines)
+            .collect();
+        let expected = [
+            "+ user `zoe`\n    + administer the cluster",
+            "+ user `bob`",
+            "~ user `anonymous`\n    - administer the cluster",
+            "~ user `ada`\n    - administer the cluster",
+        ];
+        assert_eq!(lines, expected);
+    }
+}

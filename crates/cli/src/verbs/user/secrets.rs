@@ -1,0 +1,275 @@
+//! `user create`, and the verbs that add and end secrets.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::new_secret::Kind;
+use ticketrail_client::proto::{
+    AddSecretRequest, CreateUserRequest, EndSecretRequest, NewSecret, SecretKind, User,
+};
+use ticketrail_client::{Login, Reason};
+
+use super::{before_any_change, named, remark};
+use crate::args::{CreateUser, Rotate};
+use crate::contexts::{Origin, Token};
+use crate::failure::{Failure, Result};
+use crate::show::user::{self as shown, ANONYMOUS};
+use crate::show::{self, name, second};
+use crate::verbs::Context;
+use crate::verbs::file_set::quoted_path;
+use crate::verbs::secret::{self, TokenFile};
+use crate::verbs::suggest::quoted;
+
+pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
+    let file = args
+        .write_token
+        .as_deref()
+        .map(TokenFile::new)
+        .transpose()?;
+    let (kind, with) = if args.password {
+        secret::check_private(&context.client)?;
+        // Nobody types a password twice for nothing.
+        match context.client.user(&args.name).await {
+            Err(error) if !error.is(Reason::UserNotFound) => return Err(before_any_change(error)),
+            Err(_) => {}
+            Ok(_) => {
+                return Err(Failure::Refused(format!(
+                    "{} exists already; to change its password: ticketrail user password {}",
+                    named(&args.name),
+                    quoted(&args.name)
+                )));
+            }
+        }
+        let password = secret::read_new(&format!("the password of `{}`", name(&args.name))).await?;
+        (
+            Some(Kind::Password(password)),
+            ", with a password".to_owned(),
+        )
+    } else if let Some(certificate) = args.certificate {
+        let with = format!(", for certificates with the name `{}`", name(&certificate));
+        (Some(Kind::CertificateName(certificate)), with)
+    } else if args.no_secret {
+        (None, ", without a secret".to_owned())
+    } else {
+        (Some(Kind::Token(true)), String::new())
+    };
+    let request = CreateUserRequest {
+        name: args.name,
+        description: args.settings.description.unwrap_or_default(),
+        permissions: Vec::new(),
+        secret: kind.map(|kind| new_secret(kind, args.valid_for)),
+        max_connections: args.settings.max_connections.unwrap_or_default(),
+    };
+    let created = context.client.create_user(request).await?;
+    let user = created.user.unwrap_or_default();
+    let object = with_secret(&user, user.secrets.first().map(|secret| &*secret.id));
+    let done = format!("{} created{with}", named(&user.name));
+    if created.token.is_empty() {
+        context.show.done(&done, &object)?;
+    } else {
+        let words = [
+            format!("{done}, with the token above"),
+            format!("{done}; its token is in"),
+        ];
+        hand_over(context, &created.token, file.as_ref(), words, object)?;
+    }
+    if !context.show.is_json() {
+        let user = quoted(&user.name);
+        remark(
+            context,
+            &format!("it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"),
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
+    let file = args
+        .write_token
+        .as_deref()
+        .map(TokenFile::replacing)
+        .transpose()?;
+    let request = AddSecretRequest {
+        user: args.name,
+        secret: Some(new_secret(Kind::Token(true), args.valid_for)),
+        end_others_after: args.end_old.map(wire),
+    };
+    let added = context.client.add_secret(request).await?;
+    let user = added.user.unwrap_or_default();
+    let done = format!("{} has a new token", named(&user.name));
+    let words = [format!("{done}, the one above"), format!("{done}, in")];
+    let object = with_secret(&user, Some(&added.secret_id));
+    hand_over(context, &added.token, file.as_ref(), words, object)?;
+    let tokens = user
+        .secrets
+        .iter()
+        .filter(|one| one.kind() == SecretKind::Token);
+    let ends_now = args.end_old.is_some_and(|time| time.is_zero());
+    for old in tokens.filter(|one| one.id != added.secret_id) {
+        let (id, user) = (&old.id, quoted(&user.name));
+        let text = match old.ends_at {
+            _ if ends_now => format!("the earlier token {id} has ended"),
+            Some(end) => format!("the earlier token {id} works until {}", second(Some(&end))),
+            None => format!(
+                "the earlier token {id} still works; to end it: ticketrail user end-secret {user} {id}"
+            ),
+        };
+        if !context.show.is_json() {
+            remark(context, &text);
+        }
+        if old.ends_at.is_some() && is_in_context(context, id) {
+            show::remark(
+                "warning: your context has that token; give it the new one: ticketrail login --token",
+            );
+        }
+    }
+    Ok(())
+}
+
+/// A token contains its id.
+fn is_in_context(context: &Context, secret_id: &str) -> bool {
+    let chosen = &context.global.login;
+    chosen.origin == Origin::Context
+        && matches!(&chosen.login, Some(Login::Token(token)) if token.contains(secret_id))
+}
+
+/// Prints a token, or writes it to its file. `words`: what is said beside a printed one, and before the name of the file.
+fn hand_over(
+    context: &Context,
+    token: &str,
+    file: Option<&TokenFile>,
+    [printed, written]: [String; 2],
+    mut object: Value,
+) -> Result {
+    if let Some(file) = file {
+        file.write(token)?;
+        object["token_file"] = file.path().display().to_string().into();
+        let sentence = format!("{written} {}", quoted_path(file.path()));
+        return Ok(context.show.done(&sentence, &object)?);
+    }
+    object["token"] = token.into();
+    // A reader that has gone would end the command quietly, with the token lost.
+    context.show.done(token, &object).map_err(|error| {
+        let what = "the cluster made a token, but it is lost: make another with `ticketrail user rotate`; standard output";
+        Failure::local(what, error)
+    })?;
+    if !context.show.is_json() {
+        show::remark(&format!("{printed}; it is not shown again"));
+    }
+    Ok(())
+}
+
+pub(super) async fn password(context: &Context, user: String) -> Result {
+    secret::check_private(&context.client)?;
+    let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let me = me.user.unwrap_or_default();
+    let has_password = matches!(context.global.login.login, Some(Login::Password { .. }));
+    let mut client = context.client.clone();
+    if me.name != user || shown::is_admin(&me) || context.global.is_admin_socket() {
+        // Nobody types a password twice for nothing.
+        client.user(&user).await.map_err(before_any_change)?;
+    } else if !has_password && user != ANONYMOUS {
+        // A token that was left on some machine must not be enough to take a user over.
+        let password = secret::read(&format!("the current password of `{}`", name(&user))).await?;
+        let user = user.clone();
+        client = client.with_login(Some(Login::Password { user, password }))?;
+    }
+    let password = secret::read_new(&format!("the new password of `{}`", name(&user))).await?;
+    let request = AddSecretRequest {
+        user,
+        secret: Some(new_secret(Kind::Password(password), None)),
+        end_others_after: Some(wire(Duration::ZERO)),
+    };
+    let added = client.add_secret(request).await?;
+    let user = added.user.unwrap_or_default();
+    let sentence = format!("{} has a new password", named(&user.name));
+    context
+        .show
+        .done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
+    let has_tokens = user
+        .secrets
+        .iter()
+        .any(|one| one.kind() == SecretKind::Token);
+    if has_tokens && !context.show.is_json() {
+        let user = quoted(&user.name);
+        remark(
+            context,
+            &format!(
+                "its tokens still work; an administrator sees them with: ticketrail user show {user}"
+            ),
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn certificate(context: &Context, user: String, certificate: String) -> Result {
+    let sentence = format!(
+        "certificates with the name `{}` log in as {}",
+        name(&certificate),
+        named(&user)
+    );
+    let request = AddSecretRequest {
+        user,
+        secret: Some(new_secret(Kind::CertificateName(certificate), None)),
+        end_others_after: None,
+    };
+    let added = context.client.add_secret(request).await?;
+    let object = with_secret(&added.user.unwrap_or_default(), Some(&added.secret_id));
+    Ok(context.show.done(&sentence, &object)?)
+}
+
+pub(super) async fn end(
+    context: &Context,
+    user: String,
+    id: String,
+    after: Option<Duration>,
+) -> Result {
+    // Whoever has found a token that leaked pastes it whole. No error may quote it.
+    let id = match Token::is_one(&id) {
+        true => id
+            .split('_')
+            .nth(1)
+            .unwrap_or_default()
+            .chars()
+            .take(16)
+            .collect(),
+        false => id,
+    };
+    let request = EndSecretRequest {
+        user,
+        secret_id: id.clone(),
+        after: after.map(wire),
+    };
+    let user = context.client.end_secret(request).await?;
+    let end = user
+        .secrets
+        .iter()
+        .find(|one| one.id == id)
+        .and_then(|one| one.ends_at);
+    let when = match end.filter(|_| after.is_some_and(|time| !time.is_zero())) {
+        Some(end) => format!("works until {}", second(Some(&end))),
+        None => "has ended".to_owned(),
+    };
+    let sentence = format!("secret {id} of {} {when}", named(&user.name));
+    Ok(context
+        .show
+        .done(&sentence, &with_secret(&user, Some(&id)))?)
+}
+
+fn with_secret(user: &User, secret_id: Option<&str>) -> Value {
+    let mut object = shown::json(user);
+    object["secret_id"] = json!(secret_id);
+    object
+}
+
+pub(in crate::verbs) fn new_secret(kind: Kind, valid_for: Option<Duration>) -> NewSecret {
+    NewSecret {
+        kind: Some(kind),
+        valid_for: valid_for.map(wire),
+    }
+}
+
+fn wire(duration: Duration) -> prost_types::Duration {
+    let wire = duration.try_into();
+    wire.expect("the milliseconds of a duration that was typed fit into 64 bits")
+}
