@@ -33,19 +33,29 @@ fn init_writes_a_ca_and_one_secret_file_for_each_node() {
     for part in [
         "scp ticketrail-1.toml root@10.0.0.1:/etc/ticketrail/ticketrail.toml.new && ssh -n root@10.0.0.1",
         "ticketrail serve --config ticketrail-3.toml",
-        "ticketrail context add 10.0.0.1 --endpoints '10.0.0.1:7400,[fd00::2]:7400,localhost:7400' --ca ticketrail-ca.pem --use\n",
+        "ticketrail context add 10.0.0.1 --endpoints '10.0.0.1:7400,[fd00::2]:7400,localhost:7400' --ca ticketrail-ca.pem --token-file admin.token --use\n",
     ] {
         assert!(said.contains(part), "{said}");
     }
     let files = operator.files();
-    assert_eq!(files.len(), 5);
+    assert_eq!(files.len(), 6);
+    let token = files["admin.token"].trim();
+    assert!(token.starts_with("trk1_") && !said.contains(token));
+    assert_eq!(operator.mode("admin.token"), 0o600);
     let secret = files["ticketrail-ca.key"].lines().nth(2).unwrap();
     assert_eq!(operator.mode("ticketrail-ca.key"), 0o600);
     let mut ends = Vec::new();
     for (id, host) in [(1, "10.0.0.1"), (2, "fd00::2"), (3, "localhost")] {
         let name = format!("ticketrail-{id}.toml");
         assert_eq!(operator.mode(&name), 0o600);
-        assert!(!files[&name].contains(secret));
+        assert!(!files[&name].contains(secret) && !files[&name].contains(token));
+        assert!(
+            operator
+                .written(&name)
+                .users
+                .first_admin_token_sha256
+                .is_some()
+        );
         let tls = operator.written(&name).tls;
         assert_eq!(tls.require, Some(true));
         assert_eq!(tls.plain_loopback, (id == 3).then_some(false));

@@ -25,4 +25,5 @@ mod queues;
 mod routing;
 mod scripts;
 mod streams;
+mod users;
 mod verbs;

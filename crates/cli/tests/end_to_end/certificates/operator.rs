@@ -84,6 +84,7 @@ impl Operator {
             for_clients: KeyPair { certificate, key },
             for_nodes: None,
             ca: Some(ca),
+            client_ca: None,
             node_name: Some(NODE_NAME.to_owned()),
         }
     }
