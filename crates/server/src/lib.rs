@@ -38,8 +38,9 @@ mod when_woken;
 pub use access::new_token;
 pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
-    ServerConfig, Snapshots, TlsConfig, WrittenConfig, WrittenConsole, WrittenLimits, WrittenLog,
-    WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing, WrittenUsers, UsersConfig, setting_called,
+    ServerConfig, Snapshots, TlsConfig, UsersConfig, WrittenConfig, WrittenConsole, WrittenLimits,
+    WrittenLog, WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing,
+    WrittenUsers, setting_called,
 };
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;

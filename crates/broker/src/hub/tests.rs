@@ -23,6 +23,7 @@ fn apply(hub: &Hub, index: u64, term: u64, origins: &[Option<Origin>]) {
             entry: &Entry {
                 stamps: Stamps::default(),
                 commands: Vec::new(),
+                acts: Vec::new(),
             },
             origins,
             outcomes: &outcomes,
@@ -128,6 +129,7 @@ async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
             entry: &Entry {
                 stamps: Stamps::default(),
                 commands: Vec::new(),
+                acts: Vec::new(),
             },
             origins: &[],
             outcomes: &[],

@@ -37,6 +37,7 @@ fn bootstrapped(seed: u64) -> State {
     let entry = Entry {
         stamps: Stamps::default(),
         commands: vec![bootstrap, Command::SetVersion(SetVersion { version })],
+        acts: Vec::new(),
     };
     state
         .apply(1, &entry, &DrawnHeaders)
@@ -178,6 +179,7 @@ const WANTED: &str = "
     row FailureSpans, row Reason, outcome Removed, rejected MessageNotFound,
     outcome Transacted, outcome TransactionRefused, transaction repeated, row Transactions, count deduplicated, row WindowIds,
     row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held, outcome TlsPolicySet, row TlsRule,
+    outcome UserChanged, rejected LastAdmin, row User, row Audit,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";
@@ -522,6 +524,7 @@ fn an_index_is_applied_once() {
     let tick = Entry {
         stamps: Stamps::default(),
         commands: vec![],
+        acts: Vec::new(),
     };
     assert!(state.apply(1, &tick, &()).is_err());
     state.skip(5);

@@ -93,7 +93,17 @@ mod tests {
             }));
         }
         let (mut state, stamps) = (State::new(), Stamps::default());
-        state.apply(1, &Entry { stamps, commands, acts: Vec::new() }, &()).unwrap();
+        state
+            .apply(
+                1,
+                &Entry {
+                    stamps,
+                    commands,
+                    acts: Vec::new(),
+                },
+                &(),
+            )
+            .unwrap();
         let (mut exchanges, mut after, mut pages) = (Exchanges::default(), None, 0);
         loop {
             after = exchanges.page(&state, after.as_ref());

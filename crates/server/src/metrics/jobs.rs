@@ -194,7 +194,17 @@ mod tests {
             change(4, JobChange::Cancel),
         ]);
         let (mut state, stamps) = (State::new(), Stamps::default());
-        state.apply(1, &Entry { stamps, commands, acts: Vec::new() }, &()).unwrap();
+        state
+            .apply(
+                1,
+                &Entry {
+                    stamps,
+                    commands,
+                    acts: Vec::new(),
+                },
+                &(),
+            )
+            .unwrap();
         let expected = Jobs {
             running: 1,
             waiting: 1,

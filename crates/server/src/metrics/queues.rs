@@ -243,7 +243,15 @@ mod tests {
             index += 1;
             let stamps = Stamps::default();
             state
-                .apply(index, &Entry { stamps, commands, acts: Vec::new() }, &())
+                .apply(
+                    index,
+                    &Entry {
+                        stamps,
+                        commands,
+                        acts: Vec::new(),
+                    },
+                    &(),
+                )
                 .unwrap();
         };
         apply(vec![Command::Bootstrap(Bootstrap {

@@ -175,6 +175,7 @@ impl Before<'_> {
         let first = Entry {
             stamps: self.entry.stamps,
             commands: self.entry.commands[..commands].to_vec(),
+            acts: Vec::new(),
         };
         model.apply(self.index, &first);
         model
@@ -263,7 +264,14 @@ mod tests {
 
         fn next(&self, commands: Vec<Command>) -> (u64, Entry) {
             let stamps = Stamps::default();
-            (self.core.applied_index() + 1, Entry { stamps, commands })
+            (
+                self.core.applied_index() + 1,
+                Entry {
+                    stamps,
+                    commands,
+                    acts: Vec::new(),
+                },
+            )
         }
     }
 

@@ -156,6 +156,7 @@ mod tests {
             let entry = Entry {
                 stamps: Stamps::default(),
                 commands: vec![Command::Settle(settle)],
+                acts: Vec::new(),
             };
             let traced = Traced {
                 queue: QueueId(1),
@@ -215,6 +216,7 @@ mod tests {
             Entry {
                 stamps: Stamps::default(),
                 commands: Vec::new(),
+                acts: Vec::new(),
             },
         );
         let traced = Traced {
