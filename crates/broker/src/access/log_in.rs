@@ -116,13 +116,14 @@ impl Access {
         let anonymous = Proof::Anonymous(self.directory.revision());
         let is_foreign = match presented {
             Credentials::Token(token) => !is_meant_as_token(token),
+            Credentials::Password { password, .. } => TokenHash::of(password).is_none(),
             Credentials::Unreadable => true,
-            Credentials::None | Credentials::Password { .. } => false,
+            Credentials::None => false,
         };
         match presented {
             Credentials::None => self.by_certificate(source, anonymous).await,
-            // A proxy may add a token of its own, and releases without users took no notice of it.
-            _ if is_foreign && !self.directory.has_users() => {
+            // A proxy may pass on a token or a password of its own, and releases without users took no notice of it.
+            _ if is_foreign && self.has_no_users().await => {
                 Ok((Arc::clone(&self.directory.anonymous), anonymous))
             }
             Credentials::Unreadable => Err(Failure::new(
@@ -141,6 +142,16 @@ impl Access {
                 self.by_password(user, password, source, deadline).await
             }
         }
+    }
+
+    /// It catches up first, since the first user may be new. Without a leader an open node believes what it knows: it still tells
+    /// its status then.
+    async fn has_no_users(&self) -> bool {
+        if self.directory.has_users() {
+            return false;
+        }
+        let is_sure = self.catch_up_briefly().await.is_ok();
+        !self.directory.has_users() && (is_sure || self.directory.anonymous_row().is_admin())
     }
 
     async fn by_certificate(&self, source: &Source, anonymous: Proof) -> Found {

@@ -194,10 +194,10 @@ impl Logins {
         };
         let client = self.own.client.with_login(Some(login))?;
         let told = client.who_am_i().await?;
-        // A node's admin socket takes anybody for an administrator, whatever the secret.
+        // A node's admin socket takes anybody for an administrator, and a cluster without users for `anonymous`, whatever the secret.
         let Some(user) = told.user.filter(|_| !told.secret_id.is_empty()) else {
             return Err(not_logged_in(
-                "the node of this console does not check logins: open the address that the console printed",
+                "the cluster has no users, or this console is on an admin socket, so no login is checked: open the address that the console printed",
             ));
         };
         let (name, ended) = (user.name.clone(), CancellationToken::new());

@@ -60,10 +60,15 @@ async fn a_wrong_a_shortened_and_a_foreign_token_have_their_sentences() {
 #[tokio::test]
 async fn the_token_of_a_proxy_is_ignored_while_there_are_no_users() {
     let cluster = Cluster::start(1).await;
-    let proxied = authorized(cluster.channel(0), "Bearer eyJhbGciOi");
-    assert_eq!(name(&proxied).await, "anonymous");
+    let headers = ["Bearer eyJhbGciOi", "Basic cHJveHk6c2VjcmV0", "Negotiate a"];
+    let proxied = headers.map(|header| authorized(cluster.anonymous().channel(0), header));
+    for channel in &proxied {
+        assert_eq!(name(channel).await, "anonymous");
+    }
     cluster.user("billing", &[]).await;
-    refused(who(&proxied).await, Reason::NotLoggedIn);
+    for channel in &proxied {
+        refused(who(channel).await, Reason::NotLoggedIn);
+    }
 }
 
 #[tokio::test]
