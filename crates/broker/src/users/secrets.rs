@@ -45,6 +45,7 @@ pub(super) struct Made {
 
 impl OnBehalf {
     /// Gives a user another secret. Who logged in with a password may give itself a password, or a token that ends soon.
+    /// Neither lasts longer than that password.
     ///
     /// # Errors
     /// No such user; `LAST_ADMIN`; a field is wrong; no leader in time.
@@ -66,9 +67,15 @@ impl OnBehalf {
             caller.require_admin().await?;
         }
         let row = self.read_user(user, "user", deadline).await?;
-        let made = self.make_secret(request, Some(&row), deadline).await?;
+        let mut made = self.make_secret(request, Some(&row), deadline).await?;
         // That took a while, and a password that was just replaced must not give itself a successor.
         caller.check_login()?;
+        if !caller.is_admin()
+            && let Some(left) = self.login_ms_left(&row)
+        {
+            let asked = made.secret.valid_for_ms;
+            made.secret.valid_for_ms = Some(asked.map_or(left, |asked| asked.min(left)));
+        }
         let mut words = vec![made.words()];
         words.extend(end_others_after_ms.map(|ms| format!("the others end {}", after(ms))));
         let id = made.secret.id;
@@ -108,6 +115,13 @@ impl OnBehalf {
         });
         self.change_user("EndSecret", user, words, command, deadline)
             .await
+    }
+
+    /// How long the secret with which the caller logged in still works, if it is one of this user and has an end.
+    fn login_ms_left(&self, user: &UserRow) -> Option<u64> {
+        let id = self.caller().secret()?;
+        let end = user.secrets.iter().find(|own| own.id == id)?.ends_at?;
+        Some(end.0.saturating_sub(self.log().wall_now().0).max(1))
     }
 
     /// `of` is the user, if it exists already.

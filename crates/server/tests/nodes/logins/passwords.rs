@@ -109,3 +109,24 @@ async fn a_password_gives_its_user_a_brief_token_and_a_new_password_and_no_more(
     let renewed = with_password(&cluster, "alice", "battery staple");
     assert_eq!(name(&renewed).await, "alice");
 }
+
+#[tokio::test]
+async fn a_password_with_an_end_gives_its_user_nothing_that_lasts_longer() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let cluster = Cluster::start_closed(1).await;
+    cluster.user("guest", &[]).await;
+    let brief = new_secret("guest", Kind::Password(PASSWORD.to_owned()), Some(HOUR));
+    let end_of = |added: tonic::Response<v1::AddSecretResponse>| {
+        let newest = added.into_inner().user.unwrap().secrets.pop().unwrap();
+        newest.ends_at.unwrap().seconds
+    };
+    let end = end_of(cluster.users(0).add_secret(brief).await.unwrap());
+    let mut guest = UserServiceClient::new(with_password(&cluster, "guest", PASSWORD));
+    for request in [
+        new_secret("guest", Kind::Token(true), Some(24 * HOUR)),
+        new_secret("guest", Kind::Password("battery staple".to_owned()), None),
+    ] {
+        let own = end_of(guest.add_secret(request).await.unwrap());
+        assert!(own.abs_diff(end) <= PATIENCE.as_secs(), "{own}, {end}");
+    }
+}
