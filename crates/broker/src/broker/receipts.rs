@@ -118,8 +118,8 @@ impl OnBehalf {
             user.permissions.iter().any(|permission| {
                 let is_for_queue = match permission.right {
                     Right::Admin => true,
+                    Right::Publish | Right::Consume if may_have_answers => true,
                     Right::Consume => queue.is_empty() || pattern_matches(&permission.name, queue),
-                    Right::Publish => may_have_answers,
                     _ => false,
                 };
                 is_for_queue && (is_anywhere || pattern_matches(&permission.namespace, namespace))
@@ -195,9 +195,10 @@ fn verdict(state: &State, user: &UserRow, queue: QueueId) -> Verdict {
         return Verdict::Unknown;
     };
     let (name, group) = split_group(view.name);
+    let somewhere = |right| user.may_somewhere(right, view.namespace);
     let has_answers = || {
         name.starts_with(EXCLUSIVE_PREFIX)
-            && user.may_somewhere(Right::Publish, view.namespace)
+            && (somewhere(Right::Publish) || somewhere(Right::Consume))
             && (state.sessions_of(queue)).any(|session| session.user == user.id)
     };
     let group = group.unwrap_or_default();

@@ -14,7 +14,8 @@ pub(crate) struct ConsumerRight {
     pub(crate) namespace: String,
     /// The joined name for a consumer group.
     pub(crate) queue: String,
-    /// The queue is one that the broker named for this consumer. Whoever may publish somewhere may have such a queue, for the answers.
+    /// The queue is one that the broker named for this consumer. Whoever may publish somewhere may have such a queue for the answers, and
+    /// whoever may consume somewhere for a copy of an exchange's messages.
     is_for_answers: bool,
 }
 
@@ -45,8 +46,9 @@ impl ConsumerRight {
     /// Whether the caller has it now. Nothing is noted.
     pub(crate) fn holds(&self) -> bool {
         let caller = &self.caller;
+        let somewhere = |right| caller.may_somewhere(right, &self.namespace);
         caller.may(Right::Consume, self.target())
-            || self.is_for_answers && caller.may_somewhere(Right::Publish, &self.namespace)
+            || self.is_for_answers && (somewhere(Right::Publish) || somewhere(Right::Consume))
     }
 
     /// Before a consumer is attached.
@@ -54,7 +56,16 @@ impl ConsumerRight {
         let caller = &self.caller;
         if self.is_for_answers && !caller.may(Right::Consume, self.target()) {
             let namespace = &self.namespace;
-            return caller.require_somewhere(Right::Publish, namespace).await;
+            let consumes = caller.may_somewhere(Right::Consume, namespace);
+            let right = match consumes {
+                true => Right::Consume,
+                false => Right::Publish,
+            };
+            return match caller.require_somewhere(right, namespace).await {
+                // This node has caught up meanwhile.
+                Err(_) if self.holds() => Ok(()),
+                required => required,
+            };
         }
         caller.require(Right::Consume, self.target()).await
     }

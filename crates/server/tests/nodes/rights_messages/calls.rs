@@ -195,7 +195,8 @@ async fn answers_need_no_right_of_their_own_but_a_chosen_name_does() {
         ..open(1)
     };
 
-    refused_for(consume(&worker, exclusive("")).await, "NOT_ALLOWED");
+    let reader = user(&cluster, "reader", Right::Peek, "orders").await;
+    refused_for(consume(&reader, exclusive("")).await, "NOT_ALLOWED");
     let (mut answers, opened) = consume(&asker, exclusive("")).await.unwrap();
     refused_for(publish(&other, &opened.queue).await, "NOT_ALLOWED");
     publish(&worker, &opened.queue).await.unwrap();
@@ -218,6 +219,48 @@ async fn answers_need_no_right_of_their_own_but_a_chosen_name_does() {
         cluster.allow("asker", &[allow(right, "mine")]).await;
     }
     consume(&asker, exclusive("mine")).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_may_consume_an_exchange_gets_a_copy_in_an_exclusive_queue() {
+    let cluster = shop(1).await;
+    let news = v1::CreateExchangeRequest {
+        name: "news".to_owned(),
+        settings: Some(v1::ExchangeSettings {
+            r#type: v1::ExchangeType::Fanout as i32,
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    cluster.topology(0).create_exchange(news).await.unwrap();
+    let reader = user(&cluster, "reader", Right::Consume, "news").await;
+    let exclusive = v1::ConsumeOpen {
+        queue: String::new(),
+        exclusive: true,
+        ..open(1)
+    };
+    let (mut copies, opened) = consume(&reader, exclusive).await.unwrap();
+    let bind = v1::CreateBindingRequest {
+        binding: Some(v1::Binding {
+            exchange: "news".to_owned(),
+            destination: Some(v1::binding::Destination::Queue(opened.queue.clone())),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    reader.topology(0).create_binding(bind).await.unwrap();
+
+    let publish = v1::PublishRequest {
+        items: vec![v1::PublishItem {
+            exchange: "news".to_owned(),
+            ..item("any", "x")
+        }],
+        ..Default::default()
+    };
+    cluster.publisher(0).publish(publish).await.unwrap();
+    let copy = ack(&copies.deliveries(1).await[0]);
+    let settled = settle(&reader, &opened.queue, copy).await;
+    assert_eq!(settled.unwrap(), SettleOutcome::Ok);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
