@@ -41,7 +41,8 @@ impl From<MessageId> for Replacing {
 impl OnBehalf {
     /// Publishes a message in the place of a dead letter, which is gone then, in one command; its id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
-    /// The caller needs `operate` and `peek`, and `publish` on a destination that he names.
+    /// The caller needs `operate` and `peek`, and `publish` on a destination that he names. On the queue that gave the letter up, `operate`
+    /// will do as well.
     ///
     /// # Errors
     /// No such namespace or queue; the letter is not there any more, or somebody holds it; several letters fit; what a publish may be
@@ -81,7 +82,12 @@ impl OnBehalf {
             && message.routing_key.is_empty()
             && let Some(last) = letter.peeked.deaths.last()
         {
-            message.routing_key = source_queue(&last.queue, queue)?.to_owned();
+            let source = source_queue(&last.queue, queue)?;
+            // Unlike a redrive, this puts a body of the caller's choice there.
+            if !self.sight().may(Right::Operate, namespace, source) {
+                self.require(Right::Publish, namespace, source).await?;
+            }
+            message.routing_key = source.to_owned();
         }
         let message = in_place_of(letter, queue, message, replacing.keep_times)?;
         let detail = format!("message {}", takes.message);

@@ -166,6 +166,27 @@ async fn an_operator_cannot_send_messages_that_he_may_not_read_to_his_own_queue(
 }
 
 #[tokio::test]
+async fn a_corrected_dead_letter_goes_back_only_with_a_right_on_its_queue() {
+    let (cluster, letter) = with_letter().await;
+    let rights = [Right::Operate, Right::Peek].map(|right| allow(right, "orders.dead"));
+    let mut letters = cluster.user("operator", &rights).await.dead_letters(0);
+    let replace = v1::ReplaceDeadLetterRequest {
+        queue: "orders.dead".to_owned(),
+        message_id: letter.message_id,
+        message: Some(v1::Message::default()),
+        ..Default::default()
+    };
+    let replaced = letters.replace_dead_letter(replace.clone()).await;
+    lacks(replaced, "publish", "orders");
+
+    cluster
+        .allow("operator", &[allow(Right::Operate, "orders")])
+        .await;
+    letters.replace_dead_letter(replace).await.unwrap();
+    assert_eq!(cluster.ready("orders").await, 1);
+}
+
+#[tokio::test]
 async fn a_publisher_cancels_delayed_messages_only_in_his_own_queues() {
     let cluster = Cluster::start_closed(1).await;
     let mut items = Vec::new();
