@@ -6,7 +6,6 @@ use serde_json::json;
 use ticketrail_client::MessageFilter;
 use ticketrail_client::proto::{
     DeleteMessagesRequest, MessageReference, MoveMessagesRequest, PeekRequest, RemovalOutcome,
-    Right,
 };
 use ticketrail_console::json::message::removal;
 
@@ -18,7 +17,6 @@ use crate::units::show_count;
 use crate::verbs::cancel::listed;
 use crate::verbs::consent;
 use crate::verbs::queue::each_message;
-use crate::verbs::rights::may_here;
 use crate::verbs::suggest::quoted;
 
 /// One filter has at most this many ids and offsets, and one call this many messages.
@@ -99,15 +97,6 @@ async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> R
         // Nobody is asked about a move that cannot be made.
         context.client.get_queue(to).await?;
     }
-    if offsets.is_empty()
-        && !may_here(&context.client, Right::Peek, &which.queue, "").await
-        && let Some(found) = by_events(context, &which.queue, &ids).await
-    {
-        return Ok(Chosen {
-            found,
-            ..Chosen::default()
-        });
-    }
     let mut missing: BTreeSet<u64> = ids.iter().copied().collect();
     let request = PeekRequest {
         queue: which.queue.clone(),
@@ -142,26 +131,12 @@ async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> R
     Ok(chosen)
 }
 
-/// Finds the messages for a user who may not peek. `None` if the node does not remember each: only a peek finds them then.
-async fn by_events(context: &Context, queue: &str, ids: &[u64]) -> Option<Vec<MessageReference>> {
-    let mut found = Vec::new();
-    for message_id in ids.iter().copied().collect::<BTreeSet<u64>>() {
-        let events = context.client.message_events(message_id).await.ok()?.events;
-        let last = events
-            .iter()
-            .rfind(|event| event.queue == queue && event.group.is_empty())?;
-        let offset = last.offset;
-        found.push(MessageReference { offset, message_id });
-    }
-    Some(found)
-}
-
 /// Shows the messages and asks. A script must give --yes to delete. It is not asked about a move, which loses nothing.
 async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) -> Result {
     if to.is_some() && !consent::can_ask() {
         return Ok(());
     }
-    if !context.show.is_json() && !chosen.rows.is_empty() {
+    if !context.show.is_json() {
         let mut table = show::table(&message::PEEKED_TITLES);
         table.add_rows(chosen.rows.clone());
         show::remark(&show::lines(&table));
