@@ -38,6 +38,7 @@ type UserServiceClient interface {
 	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 	//
 	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+	// These end no later than that password does.
 	AddSecret(ctx context.Context, in *AddSecretRequest, opts ...grpc.CallOption) (*AddSecretResponse, error)
 	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 	//
@@ -187,6 +188,7 @@ type UserServiceServer interface {
 	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 	//
 	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+	// These end no later than that password does.
 	AddSecret(context.Context, *AddSecretRequest) (*AddSecretResponse, error)
 	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 	//

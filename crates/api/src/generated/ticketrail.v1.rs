@@ -14453,6 +14453,7 @@ pub mod user_service_client {
         /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
         ///
         /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        /// These end no later than that password does.
         pub async fn add_secret(
             &mut self,
             request: impl tonic::IntoRequest<super::AddSecretRequest>,
@@ -14653,6 +14654,7 @@ pub mod user_service_server {
         /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
         ///
         /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        /// These end no later than that password does.
         async fn add_secret(
             &self,
             request: tonic::Request<super::AddSecretRequest>,

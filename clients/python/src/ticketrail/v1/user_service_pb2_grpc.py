@@ -156,6 +156,7 @@ class UserServiceServicer(object):
         """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
         A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        These end no later than that password does.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

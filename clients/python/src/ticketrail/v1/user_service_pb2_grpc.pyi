@@ -87,6 +87,7 @@ class UserServiceStub:
     """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
     A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+    These end no later than that password does.
     """
 
     EndSecret: grpc.UnaryUnaryMultiCallable[
@@ -189,6 +190,7 @@ class UserServiceAsyncStub:
     """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
     A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+    These end no later than that password does.
     """
 
     EndSecret: grpc.aio.UnaryUnaryMultiCallable[
@@ -305,6 +307,7 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
         """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
         A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
+        These end no later than that password does.
         """
 
     @abc.abstractmethod
