@@ -57,6 +57,7 @@ async fn the_audit_outlives_the_node_that_took_the_call(closed: &Closed) -> Node
 
     let purges = ListAuditEntriesRequest {
         action: "PurgeQueue".to_owned(),
+        name: "drafts".to_owned(),
         ..ListAuditEntriesRequest::default()
     };
     for id in cluster.running() {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::lock;
 use super::source::Source;
-use super::tallies::{Recent, Tallies, Tally, Thing};
+use super::tallies::{Occurrences, Recent, Tallies, Thing};
 use crate::input::limits::ACTIVITY_ITEMS_MAX;
 
 /// The node's log tells of the same refusal once in so many milliseconds.
@@ -205,7 +205,7 @@ impl Activity {
         }
     }
 
-    fn may_tell(&self, tally: &Tally, now_ms: u64) -> bool {
+    fn may_tell(&self, tally: &Occurrences, now_ms: u64) -> bool {
         let (minute, mut lines) = (now_ms / TELL_EVERY_MS, lock(&self.lines));
         if lines.0 != minute {
             *lines = (minute, 0);
@@ -224,7 +224,7 @@ impl Activity {
     }
 }
 
-fn count_of(tally: &Tally, time: impl Fn(u64) -> WallTime) -> AccessCount {
+fn count_of(tally: &Occurrences, time: impl Fn(u64) -> WallTime) -> AccessCount {
     AccessCount {
         user: tally.user.clone(),
         host: tally.host.clone(),

@@ -26,7 +26,7 @@ pub(super) enum Thing<'a> {
 }
 
 /// One line of the table. Times are milliseconds since the node started.
-pub(super) struct Tally {
+pub(super) struct Occurrences {
     pub(super) user: String,
     pub(super) host: String,
     pub(super) program: String,
@@ -42,12 +42,12 @@ pub(super) struct Tally {
 
 /// The lines, by a hash of what they count.
 #[derive(Default)]
-pub(super) struct Tallies(Mutex<BTreeMap<u64, Arc<Tally>>>);
+pub(super) struct Tallies(Mutex<BTreeMap<u64, Arc<Occurrences>>>);
 
 /// The lines that one connection has counted last.
 #[derive(Default)]
 pub(super) struct Recent {
-    lines: [ArcSwapOption<Tally>; RECENT_MAX],
+    lines: [ArcSwapOption<Occurrences>; RECENT_MAX],
     replaced: AtomicU64,
 }
 
@@ -58,27 +58,28 @@ impl Tallies {
         source: &Source,
         thing: Thing<'_>,
         now_ms: u64,
-    ) -> Arc<Tally> {
+    ) -> Arc<Occurrences> {
         let mut hasher = DefaultHasher::new();
         (user, source.ip(), source.program(), thing).hash(&mut hasher);
         let (key, mut lines) = (hasher.finish(), lock(&self.0));
         if lines.len() >= ACTIVITY_ITEMS_MAX && !lines.contains_key(&key) {
             drop_oldest(&mut lines);
         }
-        let new = || Arc::new(Tally::new(user, source, thing, now_ms));
+        let new = || Arc::new(Occurrences::new(user, source, thing, now_ms));
         let tally = lines.entry(key).or_insert_with(new);
         tally.add(now_ms);
         Arc::clone(tally)
     }
 
-    pub(super) fn all(&self) -> Vec<Arc<Tally>> {
+    pub(super) fn all(&self) -> Vec<Arc<Occurrences>> {
         lock(&self.0).values().cloned().collect()
     }
 }
 
 /// A quarter at once, so that a client with ever new names seldom causes this.
-fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Tally>>) {
-    let age = |(key, tally): (&u64, &Arc<Tally>)| (tally.last_ms.load(Ordering::Relaxed), *key);
+fn drop_oldest(lines: &mut BTreeMap<u64, Arc<Occurrences>>) {
+    let age =
+        |(key, tally): (&u64, &Arc<Occurrences>)| (tally.last_ms.load(Ordering::Relaxed), *key);
     let mut by_age: Vec<(u64, u64)> = lines.iter().map(age).collect();
     by_age.sort_unstable();
     for (_, key) in &by_age[..by_age.len() / 4] {
@@ -98,13 +99,13 @@ impl Recent {
         })
     }
 
-    pub(super) fn keep(&self, tally: Arc<Tally>) {
+    pub(super) fn keep(&self, tally: Arc<Occurrences>) {
         let place = self.replaced.fetch_add(1, Ordering::Relaxed) as usize % RECENT_MAX;
         self.lines[place].store(Some(tally));
     }
 }
 
-impl Tally {
+impl Occurrences {
     fn new(user: &str, source: &Source, thing: Thing<'_>, now_ms: u64) -> Self {
         let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
         let (wanted, login_failure) = match thing {

@@ -82,7 +82,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_user_has_one_look_and_a_look_that_nobody_reads_makes_room() {
-        let (looks, client) = (Looks::default(), Client::connect_lazy("localhost").unwrap());
+        let (looks, client) = (
+            Looks::default(),
+            Client::connect_lazy("localhost:1").unwrap(),
+        );
         let of = |login: &watch::Sender<Standing>| looks.of(&client, &login.subscribe());
         let logins = Vec::from_iter((0..LOOKS_MAX).map(|number| login(&number.to_string())));
         let mut read = Vec::from_iter(logins.iter().map(|login| of(login).unwrap()));

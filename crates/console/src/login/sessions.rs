@@ -165,7 +165,7 @@ mod tests {
             topology_file: None,
         };
         let shared = Shared {
-            client: Client::connect_lazy("localhost").unwrap(),
+            client: Client::connect_lazy("localhost:1").unwrap(),
             standing: watch::channel(Default::default()).1,
             own_look: None,
             cache: Default::default(),

@@ -59,7 +59,9 @@ async fn a_consumer_that_loses_its_right_ends_and_its_messages_go_back_uncounted
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_acknowledged_for_a_consumer_reaches_it_though_its_user_is_disabled() {
     let cluster = shop(1).await;
-    cluster.publish(0, 0..500).await;
+    for first in (0..500).step_by(100) {
+        cluster.publish(0, first..first + 100).await;
+    }
     let billing = user(&cluster, "billing", Right::Consume, "orders").await;
     let at_most_once = v1::ConsumeOpen {
         auto_ack: true,

@@ -17,6 +17,8 @@ fn search(queue: &str) -> v1::SearchMessagesRequest {
 #[tokio::test]
 async fn who_may_only_watch_sees_counts_and_nothing_of_a_message() {
     let (cluster, letter) = with_letter().await;
+    // The oldest message is delivered first, and is failing from its second failure on.
+    fail_one(&cluster, v1::SettleKind::Nack).await;
     fail_one(&cluster, v1::SettleKind::Nack).await;
     let watcher = cluster.user("watcher", &[allow(Right::Watch, "*")]).await;
     let dead = || "orders.dead".to_owned();

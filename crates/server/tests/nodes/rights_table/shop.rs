@@ -206,7 +206,8 @@ impl Shop {
             let delete = with!(DeleteQueueRequest { name: name });
             is_gone(topology.delete_queue(delete).await);
         }
-        for name in ["shop", "new"] {
+        // `shop` may be the alternate exchange of `new`.
+        for name in ["new", "shop"] {
             let delete = with!(DeleteExchangeRequest {
                 name: name,
                 with_bindings: true
