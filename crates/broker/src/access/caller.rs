@@ -271,6 +271,18 @@ impl Caller {
         self.0.access.directory.changed(since).await;
     }
 
+    /// Whether its uses of rights are noted: it has no login, and the cluster has users.
+    pub(crate) fn is_noted(&self) -> bool {
+        self.is_anonymous() && self.0.access.directory.has_users()
+    }
+
+    /// Notes that it uses a right without a login.
+    pub(crate) fn note_use(&self, right: Right, on: On<'_>) {
+        let Login { access, source, .. } = &*self.0;
+        let wanted = wanted(right, on);
+        access.activity.used(&self.0.recent, source, wanted);
+    }
+
     /// Resolves with the refusal when the caller does not have this right. Cancel safe.
     pub async fn lost(&self, right: Right, on: On<'_>) -> Problem {
         self.until_not(|| self.may(right, on)).await;
@@ -350,10 +362,8 @@ impl Caller {
         if !may {
             return Err(self.refusal(right, on));
         }
-        let Login { access, source, .. } = &*self.0;
-        if self.is_anonymous() && access.directory.has_users() {
-            let wanted = wanted(right, on);
-            access.activity.used(&self.0.recent, source, wanted);
+        if self.is_noted() {
+            self.note_use(right, on);
         }
         Ok(())
     }

@@ -1,11 +1,16 @@
 //! The right that a consumer needs, for as long as it consumes.
 
+use std::time::Duration;
+
 use ticketrail_core::Right;
 use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_proto::error::Problem;
 
 use crate::access::{Caller, On};
 use crate::input::namespace::namespace_or_default;
+
+/// A stream without a login is noted again after so long. Whoever closes the cluster must see it, however long it has been open.
+const NOTE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// What a stream needs to get the messages of one queue or group.
 #[derive(Clone)]
@@ -79,6 +84,15 @@ impl ConsumerRight {
         }
     }
 
+    /// Notes the right by which the caller gets these messages.
+    fn note(&self) {
+        let anywhere = On::name(&self.namespace, "");
+        match self.caller.may(Right::Consume, self.target()) {
+            true => self.caller.note_use(Right::Consume, self.target()),
+            false => self.caller.note_use(Right::Publish, anywhere),
+        }
+    }
+
     /// Resolves when the caller has lost it.
     pub(crate) async fn lost(self) -> Problem {
         loop {
@@ -86,7 +100,14 @@ impl ConsumerRight {
             if let Err(problem) = self.check() {
                 return problem;
             }
-            self.caller.changed(revision).await;
+            let changed = self.caller.changed(revision);
+            if self.caller.is_noted() {
+                self.note();
+                // The time is over or the rights have changed: either needs another round.
+                let _ = tokio::time::timeout(NOTE_AGAIN_AFTER, changed).await;
+            } else {
+                changed.await;
+            }
         }
     }
 }

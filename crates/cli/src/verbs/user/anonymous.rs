@@ -40,7 +40,7 @@ pub(super) async fn show(context: &Context) -> Result {
     } else if !uses.is_empty() {
         let table = access::table(&uses, "USED", false);
         parts.push(format!(
-            "without a login, since the nodes started (the last at {since}):\n{table}"
+            "without a login, since the first user was created and the nodes started (the last at {since}):\n{table}"
         ));
     } else if !anonymous.permissions.is_empty() {
         parts.push(format!(
@@ -84,7 +84,7 @@ fn next_step(anonymous: &User, others: &[User], used: &BTreeSet<Right>) -> Strin
     match rights.is_empty() {
         true => format!("next: {log_in}"),
         false => format!(
-            "next: take the rights that nobody has used:\n  ticketrail user disallow anonymous {}\nthen {log_in}",
+            "next: when every program has run once, take the rights that nobody has used:\n  ticketrail user disallow anonymous {}\nthen {log_in}",
             shown::rights(&rights, ",")
         ),
     }

@@ -3,7 +3,8 @@
 use ticketrail_proto::v1::Right;
 
 use super::*;
-use crate::support::{Cluster, allow, allow_in, item};
+use crate::streams::{Consume, open};
+use crate::support::{Cluster, PATIENCE, allow, allow_in, item};
 
 #[tokio::test]
 async fn nobody_locks_himself_or_the_cluster_out() {
@@ -174,4 +175,21 @@ async fn a_node_tells_which_secrets_are_used_what_anonymous_does_and_who_is_refu
         seen.anonymous_uses.iter().any(|used| used.wanted == wanted),
         "{seen:?}"
     );
+}
+
+#[tokio::test]
+async fn a_consumer_from_before_the_first_user_is_among_those_without_a_login() {
+    let cluster = Cluster::start(1).await;
+    cluster.queue("orders").await;
+    let _stream = Consume::open_on(cluster.channel(0), open(1)).await.unwrap();
+    cluster.user("billing", &[]).await;
+    let wanted = Some(allow_in("default", Right::Consume, "orders"));
+    let is_listed = async || {
+        let request = v1::GetLoginActivityRequest::default();
+        let seen = cluster.users(0).get_login_activity(request).await.unwrap();
+        let uses = &seen.get_ref().anonymous_uses;
+        uses.iter().any(|used| used.wanted == wanted)
+    };
+    let listed = async { while !is_listed().await {} };
+    tokio::time::timeout(PATIENCE, listed).await.unwrap();
 }
