@@ -3,8 +3,11 @@
 use super::super::Context;
 use super::super::certificate::InUse;
 use super::super::cluster::ask_members;
-use super::quoted_in_toml;
+use super::super::file_set::quoted_path;
+use super::super::host::quoted_address;
+use super::{Node, PEERS_ABOVE, quoted_in_toml};
 use crate::failure::{Failure, Result};
+use crate::show;
 
 /// Any one of them that is up is enough.
 const THROUGH_MAX: usize = 5;
@@ -15,6 +18,8 @@ pub(super) struct Cluster {
     /// The lowest number that no node ever had there.
     pub(super) next_id: u64,
     pub(super) tls: InUse,
+    /// Its identity, if adding a node needs a login.
+    pub(super) closed_id: Option<String>,
 }
 
 /// A node that is there, or should be.
@@ -59,11 +64,36 @@ impl Cluster {
                 is_up: known.own.is_some_and(|own| own.commit_index > 0),
             })
         });
+        let rights = newest.openness.as_ref().map(|told| &told.anonymous_rights);
+        let is_closed = rights.is_some_and(|rights| !rights.iter().any(|word| word == "admin"));
         Ok(Self {
+            closed_id: is_closed.then(|| show::hex(&newest.cluster_id)),
             members: members.collect(),
             next_id: newest.next_node_id,
             tls: InUse::of(&answers),
         })
+    }
+
+    /// A node has no login but its certificate, so one without cannot add itself to a closed cluster.
+    pub(super) fn check_open(&self, nodes: &[Node]) -> Result {
+        let Some(cluster_id) = &self.closed_id else {
+            return Ok(());
+        };
+        let steps = nodes.iter().map(|node| {
+            let (id, data_dir) = (node.id, quoted_path(&node.data_dir));
+            let [client, peer] = [0, PEERS_ABOVE].map(|above| quoted_address(&node.at(above)));
+            format!(
+                "\n    ticketrail serve --node-id {id} --cluster-id {cluster_id} --data-dir {data_dir} --listen {client} --peer-listen {peer}\
+                 \n    ticketrail cluster add {id} --peer {peer} --client {client} --wait\
+                 \n    ticketrail cluster promote {id} --wait"
+            )
+        });
+        Err(Failure::Refused(format!(
+            "this cluster is closed (`anonymous` lacks `admin`), so a node without a certificate cannot join by itself; nothing was written\n  \
+             turn TLS on if it is off (docs/tls.md), and add --secure\n  \
+             or start each node with `cluster_id` in place of `join`, then add and promote it as an administrator:{}",
+            steps.collect::<String>()
+        )))
     }
 
     /// The members to join through, as the setting `join` has them.

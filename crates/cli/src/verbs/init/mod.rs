@@ -71,7 +71,11 @@ pub(super) async fn run(context: &Context, args: &Init) -> Result {
     let mut files = FileSet::default();
     let secure = match (args.secure, &cluster) {
         (true, _) => Some(Secure::new(args, &nodes, cluster.as_ref(), &mut files).await?),
-        (false, Some(cluster)) => secure::check_plain_join(cluster).map(|()| None)?,
+        (false, Some(cluster)) => {
+            secure::check_plain_join(cluster)?;
+            cluster.check_open(&nodes)?;
+            None
+        }
         (false, None) => None,
     };
     let admin = (args.secure && !args.join).then(|| FirstAdmin::create(&args.to, &mut files));
@@ -341,6 +345,7 @@ mod tests {
             is_up: !address.starts_with("lost "),
         };
         let cluster = Cluster {
+            closed_id: None,
             members: (1..).zip(members).map(member).collect(),
             next_id: members.len() as u64 + 1,
             tls: InUse::default(),

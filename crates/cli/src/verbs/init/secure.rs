@@ -236,6 +236,7 @@ mod tests {
             ..NodeTls::default()
         });
         Cluster {
+            closed_id: None,
             members: vec![Member {
                 id: 1,
                 address: "a:7400".to_owned(),
