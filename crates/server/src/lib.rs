@@ -45,3 +45,4 @@ pub use config::{
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;
 pub use run::{DiskOf, Listeners, Machine, RunError, run, run_on, run_with};
+pub use ticketrail_storage::disk::create_private_folder;

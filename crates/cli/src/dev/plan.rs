@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use ticketrail_client::{ClientOptions, Login};
+use ticketrail_server::create_private_folder;
 
 use crate::args::Dev;
 use crate::failure::{Failure, Result};
@@ -36,7 +37,8 @@ impl Plan {
     /// Makes the data directory, or goes on with the cluster that is there; checks that the ports are free.
     pub(super) fn make(args: &Dev) -> Result<Self> {
         let data_dir = args.data_dir.clone();
-        fs::create_dir_all(&data_dir).map_err(|error| Failure::local(data_dir.display(), error))?;
+        create_private_folder(&data_dir)
+            .map_err(|error| Failure::local(data_dir.display(), error))?;
         let mut plan = Self {
             nodes: args.nodes,
             base_port: args.base_port,

@@ -11,7 +11,7 @@ use std::sync::{Arc, mpsc};
 
 use ticketrail_core::{DiskId, NodeId, Overdue, State, WallTime};
 use ticketrail_proto::stored::keep_bodies;
-use ticketrail_storage::disk::something_in;
+use ticketrail_storage::disk::{create_private_folder, something_in};
 use ticketrail_storage::{Identity, Log, LogConfig, OsDisk};
 
 use super::contents::{BodyError, Opened};
@@ -124,7 +124,7 @@ fn take_back(root: &Path) -> io::Result<()> {
 
 /// An empty folder with the mark.
 fn begin(root: &Path) -> Result<(), RestoreError> {
-    fs::create_dir_all(root).map_err(while_doing("making the data folder"))?;
+    create_private_folder(root).map_err(while_doing("making the data folder"))?;
     if let Some(found) = something_in(root).map_err(while_doing("reading the data folder"))? {
         let folder = root.display().to_string();
         return Err(RestoreError::NotEmpty { folder, found });

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 pub use empty::{is_of_the_file_system, something_in};
 pub use in_place::write_in_place;
-pub use os::OsDisk;
+pub use os::{OsDisk, create_private_folder};
 #[cfg(feature = "power-cut")]
 pub use power_cut::PowerCutDisk;
 pub use shortage::{is_out_of_files, is_shortage};

@@ -1,10 +1,10 @@
 //! The real disk.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt, FileExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
@@ -21,6 +21,12 @@ pub(super) const LOCK_FILE: &str = "lock";
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(500);
 const LOCK_POLL: Duration = Duration::from_millis(5);
 
+/// Creates a folder and its parents where they are missing, closed to all but the owner and the group: bodies and the hashes of
+/// passwords will be in it. A folder that exists keeps its mode.
+pub fn create_private_folder(folder: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o750).create(folder)
+}
+
 /// A folder of the operating system.
 #[derive(Debug, Clone)]
 pub struct OsDisk {
@@ -33,7 +39,7 @@ impl OsDisk {
     /// Creates the folder, parents included, where it is missing.
     pub fn new(root: impl Into<PathBuf>) -> io::Result<Self> {
         let root = root.into();
-        fs::create_dir_all(&root)?;
+        create_private_folder(&root)?;
         // The folder's own name must survive too, or everything in it is lost with it.
         if let Some(parent) = root
             .parent()
@@ -182,4 +188,22 @@ pub(super) fn read_full(file: &File, buf: &mut [u8], offset: u64) -> io::Result<
         }
     }
     Ok(filled)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn a_new_folder_is_closed_to_others_and_an_old_one_keeps_its_mode() {
+        let old = tempfile::tempdir().unwrap();
+        fs::set_permissions(old.path(), fs::Permissions::from_mode(0o755)).unwrap();
+        let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        OsDisk::new(old.path()).unwrap();
+        OsDisk::new(old.path().join("data/log")).unwrap();
+        assert_eq!(mode(old.path()), 0o755);
+        assert_eq!(mode(&old.path().join("data")) & 0o027, 0);
+    }
 }
