@@ -68,7 +68,11 @@ impl OnBehalf {
             true => Right::Watch,
             false => Right::Operate,
         };
-        self.require(right, namespace, &name).await?;
+        let required = self.require(right, namespace, &name).await;
+        required.map_err(|problem| match right {
+            Right::Watch => problem,
+            _ => problem.or_watch_if_it_exists(),
+        })?;
         self.log().read_barrier(deadline).await?;
         let (now, mut is_there) = (self.log().wall_now(), false);
         let to_write = self.with_stream(namespace, stream, |stream| {

@@ -62,7 +62,10 @@ impl OnBehalf {
         let wants = self.wants_of(&command);
         let act = match there {
             None => {
-                self.require_all(&wants).await?;
+                let required = self.require_all(&wants).await;
+                required.map_err(|problem| {
+                    self.refusal_to_declare(problem, namespace, &wanted.subject)
+                })?;
                 self.act_of(&command)
             }
             Some(there) if there.has_labels => {
@@ -86,6 +89,20 @@ impl OnBehalf {
         let take = |outcome: &Outcome| Some(outcome.clone());
         self.write_checked(namespace, act, &command, deadline, take)
             .await
+    }
+
+    /// Who may not watch something is not told whether it exists, so he is told of both rights.
+    fn refusal_to_declare(&self, problem: Problem, namespace: &str, subject: &Labelled) -> Problem {
+        let sight = self.sight();
+        let sees = match subject {
+            Labelled::Namespace => self.caller().may_somewhere(Right::Watch, namespace),
+            Labelled::Queue(name) | Labelled::Exchange(name) => sight.sees(namespace, name),
+            Labelled::Binding(binding) => sight.sees_binding(namespace, binding),
+        };
+        match sees {
+            true => problem,
+            false => problem.or_watch_if_it_exists(),
+        }
     }
 
     /// Refuses a caller who may not watch something; both its ends, if it is a binding.

@@ -42,7 +42,8 @@ impl OnBehalf {
             }
         }
         for (at, wants) in &hidden {
-            self.require_at(at, wants).await?;
+            let required = self.require_at(at, wants).await;
+            required.map_err(Problem::or_watch_if_it_exists)?;
         }
         Ok(())
     }

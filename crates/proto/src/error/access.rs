@@ -108,6 +108,19 @@ impl Problem {
         }
     }
 
+    /// Adds to the refusal of a declaration that a smaller right may do. The way out stays at the end, where it is copied from.
+    #[must_use]
+    pub fn or_watch_if_it_exists(self) -> Self {
+        let said = self.message();
+        let way_out = said.find("; an administrator can allow it: ");
+        let Some(at) = way_out.or_else(|| said.find(&format!("; {HOW_TO_LOG_IN}"))) else {
+            return self;
+        };
+        let (lacks, way_out) = said.split_at(at);
+        let message = format!("{lacks} (`watch` is enough to declare what exists){way_out}");
+        self.reworded(message)
+    }
+
     /// A login that worked no longer does.
     #[must_use]
     pub fn login_over(user: &str) -> Self {
@@ -294,6 +307,26 @@ mod tests {
         ] {
             let said = refusal(right, names);
             assert!(said.ends_with(end), "{said}");
+        }
+    }
+
+    #[test]
+    fn the_refusal_of_a_declaration_names_watch_before_the_way_out() {
+        let wanted = Wanted {
+            right: Right::Configure,
+            namespace: "default",
+            name: "a",
+            group: "",
+        };
+        for problem in [
+            Problem::not_allowed("billing", wanted),
+            Problem::login_missing(Some(wanted), None),
+        ] {
+            let said = problem.or_watch_if_it_exists().message().to_owned();
+            assert!(
+                said.contains("`default` (`watch` is enough to declare what exists); "),
+                "{said}"
+            );
         }
     }
 

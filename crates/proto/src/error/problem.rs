@@ -218,6 +218,12 @@ impl Problem {
         self
     }
 
+    /// The same with another sentence.
+    pub(super) fn reworded(mut self, message: String) -> Self {
+        self.0.message = message;
+        self
+    }
+
     /// Names the field that is wrong, as `BadRequest`.
     #[must_use]
     pub fn field(mut self, field: impl Into<String>, description: impl Into<String>) -> Self {
