@@ -211,6 +211,18 @@ fn a_file_declares_users(shell: &Shell) {
     assert_eq!(shell.ok(&format!("{ADMIN} user export")), exported);
     shell.says(&format!("{ADMIN} user apply users.toml"), &lines);
     shell.says(&format!("{ADMIN} user list"), &["billing", "shipping"]);
+    shell.ok(&format!("{ADMIN} user disable shipping"));
+    let kept = ["is disabled, and stays so", "nothing to change"];
+    shell.says(&format!("{ADMIN} user apply users.toml"), &kept);
+    fs::write(shell.path("users.toml"), format!("{new}\ndisabled = false")).unwrap();
+    shell.says(
+        &format!("{ADMIN} user apply users.toml"),
+        &["disabled = false"],
+    );
+    shell.says(
+        &format!("{ADMIN} user disallow shipping consume 'parcels*' --namespace other"),
+        &["no such permission", "in another namespace, `default`"],
+    );
 }
 
 fn a_namespace_has_a_quota(shell: &Shell) {

@@ -7,6 +7,7 @@ use super::patterns::{There, check_not_expanded, is_file};
 use super::{anonymous, before_any_change, named, remark};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
+use crate::show;
 use crate::show::user::{self as shown, ANONYMOUS, grants};
 use crate::verbs::Context;
 use crate::verbs::rights::{overlaps, permission};
@@ -182,6 +183,21 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     context.show.done(&sentence, &object)?;
     for text in &still {
         remark(context, text);
+    }
+    if removed.is_empty() {
+        let anywhere = Taking::new(args, None);
+        let near = after
+            .permissions
+            .iter()
+            .filter(|one| one.right() != Right::Admin && anywhere.removes(one));
+        for grant in grants(near) {
+            let command = grant.command("disallow", &args.name, &global.namespace);
+            let text = format!(
+                "{user} has it in another namespace, `{}`; to end that: {command}",
+                show::name(grant.namespace)
+            );
+            remark(context, &text);
+        }
     }
     if args.name == ANONYMOUS {
         anonymous::tell_way_back(context, &removed);

@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{CreateUserRequest, Permission, UpdateUserRequest, User};
 use ticketrail_client::{Client, Error};
 
-use super::file::UsersFile;
+use super::file::{InFile, UsersFile};
 use super::{before_any_change, named, remark};
 use crate::failure::{Failure, Result};
 use crate::records::read_text;
 use crate::show::user::{self as shown, ANONYMOUS, grants};
 use crate::units::plural;
 use crate::verbs::Context;
+use crate::verbs::suggest::quoted;
 
 pub(super) async fn export(context: &Context) -> Result {
     let file = UsersFile::of(&context.client.users().await?);
@@ -25,6 +26,14 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     let declared = read(path)?;
     let users = context.client.users().await.map_err(before_any_change)?;
     let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    let (declared, still_disabled) = keep_disabled(declared, &users);
+    for name in &still_disabled {
+        let (user, name) = (named(name), quoted(name));
+        let text = format!(
+            "{user} is disabled, and stays so, since the file has no `disabled` for it: ticketrail user enable {name}"
+        );
+        remark(context, &text);
+    }
     let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
     for (done, change) in changes.iter().enumerate() {
         if !dry_run {
@@ -59,7 +68,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     Ok(())
 }
 
-fn read(path: &Path) -> Result<Vec<User>> {
+fn read(path: &Path) -> Result<Vec<InFile>> {
     let (source, text) = match path.as_os_str() == "-" {
         true => (
             "standard input".to_owned(),
@@ -72,6 +81,28 @@ fn read(path: &Path) -> Result<Vec<User>> {
     };
     let text = text.map_err(|error| Failure::local(&source, error))?;
     UsersFile::read(&text).map_err(|why| Failure::Usage(format!("{source}: {why}")))
+}
+
+/// A file that is applied at each commit must not undo an emergency lockout. Returns the users as they are to be, and the names of
+/// those who stay disabled though the file does not say so.
+fn keep_disabled(declared: Vec<InFile>, users: &[User]) -> (Vec<User>, Vec<String>) {
+    let (mut wanted, mut kept) = (Vec::new(), Vec::new());
+    for InFile {
+        mut user,
+        has_disabled,
+    } in declared
+    {
+        if !has_disabled
+            && users
+                .iter()
+                .any(|now| now.name == user.name && now.disabled)
+        {
+            user.disabled = true;
+            kept.push(user.name.clone());
+        }
+        wanted.push(user);
+    }
+    (wanted, kept)
 }
 
 /// One user that is not as the file says.
@@ -155,10 +186,12 @@ impl Change<'_> {
                 return Ok(());
             }
         }
+        let was_disabled = self.before.is_some_and(|user| user.disabled);
         let request = UpdateUserRequest {
             name: wanted.name,
             description: Some(wanted.description),
-            disabled: Some(wanted.disabled),
+            // Somebody may have disabled it since it was read.
+            disabled: (wanted.disabled != was_disabled).then_some(wanted.disabled),
             max_connections: Some(wanted.max_connections),
             allow: wanted.permissions,
             disallow: Vec::new(),
@@ -203,7 +236,9 @@ mod tests {
     #[test]
     fn the_caller_gives_up_admin_last_and_users_outside_of_the_file_stay() {
         let admin = "{ allow = [{ rights = ['admin'] }] }";
-        let users = |lines: &str| UsersFile::read(&format!("[users]\n{lines}")).unwrap();
+        let users = |lines: &str| {
+            keep_disabled(UsersFile::read(&format!("[users]\n{lines}")).unwrap(), &[]).0
+        };
         let before = users(&format!(
             "ada = {admin}\nanonymous = {admin}\nold = {{}}\nsame = {{}}"
         ));

@@ -23,8 +23,8 @@ pub(super) struct UsersFile {
 struct Declared {
     #[serde(skip_serializing_if = "is_default")]
     description: String,
-    #[serde(skip_serializing_if = "is_default")]
-    disabled: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    disabled: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     max_connections: u32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -43,6 +43,14 @@ struct Allow {
     group: Option<String>,
 }
 
+/// A user as the file has it.
+#[derive(Debug)]
+pub(super) struct InFile {
+    pub(super) user: User,
+    /// The file has the key `disabled`.
+    pub(super) has_disabled: bool,
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -51,7 +59,7 @@ impl UsersFile {
     pub(super) fn of(users: &[User]) -> Self {
         let declared = |user: &User| Declared {
             description: user.description.clone(),
-            disabled: user.disabled,
+            disabled: user.disabled.then_some(true),
             max_connections: user.max_connections,
             allow: Allow::all_of(&user.permissions),
         };
@@ -66,7 +74,7 @@ impl UsersFile {
     }
 
     /// The users of a text, or what is wrong with it. The error quotes no line, where somebody may have put a password.
-    pub(super) fn read(text: &str) -> Result<Vec<User>, String> {
+    pub(super) fn read(text: &str) -> Result<Vec<InFile>, String> {
         let file: Self = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start));
             let line = before.unwrap_or_default().split('\n').count();
@@ -82,14 +90,16 @@ impl UsersFile {
                     }
                 }
             }
-            Ok(User {
+            let user = User {
                 name,
                 description: declared.description,
-                disabled: declared.disabled,
+                disabled: declared.disabled.unwrap_or_default(),
                 max_connections: declared.max_connections,
                 permissions,
                 ..User::default()
-            })
+            };
+            let has_disabled = declared.disabled.is_some();
+            Ok(InFile { user, has_disabled })
         });
         users.collect()
     }
@@ -182,7 +192,9 @@ mod tests {
             text.contains(r#"names = ["invoices", "orders*"]"#),
             "{text}"
         );
-        assert_eq!(UsersFile::read(&text).unwrap(), users, "{text}");
+        let read = UsersFile::read(&text).unwrap().into_iter();
+        let read: Vec<User> = read.map(|one| one.user).collect();
+        assert_eq!(read, users, "{text}");
     }
 
     #[test]
