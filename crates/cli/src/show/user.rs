@@ -50,7 +50,12 @@ impl Grant<'_> {
         if self.is_admin() {
             return "administer the cluster".to_owned();
         }
-        let mut words = format!("{} `{}`", rights(&self.rights, ", "), name(self.name));
+        let rights = rights(&self.rights, ", ");
+        // Only in a refusal, where any name would have done.
+        if self.name.is_empty() {
+            return format!("{rights} anything in namespace `{}`", name(self.namespace));
+        }
+        let mut words = format!("{rights} `{}`", name(self.name));
         if !self.group.is_empty() {
             words += &format!(" in group `{}`", name(self.group));
         }

@@ -22,6 +22,8 @@ const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const PAGE_SIZE_MAX: u32 = 1_000;
 /// As many as the cluster keeps.
 const ENTRIES_MAX: u32 = 100_000;
+/// Room for the usual values, since those of later entries are not known when the titles are printed.
+const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
 
 pub(super) async fn run(context: &Context, args: &Audit) -> Result {
     let global = &context.global;
@@ -57,7 +59,8 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
     let (mut entries, kept_since) = newest(context, filter.clone(), args.limit + 1).await?;
     let is_cut = entries.len() > args.limit as usize;
     entries.truncate(args.limit as usize);
-    print(context, &entries, true)?;
+    let mut columns = args.follow.then_some(Columns(FOLLOW_WIDTHS));
+    print(context, &entries, true, columns.as_mut())?;
     if is_cut {
         tell_cut(context, args);
     } else if let Some(kept) = kept_since.filter(|kept| order(filter.since) < order(Some(*kept))) {
@@ -83,7 +86,7 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
         sleep(FOLLOW_EVERY).await;
         let found = outage.outlast(newest(context, filter.clone(), ENTRIES_MAX).await)?;
         entries = found.map(|(entries, _)| entries).unwrap_or_default();
-        print(context, &entries, needs_titles)?;
+        print(context, &entries, needs_titles, columns.as_mut())?;
     }
 }
 
@@ -105,7 +108,12 @@ async fn newest(
     }
 }
 
-fn print(context: &Context, newest_first: &[AuditEntry], with_titles: bool) -> Result {
+fn print(
+    context: &Context,
+    newest_first: &[AuditEntry],
+    with_titles: bool,
+    columns: Option<&mut Columns>,
+) -> Result {
     let entries = newest_first.iter().rev();
     if context.show.is_json() {
         for entry in entries {
@@ -137,8 +145,35 @@ fn print(context: &Context, newest_first: &[AuditEntry], with_titles: bool) -> R
         "NAME",
         "DETAIL",
     ];
-    let table = show::table_of(&titles, &rows.collect::<Vec<_>>(), "DETAIL");
+    let rows: Vec<_> = rows.collect();
+    let table = match columns {
+        Some(columns) => columns.table(titles, &rows),
+        None => show::table_of(&titles, &rows, "DETAIL"),
+    };
     print_table(context, &table, with_titles)
+}
+
+/// The widths of a table that is printed in parts. They only grow.
+struct Columns([usize; 7]);
+
+impl Columns {
+    fn table(&mut self, titles: [&str; 7], rows: &[[String; 7]]) -> String {
+        for row in rows {
+            for (width, cell) in self.0.iter_mut().zip(row) {
+                *width = cell.chars().count().max(*width);
+            }
+        }
+        let line = |row: &[String; 7]| {
+            let cells = row.iter().zip(self.0);
+            let cells: Vec<_> = cells
+                .map(|(cell, width)| format!("{cell:width$}"))
+                .collect();
+            cells.join("   ").trim_end().to_owned()
+        };
+        let titles = titles.map(str::to_owned);
+        let lines: Vec<_> = std::iter::once(&titles).chain(rows).map(line).collect();
+        lines.join("\n")
+    }
 }
 
 /// A table without rows is not printed.

@@ -262,7 +262,8 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
 fn users(count: u64, is_open: bool, has_first_admin: bool) -> Option<String> {
     let back = (count > 0).then(|| {
         format!(
-            "{} user{} came back with the rights and secrets of that time, also any that were deleted or ended since: check `ticketrail user list`",
+            "{} user{} came back with the rights and secrets of that time, also any that were deleted or ended since: check `ticketrail user list`\n\
+             tokens and passwords that were made since the backup do not work: `ticketrail user show NAME` lists those that do",
             show_count(count),
             plural(count)
         )

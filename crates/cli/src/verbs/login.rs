@@ -10,7 +10,7 @@ use ticketrail_client::{Error, Login, Reason};
 use super::file_set::quoted_path;
 use super::secret::{self, TokenFile};
 use super::{Context, user};
-use crate::args::LogIn;
+use crate::args::{By, LogIn};
 use crate::contexts::{ContextsFile, Origin, StoredLogin, Token, login_variables};
 use crate::failure::{Failure, Result};
 use crate::show::user::{self as shown, ANONYMOUS};
@@ -85,6 +85,12 @@ fn keeping_context(context: &Context) -> Result<&str> {
             "the options or variables lead to other nodes or another CA than those of the context `{name}`, so its login is left alone: \
              leave them out"
         ))),
+        None if global.given.endpoints == By::Variable => Err(Failure::Usage(
+            "a login is kept in a context, and TICKETRAIL_ENDPOINTS overrides the current one: `unset TICKETRAIL_ENDPOINTS`, or name one \
+             with --context NAME. To add one: `ticketrail context add NAME --endpoints LIST --ca FILE --use`. Without a context: \
+             `ticketrail login USER --write-token FILE`"
+                .to_owned(),
+        )),
         None => Err(Failure::Usage(
             "a login is kept in a context, and this command uses none: name one with --context NAME, or add one with \
              `ticketrail context add NAME --endpoints LIST --ca FILE`. Without a context: `ticketrail login USER --write-token FILE`"

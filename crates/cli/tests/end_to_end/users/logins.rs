@@ -82,6 +82,11 @@ pub(super) fn a_context_keeps_a_login_for_its_own_nodes(shell: &Shell) {
     shell.ok(&format!("{add} --token-file data/admin.token"));
     shell.ok(&format!("{add} --namespace default --replace"));
     assert_eq!(who(""), "admin");
+    shell.fails(
+        "ticketrail login dana",
+        2,
+        &["TICKETRAIL_ENDPOINTS overrides"],
+    );
     assert_eq!(who(&format!("--endpoints {other}")), "anonymous");
     shell.fails(
         &format!("{IN_CONTEXT} --endpoints {other} queue list"),
