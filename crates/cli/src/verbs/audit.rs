@@ -215,7 +215,8 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
     loop {
         let mut totals = access::totals(&activity, |node| &node.refusals);
         totals.retain(|total| fits(&total.count, filter));
-        let last = |total: &Total| (access::subject(&total.count), order(total.count.last_at));
+        // By its count: the time of a refusal differs by some milliseconds from answer to answer.
+        let last = |total: &Total| (access::subject(&total.count), total.count.count);
         let before = std::mem::replace(&mut told, totals.iter().map(last).collect());
         totals.retain(|total| before.get(&last(total).0) < Some(&last(total).1));
         let left_out = if is_first {
