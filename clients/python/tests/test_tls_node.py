@@ -79,7 +79,7 @@ def new_user(
 
 def test_a_worker_gets_what_is_published(secure: tuple[str, Path]) -> None:
     sizes: list[int] = []
-    with Cluster(endpoint, ca=ca, timeout=PATIENCE_S) as cluster:
+    with admin(secure) as cluster:
         cluster.create_queue("orders")
         cluster.publish("orders", b"7", bytes(1 << 20))
         with cluster.work("orders", lambda message: sizes.append(len(message.body))) as worker:
@@ -151,7 +151,7 @@ def test_an_example_and_the_stubs_of_the_page_connect(secure: tuple[str, Path]) 
         section = (ROOT / "proto/README.md").read_text().split(f"\n## {heading}\n")[1]
         block = section.split("```python\n")[1].split("```")[0]
         assert output("-c", block.replace("10.0.0.1:7400", endpoint)) == expected
-    with Cluster(endpoint, ca=ca, timeout=PATIENCE_S) as cluster:
+    with admin(secure) as cluster:
         cluster.create_queue("payments")
     example = str(ROOT / "examples/python/publish.py")
     said = output(example, "payments", "1", TICKETRAIL_ENDPOINTS=endpoint, TICKETRAIL_CA=str(ca))

@@ -126,7 +126,8 @@ fn the_example_has_every_setting_with_its_default_and_an_explanation() {
 }
 
 fn is_key(text: &str) -> bool {
-    text.chars().all(|c| c.is_ascii_lowercase() || c == '_')
+    text.chars()
+        .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
 }
 
 /// What a node fills in, as it would be written.

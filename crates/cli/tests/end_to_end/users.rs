@@ -120,7 +120,10 @@ fn verbs_need_only_the_right_that_they_are_about(shell: &Shell) {
         &["1 message deleted"],
     );
 
-    let refusals = || shell.json(&format!("{ADMIN} audit --refused"));
+    let refusals = || -> u64 {
+        let all = shell.json(&format!("{ADMIN} audit --refused"));
+        all.iter().map(|one| one["count"].as_u64().unwrap()).sum()
+    };
     let before = refusals();
     shell.ok("ticketrail health");
     assert_eq!(refusals(), before);

@@ -28,7 +28,7 @@ async fn the_examples_log_in_by_a_token_and_by_a_certificate() {
             folder.path().join("contexts.toml"),
         );
         command
-            .env("TICKETRAIL_NODES", &nodes)
+            .env("TICKETRAIL_ENDPOINTS", &nodes)
             .env("TICKETRAIL_CA", "data/ca.pem");
         command
     };

@@ -190,7 +190,7 @@ fn routing() -> Vec<Line> {
         call!(Names.create_exchange, CreateExchangeRequest { name: "shop", settings: fanout() }).needs(&[Watch]),
         call!(Names.get_exchange, GetExchangeRequest { name: "shop" }).needs(&[Watch]),
         call!(Names.list_exchanges, ListExchangesRequest {}).needs(&[Watch]).or_hides("shop"),
-        call!(Names.update_exchange, UpdateExchangeRequest { name: "shop", settings: fanout(), update_mask: mask("alternate_exchange") }).needs(&[Configure]),
+        call!(Names.update_exchange, UpdateExchangeRequest { name: "shop", settings: ExchangeSettings::default(), update_mask: mask("alternate_exchange") }).needs(&[Configure]),
         call!(Names.delete_exchange, DeleteExchangeRequest { name: "shop", with_bindings: true }).needs(&[Configure]),
         call!(Names.create_binding, CreateBindingRequest { binding: binding_to("archive") }).needs(&[Publish, Consume, Configure]),
         call!(Names.create_binding, CreateBindingRequest { binding: binding_to("orders") }).needs(&[Watch]),

@@ -8,9 +8,14 @@ impl Asking {
     /// Changes are refused by name, so that no older node lets in what a newer one refuses. Reads know of `anonymous` alone.
     pub(super) async fn users(&mut self) {
         let mut users = self.clients.users.clone();
-        let token = with!(NewSecret {
-            kind: new_secret::Kind::Token(true)
-        });
+        // A node would send no token over this connection, which has no TLS.
+        let certificate = |which: &str| {
+            let name = format!("{which} of {}", self.name);
+            with!(NewSecret {
+                kind: new_secret::Kind::CertificateName(name)
+            })
+        };
+        let (first, second) = (certificate("first"), certificate("second"));
         let publish = with!(Permission {
             right: Right::Publish,
             name: "orders"
@@ -18,7 +23,7 @@ impl Asking {
 
         let create = with!(CreateUserRequest {
             name: &self.name,
-            secret: token.clone()
+            secret: first
         });
         self.expect(3, "a user", users.create_user(create).await);
         let update = with!(UpdateUserRequest {
@@ -33,7 +38,7 @@ impl Asking {
         };
         let add = with!(AddSecretRequest {
             user: user,
-            secret: token
+            secret: second
         });
         let added = users.add_secret(add).await;
         let secret_id = added
