@@ -7,7 +7,7 @@
 set -euo pipefail
 
 : "${NODES:=3}" "${ROUNDS:=3}" "${MESSAGES:=100000}" "${BATCH:=100}" "${SIZE:=100}" "${CLIENTS:=1}"
-: "${PORT:=27600}" "${OUT:=$(dirname "$0")/target/instructions}"
+: "${LOGIN:=no}" "${PORT:=27600}" "${OUT:=$(dirname "$0")/target/instructions}"
 
 fail() {
     echo "$0: $*" >&2
@@ -22,6 +22,7 @@ command -v valgrind >/dev/null || fail "valgrind is not installed"
 
 client=$1
 pids=()
+login=()
 data=
 mkdir -p "$OUT"
 
@@ -73,10 +74,19 @@ leader() {
     fail "no leader; see the logs in $OUT"
 }
 
+# log_in NODE: from now on the load runs as a user with rights on a prefix.
+log_in() {
+    local at=(--endpoints "127.0.0.1:$((PORT + $1))" --timeout 60s)
+    { "$client" "${at[@]}" user create load --write-token "$data/token" &&
+        "$client" "${at[@]}" user allow load publish,consume,configure,operate 'bench*'; } >"$data/login" 2>&1 ||
+        fail "no user could be made: $(cat "$data/login")"
+    login=(--token-file "$data/token")
+}
+
 # load NODE MESSAGES: publishes them all, then consumes and acknowledges them. Each client has one batch under way, so the
 # batches do not depend on how fast the machine is.
 load() {
-    "$client" bench drain --endpoints "127.0.0.1:$((PORT + $1))" --timeout 60s --count "$2" --size "$SIZE" \
+    "$client" "${login[@]}" bench drain --endpoints "127.0.0.1:$((PORT + $1))" --timeout 60s --count "$2" --size "$SIZE" \
         --producers "$CLIENTS" --consumers "$CLIENTS" --batch "$BATCH" --window "$BATCH" --prefetch "$BATCH" >"$data/load" 2>&1 ||
         fail "the load failed: $(cat "$data/load")"
 }
@@ -87,6 +97,7 @@ measure() {
     rm -f "$2"-node-*
     start_nodes "$1" "$2"
     before=$(leader)
+    [ "$LOGIN" = no ] || log_in "${before% *}"
     load "${before% *}" $((10 * BATCH))
     before=$(leader)
     callgrind zero
