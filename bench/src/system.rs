@@ -50,7 +50,7 @@ impl System {
     /// The systems of a run that names none. The other brokers are measured without TLS and without rights of their own.
     pub(crate) fn usual() -> Vec<Self> {
         let all = Self::ALL.into_iter();
-        all.filter(|system| !system.has_tls()).collect()
+        all.filter(|system| !system.is_secured()).collect()
     }
 
     /// As a heading.
@@ -130,7 +130,7 @@ impl System {
 
     /// Whether it is a broker to be compared with.
     pub(crate) fn is_broker(self) -> bool {
-        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.has_tls()
+        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_secured()
     }
 
     fn is_secured(self) -> bool {
