@@ -2,7 +2,7 @@
 //! on another.
 #![allow(clippy::unwrap_used)]
 
-#[path = "nodes/support.rs"]
+#[path = "../../../tests/tests/nodes/support.rs"]
 mod support;
 
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Who may do what, and who did it: in one closed cluster, whose nodes are killed, cut off and restored on the way.
 //!
-//! `upgrade/closing.rs` closes a cluster that was open. The right that each call needs is in `crates/server/tests/nodes/rights_table.rs`.
+//! `upgrade/closing.rs` closes a cluster that was open. The right that each call needs is in `tests/tests/nodes/rights_table.rs`.
 
 mod closed;
 mod passwords;
