@@ -7,10 +7,10 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use super::aligned::{AlignedBytes, is_aligned};
+
 /// Larger writes are faster through the page cache, by half at 512 KiB.
 pub(super) const BYTES_MAX: usize = 128 << 10;
-/// Where the memory of such a write must begin: what any disk asks for.
-const MEMORY_ALIGN: usize = 4096;
 
 /// The second, direct way to a file that is open already.
 #[derive(Default)]
@@ -23,24 +23,20 @@ enum Way {
     Unknown,
     /// The file system, or the size of the disk's blocks, does not allow it.
     None,
-    Open {
-        file: File,
-        /// Has an aligned part of [`BYTES_MAX`].
-        memory: Vec<u8>,
-    },
+    Open(File),
 }
 
 impl Direct {
-    /// Gives back its descriptor and memory until the next write.
+    /// Gives back its descriptor until the next write.
     pub(super) fn close(&self) {
         let mut way = self.way();
-        if matches!(*way, Way::Open { .. }) {
+        if matches!(*way, Way::Open(_)) {
             *way = Way::Unknown;
         }
     }
 
     fn way(&self) -> MutexGuard<'_, Way> {
-        // Memory without an invariant: what a panic left in it is written over.
+        // Each of its values is sound, whatever a panic left.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -51,14 +47,19 @@ impl Direct {
         }
         let mut way = self.way();
         if matches!(*way, Way::Unknown) {
-            *way = Way::open(file);
+            *way = reopen(file).map_or(Way::None, Way::Open);
         }
-        let Way::Open { file, memory } = &mut *way else {
+        let Way::Open(file) = &*way else {
             return Ok(false);
         };
-        let start = memory.as_ptr().align_offset(MEMORY_ALIGN);
-        let aligned = &mut memory[start..start + bytes.len()];
-        aligned.copy_from_slice(bytes);
+        let mut copy = AlignedBytes::default();
+        let aligned = match is_aligned(bytes) {
+            true => bytes,
+            false => {
+                copy.extend_from_slice(bytes);
+                &copy
+            }
+        };
         match file.write_all_at(aligned, offset) {
             Ok(()) => Ok(true),
             // Larger blocks than the write has: refused before anything was written.
@@ -68,15 +69,6 @@ impl Direct {
             }
             Err(error) => Err(error),
         }
-    }
-}
-
-impl Way {
-    fn open(file: &File) -> Self {
-        reopen(file).map_or(Self::None, |file| Self::Open {
-            file,
-            memory: vec![0; BYTES_MAX + MEMORY_ALIGN],
-        })
     }
 }
 
@@ -99,6 +91,7 @@ fn reopen(_: &File) -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::aligned::MEMORY_ALIGN;
     use crate::disk::{DURABLE_BYTES, Disk, OsDisk};
 
     /// A page cache that is passed by has nothing to sync: only the disk's own word makes such a write durable.
@@ -112,7 +105,7 @@ mod tests {
         if !direct.write(&file, &[1; MEMORY_ALIGN], 0).unwrap() {
             return println!("skipped: the file system has no way past the page cache");
         }
-        let Way::Open { file, .. } = &*direct.way() else {
+        let Way::Open(file) = &*direct.way() else {
             panic!("it was written that way");
         };
         let told = format!("/proc/self/fdinfo/{}", file.as_raw_fd());

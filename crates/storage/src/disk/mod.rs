@@ -3,6 +3,7 @@
 //! One [`Disk`] is one folder with flat names. [`OsDisk`] is the real one; [`sim::SimDisk`] is a seeded one in memory which
 //! can crash, fail and lie; `PowerCutDisk` (feature `power-cut`) is the real one that forgets what was not synced.
 
+mod aligned;
 mod direct;
 mod empty;
 mod extents;
@@ -18,6 +19,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub(crate) use aligned::AlignedBytes;
 pub use empty::{is_of_the_file_system, something_in};
 pub use in_place::write_in_place;
 pub use os::{OsDisk, create_private_folder};

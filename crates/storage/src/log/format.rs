@@ -13,6 +13,7 @@
 
 use super::footer::FooterEntry;
 use super::{LogPosition, Record};
+use crate::disk::AlignedBytes;
 use crate::header::{u32_at, u64_at};
 use crate::identity::Identity;
 
@@ -139,7 +140,8 @@ pub(crate) fn write_record(
         term: 0,
         index,
     };
-    append(bytes, crc_seed, epoch, kind, head, payload);
+    bytes.extend_from_slice(&record_header(crc_seed, epoch, kind, head, payload));
+    bytes.extend_from_slice(payload);
 }
 
 struct RecordHead {
@@ -148,14 +150,13 @@ struct RecordHead {
     index: u64,
 }
 
-fn append(
-    bytes: &mut Vec<u8>,
+fn record_header(
     crc_seed: u32,
     epoch: u64,
     kind: RecordKind,
     of: RecordHead,
     payload: &[u8],
-) {
+) -> [u8; RECORD_HEADER_BYTES] {
     let mut head = [0; RECORD_HEADER_BYTES];
     head[4..8].copy_from_slice(&(payload.len() as u32).to_le_bytes());
     head[8..12].copy_from_slice(&(record_kind_code(kind)).to_le_bytes());
@@ -165,14 +166,13 @@ fn append(
     head[32..40].copy_from_slice(&of.index.to_le_bytes());
     let crc = crc32c::crc32c_append(crc32c::crc32c_append(crc_seed, &head[4..]), payload);
     head[..4].copy_from_slice(&crc.to_le_bytes());
-    bytes.extend_from_slice(&head);
-    bytes.extend_from_slice(payload);
+    head
 }
 
 /// Builds one batch in a reused buffer.
 #[derive(Default)]
 pub(crate) struct BatchBuilder {
-    bytes: Vec<u8>,
+    bytes: AlignedBytes,
     record_count: u32,
 }
 
@@ -194,7 +194,7 @@ impl BatchBuilder {
         record: &Record,
     ) -> usize {
         if self.bytes.is_empty() {
-            self.bytes.resize(BATCH_HEADER_BYTES, 0);
+            self.bytes.resize(BATCH_HEADER_BYTES);
         }
         let start = self.bytes.len();
         let head = RecordHead {
@@ -202,8 +202,9 @@ impl BatchBuilder {
             term: record.term,
             index: record.index,
         };
-        let bytes = &mut self.bytes;
-        append(bytes, crc_seed, epoch, kind, head, &record.payload);
+        let head = record_header(crc_seed, epoch, kind, head, &record.payload);
+        self.bytes.extend_from_slice(&head);
+        self.bytes.extend_from_slice(&record.payload);
         self.record_count += 1;
         start
     }
@@ -216,16 +217,16 @@ impl BatchBuilder {
         write: impl FnOnce(&[u8]) -> T,
     ) -> T {
         if self.bytes.is_empty() {
-            self.bytes.resize(BATCH_HEADER_BYTES, 0);
+            self.bytes.resize(BATCH_HEADER_BYTES);
         }
         header.body_bytes = self.body_bytes() as u32;
         header.record_count = self.record_count;
         let head = encode_header(crc_seed, &header);
         self.bytes[..BATCH_HEADER_BYTES].copy_from_slice(&head);
         self.bytes
-            .resize(align_up(self.bytes.len() as u64) as usize, 0);
+            .resize(align_up(self.bytes.len() as u64) as usize);
         let result = write(&self.bytes);
-        self.bytes.clear();
+        self.bytes.resize(0);
         self.record_count = 0;
         result
     }

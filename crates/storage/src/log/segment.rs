@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use super::{bodies, format};
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{AlignedBytes, Disk, DiskFile};
 use crate::error::StorageError;
 use crate::header::{self, HEADER_BYTES, Magic};
 use crate::identity::Identity;
@@ -232,11 +232,11 @@ impl SegmentMaker {
     }
 
     fn prewrite(&self, file: &dyn DiskFile, piece_at: &dyn Fn(u64) -> usize) -> io::Result<()> {
-        let mut zeros = Vec::new();
+        let mut zeros = AlignedBytes::default();
         let mut at = 0;
         while at < self.segment_bytes {
             let piece = piece_at(at).min((self.segment_bytes - at) as usize);
-            zeros.resize(piece.max(zeros.len()), 0);
+            zeros.resize(piece.max(zeros.len()));
             file.write_durable(&zeros[..piece], at)?;
             at += piece as u64;
         }
