@@ -11,7 +11,7 @@ use crate::rollback::Past;
 pub const GROUP: u32 = 0;
 
 /// Largest AppendEntries message in bytes of payload, or one entry: a large batch must not hold up
-/// the confirms of small ones.
+/// the confirms of small ones. What was held for a spare peer comes on top (see `holding`).
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// AppendEntries messages on their way to one peer at a time.

@@ -12,6 +12,7 @@
 //! `backup` (a new cluster from a copy).
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod appending;
 mod applied;
 mod awaiting_lease;
 mod backup;
@@ -30,6 +31,7 @@ mod figures;
 mod folders;
 mod gathering;
 mod hold;
+mod holding;
 mod in_order;
 mod log_store;
 mod machine;

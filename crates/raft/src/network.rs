@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{Stream, StreamExt, stream};
+use futures::Stream;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
@@ -21,11 +21,11 @@ use openraft::{OptionalSend, Snapshot};
 use ticketrail_core::{NodeId, STATE_VERSION};
 use ticketrail_proto::peer;
 
+use crate::appending::Appending;
 use crate::applied::ReplicaState;
 use crate::codec;
-use crate::commit_notices::hold_commits;
-use crate::config::{FRAMES_IN_FLIGHT_MAX, GROUP, ReplicaConfig};
-use crate::in_order::InOrder;
+use crate::config::{GROUP, ReplicaConfig};
+use crate::holding::Holding;
 use crate::machine::SnapshotFile;
 use crate::rollback::RollbackGuard;
 use crate::runtime_traits::Runtime;
@@ -33,7 +33,7 @@ use crate::transfer::Offering;
 use crate::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 use crate::types::{CommittedLeaderId, PeerAddress, Types, Vote};
 
-type Failure<R> = RPCError<Types<R>>;
+pub(crate) type Failure<R> = RPCError<Types<R>>;
 type Appended<'s, R> = BoxStream<'s, Result<StreamAppendResult<Types<R>>, Failure<R>>>;
 
 /// What every message of this node starts with.
@@ -274,8 +274,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         self.line.append(self.target, request).await
     }
 
-    /// Many at a time, answered in order. After the first that is not a success nothing more is
-    /// read: openraft starts again where the peer's log ends.
+    /// Many at a time, answered in order (see `appending`).
     ///
     /// A conflict counts only for the first of a stream. For a later one the entry before it was
     /// just acknowledged: it overtook its predecessor on the way, and openraft, told of the success
@@ -289,8 +288,10 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         S: Stream<Item = AppendEntriesRequest<Types<R>>> + OptionalSend + Unpin + 'static,
     {
         let (target, line) = (self.target, self.line.clone());
-        let input = hold_commits(input, self.line.shared.commits.clone(), target);
-        let calls = input.enumerate().map(move |(place, request)| {
+        let requests = Holding::new(input, line.shared.commits.waited(target));
+        let mut has_begun = false;
+        let call = move |request: AppendEntriesRequest<Types<R>>| {
+            let follows_another = std::mem::replace(&mut has_begun, true);
             let prev = request.prev_log_id;
             let last = request.entries.last().map(|entry| entry.log_id).or(prev);
             let call = line.append(target, request);
@@ -299,36 +300,14 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
                     AppendEntriesResponse::Conflict if prev.is_none() => {
                         Err(nonsense("a conflict before the first entry"))
                     }
-                    AppendEntriesResponse::Conflict if place > 0 => {
+                    AppendEntriesResponse::Conflict if follows_another => {
                         Err(nonsense("an append overtook the one before it"))
                     }
                     response => Ok((response.into_stream_result(prev, last), last)),
                 }
             }
-        });
-        let answers = stream::unfold(
-            Some((calls.fuse(), InOrder::default())),
-            |open| async move {
-                let (mut calls, mut working) = open?;
-                let answer = loop {
-                    let takes_more = working.len() < FRAMES_IN_FLIGHT_MAX;
-                    tokio::select! {
-                        biased;
-                        Some(answer) = working.next() => break answer,
-                        Some(call) = calls.next(), if takes_more => working.push(call),
-                        else => return None,
-                    }
-                };
-                Some(match answer {
-                    Ok((result, last)) => {
-                        let whole = matches!(&result, Ok(matched) if *matched == last);
-                        (Ok(result), whole.then_some((calls, working)))
-                    }
-                    Err(error) => (Err(error), None),
-                })
-            },
-        );
-        let answers: Appended<'s, R> = Box::pin(answers);
+        };
+        let answers: Appended<'s, R> = Box::pin(Appending::new(requests, call));
         Box::pin(async move { Ok(answers) })
     }
 
