@@ -25,6 +25,7 @@ use crate::checkpoint::SnapshotWritten;
 use crate::codec;
 use crate::config::ReplicaConfig;
 use crate::error::{BootstrapError, PeerRefusal, ProposeError, ReadError};
+use crate::log_store::id_of;
 use crate::machine::Machine;
 use crate::membership::{ChangeError, MemberChange};
 use crate::network::PeerHeader;
@@ -34,7 +35,7 @@ use crate::runtime_traits::{Runtime, Worker};
 use crate::status::{Leadership, Member, Status};
 use crate::transfer::{TransferProgress, Transfers};
 use crate::transport::{PeerRequest, PeerResponse, Transport};
-use crate::types::{CommittedLeaderId, Payload, PeerAddress, Types, term_of};
+use crate::types::{CommittedLeaderId, LogId, Payload, PeerAddress, Types, term_of};
 
 /// How often a read asks, where the answers that confirmed it were to something older.
 const READ_ATTEMPTS: usize = 3;
@@ -120,6 +121,11 @@ impl<R: Runtime> Node<R> {
 
     pub(crate) fn metrics(&self) -> RaftMetrics<Types<R>> {
         self.raft.metrics().borrow_watched().clone()
+    }
+
+    /// The last entry of this node's log, synced or not.
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        self.log.state().last.map(id_of)
     }
 
     /// Publishes who leads until openraft ends; then says why, if that was not asked for. Holds no
@@ -285,7 +291,7 @@ impl<R: Runtime> Engine for Node<R> {
         self: Arc<Self>,
         request: PeerRequest,
     ) -> BoxFuture<'static, Result<PeerResponse, PeerRefusal>> {
-        Box::pin(crate::serve::handle(self, request))
+        crate::serve::handle(self, request)
     }
 
     fn transfer_leadership(&self, to: NodeId) -> BoxFuture<'static, ()> {

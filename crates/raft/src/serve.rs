@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use openraft::errors::RaftError;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
@@ -19,7 +20,43 @@ use crate::types::{Types, Vote};
 
 /// Answers a peer. The request is in openraft's queue after the first poll, so appends that are
 /// polled in order are taken in order.
-pub(crate) async fn handle<R: Runtime>(
+pub(crate) fn handle<R: Runtime>(
+    node: Arc<Node<R>>,
+    request: PeerRequest,
+) -> BoxFuture<'static, Result<PeerResponse, PeerRefusal>> {
+    match request {
+        // A future of its own: one comes with each entry, and that of all other requests is large.
+        PeerRequest::AppendEntries(request) => Box::pin(append(node, request)),
+        request => Box::pin(handle_other(node, request)),
+    }
+}
+
+async fn append<R: Runtime>(
+    node: Arc<Node<R>>,
+    request: peer::AppendEntriesRequest,
+) -> Result<PeerResponse, PeerRefusal> {
+    let sender = check_sender(&node, request.header.as_ref())?;
+    let header = node.peer_header.to(sender);
+    if let Err(outcome) = node.rollback.admit(sender, &request) {
+        return Ok(PeerResponse::AppendEntries(peer::AppendEntriesResponse {
+            header,
+            outcome: outcome.into(),
+            ..Default::default()
+        }));
+    }
+    let agreed = request.agreed_digest.and_then(codec::digest_from_peer);
+    let request = append_request(sender, request)?;
+    let answer = node.raft.append_entries(request).await.map_err(stopped)?;
+    let from_leader = !matches!(answer, AppendEntriesResponse::HigherVote(_));
+    if let Some(agreed) = agreed.filter(|_| from_leader) {
+        node.shared.compared(node.shared.digests.expect(agreed));
+    }
+    Ok(PeerResponse::AppendEntries(append_response(
+        &node, header, answer,
+    )))
+}
+
+async fn handle_other<R: Runtime>(
     node: Arc<Node<R>>,
     request: PeerRequest,
 ) -> Result<PeerResponse, PeerRefusal> {
@@ -68,25 +105,6 @@ pub(crate) async fn handle<R: Runtime>(
                 last_log_id: answer.last_log_id.map(codec::id_to_peer),
             }))
         }
-        PeerRequest::AppendEntries(request) => {
-            if let Err(outcome) = node.rollback.admit(sender, &request) {
-                return Ok(PeerResponse::AppendEntries(peer::AppendEntriesResponse {
-                    header,
-                    outcome: outcome.into(),
-                    ..Default::default()
-                }));
-            }
-            let agreed = request.agreed_digest.and_then(codec::digest_from_peer);
-            let request = append_request(sender, request)?;
-            let answer = node.raft.append_entries(request).await.map_err(stopped)?;
-            let from_leader = !matches!(answer, AppendEntriesResponse::HigherVote(_));
-            if let Some(agreed) = agreed.filter(|_| from_leader) {
-                node.shared.compared(node.shared.digests.expect(agreed));
-            }
-            Ok(PeerResponse::AppendEntries(append_response(
-                &node, header, answer,
-            )))
-        }
         PeerRequest::TransferLeader(request) => {
             let from = sent_vote(sender, request.from_leader)?;
             let last = request.last_log_id.map(codec::id_from_peer);
@@ -119,10 +137,7 @@ pub(crate) async fn handle<R: Runtime>(
                 result: Some(result),
             }))
         }
-        request @ (PeerRequest::OfferSnapshot(_)
-        | PeerRequest::OpenSnapshot(_)
-        | PeerRequest::ReadSnapshot(_)
-        | PeerRequest::CloseSnapshot(_)) => handle_transfer(node, sender, request).await,
+        request => handle_transfer(node, sender, request).await,
     }
 }
 

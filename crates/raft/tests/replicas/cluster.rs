@@ -294,3 +294,36 @@ async fn what_is_not_for_this_node_is_refused() {
         );
     }
 }
+
+/// Whether the first election after a leader's death chooses the follower that alone has the last entry, and the higher id.
+async fn the_longer_log_wins_at_once() -> bool {
+    let mut cluster = Cluster::start(3).await;
+    let dead = cluster.leader().await;
+    let term = cluster.replica(dead).leadership().borrow().term;
+    let followers = cluster.nodes.keys().copied().filter(|id| *id != dead);
+    let followers: Vec<_> = followers.collect();
+    cluster.wires.cut(followers[0]);
+    cluster.propose(dead, &[publish(1)]).await;
+    cluster.stop(dead).await;
+    cluster.wires.heal();
+    join_all(
+        followers
+            .iter()
+            .map(|id| cluster.replica(*id).succeed(dead, term)),
+    )
+    .await;
+    let next = cluster.leader().await;
+    assert_eq!(next, followers[1]);
+    cluster.replica(next).leadership().borrow().term == term + 1
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_follower_with_the_longest_log_succeeds_a_dead_leader() {
+    // A busy machine may delay the question for the logs. If the ids alone decided, each try would take two elections.
+    for _ in 0..3 {
+        if the_longer_log_wins_at_once().await {
+            return;
+        }
+    }
+    panic!("the follower with the shorter log stood first");
+}
