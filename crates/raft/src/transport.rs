@@ -95,7 +95,7 @@ impl PeerResponse {
 /// returned future is first polled, or at its first poll). Nothing breaks when it does not: the
 /// receiver refuses what does not follow its log, and the leader sends again.
 pub trait Transport: Send + Sync + 'static {
-    /// Sends `request` to `target` and waits at most `timeout` for the answer.
+    /// Sends `request` to `target` and waits for the answer. The caller ends its wait after `timeout`; a transport may do so, too.
     fn call(
         &self,
         target: NodeId,

@@ -399,11 +399,12 @@ impl Transport for Peers {
                 }
                 .boxed()
             }
-            other => unary(target, link, other).boxed(),
+            other => timeout(wait, unary(target, link, other))
+                .map(move |answer| answer.unwrap_or(Err(TransportError::TimedOut { target })))
+                .boxed(),
         };
         async move {
-            let answer = timeout(wait, answer).await;
-            let answer = answer.map_err(|_| TransportError::TimedOut { target })??;
+            let answer = answer.await?;
             let wall_ms = match &answer {
                 PeerResponse::AppendEntries(answer) => answer.wall_clock_ms,
                 _ => 0,
