@@ -3,6 +3,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, stream};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::mpsc;
@@ -12,6 +13,7 @@ use tonic::{Status, Streaming};
 
 use super::call::frame_problem;
 use crate::limits;
+use crate::when_woken::WhenWoken;
 
 /// The answers of a stream.
 pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -20,6 +22,8 @@ pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>
 /// taken from the broker.
 pub(crate) struct Outbox<T> {
     sender: mpsc::Sender<Result<T, Status>>,
+    /// Resolves when the client is gone. Made once: a stream waits for it at each frame.
+    closed: WhenWoken<BoxFuture<'static, ()>>,
     waiting: VecDeque<T>,
     /// Since when nothing moved on although something waits.
     waiting_since: Option<Instant>,
@@ -37,9 +41,11 @@ impl<T: Send + 'static> Outbox<T> {
         let last = Arc::clone(&last_word);
         let last = stream::once(async move { last.get().cloned().map(Err) });
         let frames = ReceiverStream::new(frames).chain(last.filter_map(std::future::ready));
+        let watched = sender.clone();
         (
             Self {
                 sender,
+                closed: WhenWoken::new(async move { watched.closed().await }.boxed()),
                 waiting: VecDeque::new(),
                 waiting_since: None,
                 patience: limits::SLOW_READER_MAX,
@@ -74,11 +80,22 @@ impl<T: Send + 'static> Outbox<T> {
         self.waiting.len() >= limits::FRAMES_WAITING_MAX
     }
 
+    /// Moves on all frames that the channel takes now. That spares a stream a turn of its loop for each.
+    pub(crate) fn hand_over(&mut self) {
+        while !self.waiting.is_empty()
+            && let Ok(permit) = self.sender.try_reserve()
+            && let Some(frame) = self.waiting.pop_front()
+        {
+            self.waiting_since = None;
+            permit.send(Ok(frame));
+        }
+    }
+
     /// Moves the first frame on, as soon as the channel takes it; waits for ever where none waits. `Err`:
     /// the client is gone. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), Gone> {
         if self.waiting.is_empty() {
-            self.sender.closed().await;
+            self.gone().await;
             return Err(Gone);
         }
         let stuck_at = self.stuck_at();
@@ -114,8 +131,10 @@ impl<T: Send + 'static> Outbox<T> {
     }
 
     /// Resolves when the client is gone.
-    pub(crate) async fn gone(&self) {
-        self.sender.closed().await;
+    pub(crate) async fn gone(&mut self) {
+        if !self.sender.is_closed() {
+            (&mut self.closed).await;
+        }
     }
 
     /// Writes what waits, then ends the stream, with a problem or well.

@@ -172,6 +172,7 @@ impl Session {
         let mut is_alone = WhenWoken::new(alone.begins());
         let mut revoked = WhenWoken::new(self.consumer.revoked());
         loop {
+            outbox.hand_over();
             // Who acknowledges by taking may close its side and go on reading.
             let done = !open && (!self.auto_ack || self.phase.is_drained());
             if done && self.commands.is_empty() && outbox.is_empty() {

@@ -1,6 +1,7 @@
 //! When a publish stream must pause: tells its client, and tells it again while it lasts, so that the
 //! silence is not taken for a broken connection.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,9 +14,12 @@ use tokio::time::Instant;
 use crate::grpc::call::MessageShares;
 use crate::grpc::convert::duration_to_proto;
 use crate::limits;
+use crate::when_woken::WhenWoken;
 
 /// Other publishes take the whole budget for those under way.
 const BUSY: &str = "this node has as many publishes under way as it may (`limits.publish_bytes_max`, `limits.connection_bytes_max`)";
+
+type Change = WhenWoken<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>;
 
 /// What a stream may do, and what its client was told.
 pub(super) struct Flow {
@@ -23,6 +27,8 @@ pub(super) struct Flow {
     blocked: watch::Receiver<Option<Blocked>>,
     /// Since when the stream's next message waits for its share.
     waiting: watch::Receiver<Option<Instant>>,
+    /// Resolves when one of these two has changed. Kept between frames, as each wait takes locks to begin and to end.
+    changed: Change,
     source: BudgetSource,
     /// When the client is told again, while it is told to pause.
     again_at: Option<Instant>,
@@ -31,10 +37,12 @@ pub(super) struct Flow {
 impl Flow {
     /// Of a stream whose messages are counted so.
     pub(super) fn new(admission: &Arc<Admission>, shares: &MessageShares) -> Self {
+        let (blocked, waiting) = (admission.blocked(), shares.waiting());
         Self {
             admission: Arc::clone(admission),
-            blocked: admission.blocked(),
-            waiting: shares.waiting(),
+            changed: next_change(&blocked, &waiting),
+            blocked,
+            waiting,
             source: admission.publish.of_streams(),
             again_at: None,
         }
@@ -67,11 +75,9 @@ impl Flow {
                     None => std::future::pending().await,
                 }
             };
-            let (blocked, waiting) = (self.blocked.changed(), self.waiting.changed());
             tokio::select! {
-                // An error: the node stops, which the stream is told otherwise.
-                changed = blocked => if changed.is_err() { std::future::pending().await },
-                changed = waiting => if changed.is_err() { std::future::pending().await },
+                biased;
+                () = &mut self.changed => self.changed = next_change(&self.blocked, &self.waiting),
                 () = wake => {}
             }
         }
@@ -102,6 +108,24 @@ impl Flow {
         let since = *self.waiting.borrow();
         since.map(|since| since + limits::FLOW_PATIENCE)
     }
+}
+
+/// Resolves at the first change from now on.
+fn next_change(
+    blocked: &watch::Receiver<Option<Blocked>>,
+    waiting: &watch::Receiver<Option<Instant>>,
+) -> Change {
+    let (mut blocked, mut waiting) = (blocked.clone(), waiting.clone());
+    blocked.mark_unchanged();
+    waiting.mark_unchanged();
+    WhenWoken::new(Box::pin(async move {
+        tokio::select! {
+            Ok(()) = blocked.changed() => {}
+            Ok(()) = waiting.changed() => {}
+            // The node stops, which the stream is told otherwise.
+            else => std::future::pending().await,
+        }
+    }))
 }
 
 fn paused(retry_after: Duration, message: String) -> v1::PublishFlow {

@@ -266,6 +266,7 @@ impl Session {
             if let Some(told) = self.refuse() {
                 outbox.push(frame(publish_stream_response::Frame::Confirm(told)));
             }
+            outbox.hand_over();
             if !open && self.under_way.is_empty() && outbox.is_empty() {
                 return match (refused, leaving) {
                     (Some(problem), _) => Err(End::Problem(problem)),
