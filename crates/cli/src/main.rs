@@ -14,6 +14,7 @@ mod environment;
 mod failure;
 mod logging;
 mod records;
+mod runtime;
 mod serve;
 mod show;
 mod signals;
@@ -33,27 +34,10 @@ fn main() -> ExitCode {
         Err(failure) => return failure.report(args::Format::Json),
     };
     let format = arguments.global.output;
-    let runtime = match tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(workers())
-        .enable_all()
-        .build()
-    {
-        Ok(runtime) => runtime,
-        Err(error) => return failure::Failure::from(error).report(format),
-    };
-    let result = runtime.block_on(verbs::run(arguments));
-    // A blocking read of the terminal must not hold up the end.
-    runtime.shutdown_background();
+    let result = runtime::block_on(verbs::run(arguments));
+    let result = result.unwrap_or_else(|error| Err(error.into()));
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(format),
     }
-}
-
-/// Half of the cores, at least one. The others are for the log's writer, checkpoints and the kernel's share; and workers that
-/// have no core of their own wake each other more often than they help (with three nodes on two cores: a quarter of the
-/// latency and a tenth of the CPU of a message).
-fn workers() -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    (cores / 2).max(1)
 }
