@@ -1,10 +1,10 @@
 //! The leader's batching: what waits goes into one log entry, stamped with the leader's clocks.
 //!
 //! No linger on an idle cluster: the first command goes at once. While an entry is on its way, what comes
-//! gathers for the next, as in Nagle's algorithm: an entry costs three syncs and their messages whatever
+//! gathers for the next, as in Nagle's algorithm: an entry costs its syncs and their messages whatever
 //! is in it. But no longer than [`GATHER_MAX`], and what did not fit the last entry goes at once, so that a
-//! network or disk that is slow is kept busy. Where several wait, what is about to come is taken along
-//! ([`GATHER_TURNS`]). Because of what an entry costs, commands that hold no delivery
+//! network or disk that is slow is kept busy. Where several wait, the tasks that are ready run first, and
+//! what they bring is taken along. Because of what an entry costs, commands that hold no delivery
 //! up ([`Urgency::WithOthers`]) make none of their own for [`ACKS_HELD_MAX`].
 //!
 //! One entry holds at most [`ENTRY_COMMANDS_MAX`] commands or [`ENTRY_BYTES_MAX`] bytes, or what a segment of
@@ -43,9 +43,6 @@ const GATHER_MAX: Duration = Duration::from_millis(1);
 /// How long the leader keeps acknowledgements that hold no delivery up for an entry that is made anyway, from when
 /// it could have gone. The runtime's timers add up to 1 ms. A steady trickle of messages costs 1.1 entries each by it.
 pub const ACKS_HELD_MAX: Duration = Duration::from_millis(2);
-/// So often all tasks that are ready run before an entry of several commands is made: where some commands are
-/// here, more are mostly about to be, as those that the last entry answered go on. No time is waited for.
-const GATHER_TURNS: usize = 4;
 /// So many commands wait no longer.
 const HELD_COMMANDS_MAX: usize = 64;
 /// Ticks come no closer than this while something is due.
@@ -127,6 +124,12 @@ impl Held {
     fn is_urgent(&self) -> bool {
         let mut all = self.proposals.iter();
         self.commands >= HELD_COMMANDS_MAX || all.any(|one| one.forward.urgency == Urgency::Now)
+    }
+
+    fn urgent_commands(&self) -> usize {
+        let all = self.proposals.iter().map(|one| &one.forward);
+        let urgent = all.filter(|forward| forward.urgency == Urgency::Now);
+        urgent.map(|forward| forward.commands.len()).sum()
     }
 
     /// When one is made for it at the latest.
@@ -227,10 +230,10 @@ impl Proposer {
                     () = at(due) => {}
                 }
             }
-            if held.commands > 1 || !proposals.is_empty() {
-                for _ in 0..GATHER_TURNS {
-                    yield_now().await;
-                }
+            if held.urgent_commands() > 1 || !proposals.is_empty() {
+                // Where several commands are here, more are mostly about to be. More turns than one would make all producers
+                // move in step, while cores idle.
+                yield_now().await;
             }
             let payload = self.entry(&mut reign, proposals, held);
             gathered_at = Instant::now() + GATHER_MAX;
