@@ -19,6 +19,8 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+/// The largest frame of HTTP/2 that a node may send. Each frame is a write of its own there, and 16 KiB are the default.
+const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
 
 /// It is the same for the nodes that others tell of.
 #[derive(Debug, Default)]
@@ -93,6 +95,7 @@ fn tuned(transport: Endpoint) -> Endpoint {
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(HTTP2_FRAME_BYTES_MAX)
         .user_agent(USER_AGENT.as_str())
         .expect("the user agent is made of visible ASCII")
 }
