@@ -30,8 +30,8 @@ if [ ! -x "$program" ]; then
     # The dependencies are those of the present checkout, mostly, and built by the same profile: they are built once for both. The
     # packages themselves have another version there, so that those of the two are never mixed up.
     sed -i '/^\[profile\.dev\]/,$d' "$source/Cargo.toml"
-    # The server is not optimised: that takes longer than the release runs in tests.
-    sed -n '/^ticketrail-server /d; /^\[profile\.dev\]/,$p' Cargo.toml >>"$source/Cargo.toml"
+    # Replica and server are not optimised: that takes longer than the release runs in tests.
+    sed -n '/^ticketrail-raft /d; /^ticketrail-server /d; /^\[profile\.dev\]/,$p' Cargo.toml >>"$source/Cargo.toml"
     target="${CARGO_TARGET_DIR:-$PWD/target}"
     # Beside an example, the dependencies have the features that `cargo test` gives them.
     (cd "$source" && CARGO_TARGET_DIR="$target" cargo build --locked --workspace --bin ticketrail --example survey >&2)

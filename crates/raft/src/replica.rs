@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
 use ticketrail_core::{NodeId, Outcome, State};
@@ -78,13 +79,17 @@ impl Replica {
     ///
     /// # Errors
     /// When what is on the disk is broken, or not this node's; see [`StartError`].
-    pub async fn start(
+    // Boxed and not inlined, so that openraft is compiled once, here, and not in each crate that awaits this.
+    #[inline(never)]
+    pub fn start(
         config: ReplicaConfig,
         storage: Storage,
         transport: Arc<dyn Transport>,
         sink: Arc<dyn AppliedSink>,
-    ) -> Result<Self, StartError> {
-        Self::start_on::<NodeRuntime>(config, storage, transport, sink).await
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::start_on::<NodeRuntime>(
+            config, storage, transport, sink,
+        ))
     }
 
     /// As [`Replica::start`] on another runtime: for the simulator.

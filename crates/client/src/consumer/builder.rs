@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
-use tracing::Instrument;
 
 use super::driver::Driver;
 use super::prefetch::{AdaptivePrefetch, Credit};
@@ -365,7 +364,7 @@ impl ConsumerBuilder {
         let (queue, names) = watch::channel(self.queue.clone());
         let span = tracing::debug_span!("consumer", queue = self.queue, group = shared.group());
         let driver = Driver::new(self, shared.clone(), opened, queue);
-        let task = tokio::spawn(driver.run().instrument(span));
+        let task = driver.spawn(span);
         // Dropped before it is open, it is closed.
         let mut consumer = Consumer {
             shared,

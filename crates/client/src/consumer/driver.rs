@@ -85,7 +85,13 @@ impl Driver {
         }
     }
 
-    pub(super) async fn run(self) {
+    /// Not inlined, so that the task is compiled once, with this crate's optimisation, and not by each crate that starts one.
+    #[inline(never)]
+    pub(super) fn spawn(self, span: tracing::Span) -> tokio::task::JoinHandle<()> {
+        tokio::spawn(tracing::Instrument::instrument(self.run(), span))
+    }
+
+    async fn run(self) {
         let shared = self.shared.clone();
         tokio::select! {
             () = self.keep_open() => {}

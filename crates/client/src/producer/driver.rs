@@ -113,7 +113,13 @@ impl Driver {
         }
     }
 
-    pub(super) async fn run(mut self) {
+    /// Not inlined, so that the task is compiled once, with this crate's optimisation, and not by each crate that starts one.
+    #[inline(never)]
+    pub(super) fn spawn(self, span: tracing::Span) -> tokio::task::JoinHandle<()> {
+        tokio::spawn(tracing::Instrument::instrument(self.run(), span))
+    }
+
+    async fn run(mut self) {
         let mut backoff = Backoff::default();
         let mut turned_away = TurnedAway::default();
         loop {

@@ -16,7 +16,6 @@ use bytes::Bytes;
 use ticketrail_api::v1::ProducerExpectation;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tracing::Instrument;
 
 use crate::client::Client;
 use crate::error::{Error, Result};
@@ -183,7 +182,7 @@ impl ProducerBuilder {
             (&failure, &setbacks),
         );
         let span = tracing::debug_span!("producer", name = self.name, epoch = opened.epoch);
-        let task = tokio::spawn(driver.run().instrument(span));
+        let task = driver.spawn(span);
         Ok(Producer {
             commands,
             failure,
