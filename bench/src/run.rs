@@ -43,7 +43,7 @@ async fn all(arguments: &RunArguments) -> Result<()> {
     results.runs.push(Run {
         begun_at: now(),
         machine: Machine::look(&arguments.data)?,
-        versions: versions(&arguments.systems, &programs.ticketrail, &programs.nats),
+        versions: versions(&arguments.systems, &programs),
         seconds: arguments.seconds,
         warm_up_seconds: arguments.warm_up_seconds,
     });

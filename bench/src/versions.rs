@@ -1,20 +1,16 @@
 //! Versions of all that takes part.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::process::Command;
 
+use crate::servers::Programs;
 use crate::system::System;
 
 /// The clients whose versions are told, by their name in the lock file.
 const CLIENTS: [&str; 4] = ["async-nats", "lapin", "redis", "ticketrail-client"];
 
 /// By name; what is not there is left out.
-pub(crate) fn versions(
-    systems: &[System],
-    ticketrail: &Path,
-    nats: &Path,
-) -> BTreeMap<String, String> {
+pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<String, String> {
     let mut versions = BTreeMap::new();
     let mut add = |name: &str, version: Option<String>| {
         if let Some(version) = version {
@@ -29,7 +25,7 @@ pub(crate) fn versions(
             | System::TicketrailUser => {
                 add(
                     "ticketrail",
-                    says(Command::new(ticketrail).arg("--version")),
+                    says(Command::new(&programs.ticketrail).arg("--version")),
                 );
                 let commit = ["describe", "--always", "--dirty"];
                 add(
@@ -42,9 +38,16 @@ pub(crate) fn versions(
                 add("erlang", package("erlang-base"));
             }
             System::NatsSync | System::Nats => {
-                add("nats-server", says(Command::new(nats).arg("--version")));
+                add(
+                    "nats-server",
+                    says(Command::new(&programs.nats).arg("--version")),
+                );
             }
-            System::Floor | System::TicketrailBefore => {}
+            System::TicketrailBefore => {
+                let version = says(Command::new(&programs.before).arg("--version"));
+                add("ticketrail, before", version);
+            }
+            System::Floor => {}
             System::Redis | System::RedisWait => add("redis-server", package("redis-server")),
         }
     }

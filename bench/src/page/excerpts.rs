@@ -53,7 +53,7 @@ fn renewed(page: &str, results: &Results) -> Result<String> {
 }
 
 fn excerpt(name: &str, results: &Results) -> Result<String> {
-    use System::{Floor, Nats, NatsSync, Rabbitmq, Redis, RedisWait};
+    use System::{Nats, NatsSync, Rabbitmq, Redis, RedisWait};
     Ok(match name {
         "headline" => headline(results)?,
         "machine" => machine(results)?,
@@ -61,7 +61,7 @@ fn excerpt(name: &str, results: &Results) -> Result<String> {
         "million" => million(results),
         "same-promise" => summary::beside(results, &[Rabbitmq, NatsSync]),
         "weaker-promise" => summary::beside(results, &[Nats, Redis, RedisWait]),
-        "floor" => summary::beside(results, &[Floor]),
+        "floor" => super::goals::table(results),
         _ => bail!("there is no excerpt `{name}`"),
     })
 }

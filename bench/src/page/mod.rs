@@ -2,6 +2,7 @@
 
 mod excerpts;
 mod fsyncs;
+mod goals;
 mod memory;
 mod rates;
 mod series;
@@ -48,7 +49,12 @@ fn text(results: &Results) -> Result<String> {
     machine(&mut page, results)?;
     writeln!(page, "## In short\n\n{}", words::SHORT)?;
     page += &summary::table(results);
-    writeln!(page, "\n{}\n## The systems\n", words::FAIR)?;
+    writeln!(page, "\n{}", words::FAIR)?;
+    let goals = goals::table(results);
+    if !goals.is_empty() {
+        writeln!(page, "## Beside the floor\n\n{}\n{goals}", words::GOALS)?;
+    }
+    writeln!(page, "## The systems\n")?;
     for system in measured(results) {
         writeln!(page, "- **{}**: {}", system.title(), system.setup())?;
     }
@@ -253,6 +259,7 @@ mod tests {
                 measurement(System::Ticketrail, figures(50_000.0, 18.0)),
                 measurement(System::Ticketrail, figures(60_000.0, 16.0)),
                 measurement(System::Redis, figures(100_000.0, 9.0)),
+                measurement(System::Floor, figures(80_000.0, 6.0)),
                 measurement(System::Nats, Outcome::Failed("it fell over".to_owned())),
                 Measurement {
                     load: Load::Priorities,
@@ -268,6 +275,7 @@ mod tests {
             "2.00",
             "0.50",
             "it fell over",
+            "| the same: CPU, µs per message | 6.0 | (1.50) | 18.0 (3.00) | - | 9.0 (1.50) |",
             "| drain by priorities: messages/s | - | **30,000** |",
             "## Drain by priorities",
             "a classic queue on one node",

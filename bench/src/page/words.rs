@@ -20,6 +20,11 @@ A ratio above 1 means more than Ticketrail. That is better for messages/s, and w
 Memory is the resident memory at the end of a load, not a peak.
 ";
 
+pub(super) const GOALS: &str = "\
+Here each figure's ratio to the floor follows in brackets. The floor is the system \"gRPC and fsync alone\".
+[docs/figures.md](../docs/figures.md#beside-the-floor) says what bounds each row.
+";
+
 pub(super) const CLIENTS: &str = "\
 The clients are the usual Rust libraries of the systems. They run in one process on the same machine, and follow the advice of
 their manuals:
