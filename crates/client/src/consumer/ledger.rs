@@ -155,12 +155,18 @@ impl Ledger {
         self.take_where(|_| true)
     }
 
+    /// The first delivery that is chosen, but never one before another of its key.
     pub(super) fn take_where(
         &mut self,
         is_chosen: impl Fn(&Delivery) -> bool,
     ) -> Option<(Key, Delivery)> {
-        let mut waiting = self.buffer.iter();
-        let place = waiting.position(|(_, delivery, _)| is_chosen(delivery))?;
+        let waiting = || self.buffer.iter().map(|(_, delivery, _)| delivery);
+        let chosen = waiting().position(is_chosen)?;
+        // A handler on another thread may have freed the key during the search, behind its first message.
+        let group_key = self.buffer[chosen].1.group_key();
+        let of_that_key = |other: &Delivery| group_key.is_some() && other.group_key() == group_key;
+        let place = waiting().take(chosen).position(of_that_key);
+        let place = place.unwrap_or(chosen);
         let (key, delivery, _) = self.buffer.remove(place)?;
         self.summary.begun += 1;
         Some((key, delivery))

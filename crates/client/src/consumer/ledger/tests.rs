@@ -295,3 +295,25 @@ fn the_buffer_goes_back_on_request() {
     );
     assert_eq!(ranges[0].kind(), v1::SettleKind::Release);
 }
+
+#[test]
+fn a_key_that_is_freed_during_the_search_begins_with_its_first_message() {
+    let keyed = |(id, group_key): (u64, &str)| v1::Delivery {
+        message: Some(v1::Message {
+            properties: Some(v1::Properties {
+                group_key: group_key.to_owned(),
+                ..Default::default()
+            }),
+            ..Default::default()
+        }),
+        ..delivery(id, &id.to_string())
+    };
+    let mut ledger = opened(&[]);
+    let deliveries = [(1, "busy"), (2, "freed"), (3, "freed")].map(keyed);
+    ledger.deliver(deliveries.into(), Instant::now());
+    let looks = std::cell::Cell::new(0);
+    let (_, taken) = ledger
+        .take_where(|_| looks.replace(looks.get() + 1) >= 2)
+        .unwrap();
+    assert_eq!(taken.receipt().as_bytes(), "2");
+}
