@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt};
 use openraft::raft::AppendEntriesRequest;
-use openraft::{EntryPayload, Instant};
+use openraft::{AsyncRuntime, EntryPayload, Instant};
 
 use crate::commit_notices::Waited;
 use crate::runtime_traits::Runtime;
@@ -36,6 +36,11 @@ const COMMIT_WAIT_MAX: Duration = Duration::from_millis(1);
 const SPARE_FOR: Duration = Duration::from_millis(100);
 
 type Append<R> = AppendEntriesRequest<Types<R>>;
+/// A timer, and when it ends.
+type Alarm<R> = (
+    <R as AsyncRuntime>::Instant,
+    Pin<Box<<R as AsyncRuntime>::Sleep>>,
+);
 
 /// The requests of one stream to a peer, in their order, with those that were held joined to the next.
 pub(crate) struct Holding<R: Runtime, S> {
@@ -52,7 +57,7 @@ pub(crate) struct Holding<R: Runtime, S> {
     /// The last entry that went out, until the peer has answered it.
     unanswered: Option<Timed<R>>,
     spare_until: Option<R::Instant>,
-    alarm: Option<(R::Instant, Pin<Box<R::Sleep>>)>,
+    alarm: Option<Alarm<R>>,
 }
 
 struct Held<R: Runtime> {
