@@ -172,6 +172,15 @@ impl Driver {
         self.stuck_since.is_some() && self.patience().is_zero()
     }
 
+    /// A message that a full queue refused is on its way again. Only the answer tells whether it is stored now.
+    fn awaits_last_answer(&self, session: &Session) -> bool {
+        let is_repeated = session.last_refusal.as_ref();
+        let is_repeated = is_repeated.is_some_and(Error::waits_for_room);
+        let waited = self.stuck_since.map(|since| since.elapsed());
+        let limit = self.give_up_after.saturating_add(SILENCE_MAX);
+        is_repeated && self.window.is_waiting() && waited.is_some_and(|waited| waited < limit)
+    }
+
     fn fail(mut self, error: Error) {
         self.note_end(&error);
         let _ = self.failure.set(error.clone());
@@ -310,7 +319,7 @@ impl Driver {
                 drop(outbound);
                 return self.end(session).await;
             }
-            if self.is_stuck_for_too_long() {
+            if self.is_stuck_for_too_long() && !self.awaits_last_answer(session) {
                 let error = session.last_refusal.take();
                 return End::Fatal(
                     error
@@ -485,3 +494,6 @@ fn session_ended(endpoint: &str) -> Error {
         message,
     )
 }
+
+#[cfg(test)]
+mod tests;

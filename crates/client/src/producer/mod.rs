@@ -135,6 +135,8 @@ impl ProducerBuilder {
     /// How long to go on without any progress (no node to reach, no leader, a full queue) before all
     /// that is unconfirmed fails and the producer is over; 60 s where unset. With `Duration::MAX` it tries for ever, as
     /// a producer should that lives as long as its service.
+    ///
+    /// If a message is on its way to a full queue again at that moment, the producer waits up to 5 s more for the answer.
     #[must_use]
     pub fn give_up_after(mut self, duration: Duration) -> Self {
         self.give_up_after = duration;
