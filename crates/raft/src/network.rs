@@ -25,7 +25,7 @@ use crate::appending::Appending;
 use crate::applied::ReplicaState;
 use crate::codec;
 use crate::config::{GROUP, ReplicaConfig};
-use crate::holding::Holding;
+use crate::holding::{Holding, end_of};
 use crate::machine::SnapshotFile;
 use crate::rollback::RollbackGuard;
 use crate::runtime_traits::Runtime;
@@ -293,7 +293,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         let call = move |request: AppendEntriesRequest<Types<R>>| {
             let follows_another = std::mem::replace(&mut has_begun, true);
             let prev = request.prev_log_id;
-            let last = request.entries.last().map(|entry| entry.log_id).or(prev);
+            let last = end_of(&request);
             let call = line.append(target, request);
             async move {
                 match call.await? {

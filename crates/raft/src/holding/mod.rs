@@ -24,7 +24,7 @@ use openraft::{AsyncRuntime, EntryPayload, Instant};
 
 use crate::commit_notices::Waited;
 use crate::runtime_traits::Runtime;
-use crate::types::{Entry, Types};
+use crate::types::{Entry, LogId, Types};
 
 /// Longest time that anything is held. The runtime's timers add up to 1 ms, here and below.
 const HELD_MAX: Duration = Duration::from_millis(5);
@@ -181,7 +181,7 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Holding<R, S> {
         let Held { request, .. } = self.held.take()?;
         self.alarm = None;
         self.begins = false;
-        let end = last_index(&request).or(request.prev_log_id.map(|id| id.index));
+        let end = end_of(&request).map(|id| id.index);
         let commit = request.leader_commit.map(|id| id.index);
         self.told = self.told.max(commit.min(end).unwrap_or(0));
         if let Some(index) = last_index(&request).filter(|last| *last > self.committed) {
@@ -204,8 +204,7 @@ impl<R: Runtime> Held<R> {
 
     /// Whether a request begins where this one ends.
     fn is_before(&self, next: &Append<R>) -> bool {
-        let last = self.request.entries.last().map(|entry| entry.log_id);
-        next.prev_log_id == last.or(self.request.prev_log_id) && next.vote == self.request.vote
+        next.prev_log_id == end_of(&self.request) && next.vote == self.request.vote
     }
 
     fn join(&mut self, mut next: Append<R>) -> &mut Self {
@@ -214,6 +213,12 @@ impl<R: Runtime> Held<R> {
         self.request.leader_commit = next.leader_commit;
         self
     }
+}
+
+/// Where the peer's log ends once it has taken a request.
+pub(crate) fn end_of<R: Runtime>(request: &Append<R>) -> Option<LogId> {
+    let last = request.entries.last().map(|entry| entry.log_id);
+    last.or(request.prev_log_id)
 }
 
 fn last_index<R: Runtime>(request: &Append<R>) -> Option<u64> {
