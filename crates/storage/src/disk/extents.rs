@@ -1,11 +1,13 @@
-//! Which parts of a file it shares with a snapshot or a copy (`cp` makes such copies on XFS and btrfs). Writing over them takes fresh space.
+//! The extents of a file: which it shares with a snapshot or a copy (`cp` makes such copies on XFS and btrfs), and which are only reserved.
 
 use std::fs::File;
+use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
 /// As `linux/fs.h` and `linux/fiemap.h` have them.
 const FS_IOC_FIEMAP: u64 = 0xc020_660b;
+const FIEMAP_EXTENT_UNWRITTEN: u32 = 0x0800;
 const FIEMAP_EXTENT_SHARED: u32 = 0x2000;
 
 /// Extents that one call asks for.
@@ -36,9 +38,40 @@ struct Extent {
     reserved: [u32; 3],
 }
 
-/// The shared ranges from an offset on, as far as the file system tells of them.
-pub(super) fn shared(file: &File, mut from: u64) -> Vec<Range<u64>> {
-    let mut shared = Vec::new();
+/// Takes the space for the first `len` bytes. `false`: the file system cannot.
+#[cfg(target_os = "linux")]
+pub(super) fn reserve(file: &File, len: u64) -> io::Result<bool> {
+    let len = libc::off_t::try_from(len).map_err(io::Error::other)?;
+    // SAFETY: the descriptor is open, and the call takes no pointers.
+    while unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, len) } != 0 {
+        let error = io::Error::last_os_error();
+        match error.raw_os_error() {
+            Some(libc::EINTR) => {}
+            Some(libc::EOPNOTSUPP | libc::ENOSYS) => return Ok(false),
+            _ => return Err(error),
+        }
+    }
+    Ok(true)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn reserve(_: &File, _: u64) -> io::Result<bool> {
+    Ok(false)
+}
+
+/// The shared ranges from an offset on. Writing over them takes fresh space.
+pub(super) fn shared(file: &File, from: u64) -> Vec<Range<u64>> {
+    with_flag(file, from, FIEMAP_EXTENT_SHARED)
+}
+
+/// The ranges from an offset on that have space, and were never written.
+pub(super) fn reserved(file: &File, from: u64) -> Vec<Range<u64>> {
+    with_flag(file, from, FIEMAP_EXTENT_UNWRITTEN)
+}
+
+/// As far as the file system tells of them.
+fn with_flag(file: &File, mut from: u64, flag: u32) -> Vec<Range<u64>> {
+    let mut found = Vec::new();
     loop {
         let mut map = Map {
             start: from,
@@ -48,17 +81,17 @@ pub(super) fn shared(file: &File, mut from: u64) -> Vec<Range<u64>> {
         };
         // SAFETY: the descriptor is open, and `map` has space for as many extents as it says.
         if unsafe { libc::ioctl(file.as_raw_fd(), FS_IOC_FIEMAP as _, &raw mut map) } != 0 {
-            return shared;
+            return found;
         }
         for extent in map.extents.iter().take(map.mapped_extents as usize) {
             let end = extent.logical + extent.length;
-            if extent.flags & FIEMAP_EXTENT_SHARED != 0 {
-                shared.push(extent.logical.max(from)..end);
+            if extent.flags & flag != 0 {
+                found.push(extent.logical.max(from)..end);
             }
             from = end;
         }
         if map.mapped_extents < map.extent_count {
-            return shared;
+            return found;
         }
     }
 }

@@ -10,6 +10,7 @@ use std::os::fd::AsRawFd;
 use std::path::Path;
 
 const BTRFS: i64 = 0x9123_683e;
+const EXT4: i64 = 0xef53;
 const XFS: i64 = 0x5846_5342;
 /// The others that are known to copy.
 const COPIES: [(i64, &str); 2] = [(0x2fc1_2fc1, "ZFS"), (0xca45_1a4e, "bcachefs")];
@@ -47,6 +48,11 @@ pub(super) fn is_written_in_place(file: &File) -> io::Result<bool> {
 /// Whether a file that is written in place may come to share its space with a snapshot or a copy.
 pub(super) fn may_be_shared(file: &File) -> bool {
     matches!(kind_of(file), Ok(BTRFS | XFS))
+}
+
+/// Whether space that is only reserved can be written on a full disk.
+pub(super) fn keeps_reserved_space(file: &File) -> bool {
+    matches!(kind_of(file), Ok(EXT4 | XFS))
 }
 
 fn kind_of(file: &File) -> io::Result<i64> {

@@ -75,6 +75,15 @@ pub trait DiskFile: Send + Sync {
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }
+    /// Gives an empty file `len` bytes of zeros and the space for them, without writing them. `false`: the file system does not keep
+    /// such a promise, and nothing was done. Durable after [`DiskFile::sync_data`].
+    fn reserve(&self, _len: u64) -> io::Result<bool> {
+        Ok(false)
+    }
+    /// What is reserved and was never written, from an offset on. The first sync of a write there must sync the file system's journal, too.
+    fn reserved_ranges(&self, _from: u64) -> Vec<Range<u64>> {
+        Vec::new()
+    }
     /// Cuts or grows (with zeros) the file.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Length in bytes.

@@ -168,6 +168,20 @@ impl DiskFile for OsFile {
         }
     }
 
+    fn reserve(&self, len: u64) -> io::Result<bool> {
+        match in_place::keeps_reserved_space(&self.file) {
+            true => extents::reserve(&self.file, len),
+            false => Ok(false),
+        }
+    }
+
+    fn reserved_ranges(&self, from: u64) -> Vec<Range<u64>> {
+        match in_place::keeps_reserved_space(&self.file) {
+            true => extents::reserved(&self.file, from),
+            false => Vec::new(),
+        }
+    }
+
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
     }

@@ -7,6 +7,7 @@
 //! Start reading at [`Log`]; `format` tells the bytes, `segment` the files, `writer` the only code that writes, `recovery` what a
 //! start accepts.
 
+mod batch_sizes;
 mod bodies;
 mod cache;
 mod check;
@@ -15,11 +16,11 @@ mod footer;
 mod format;
 mod reader;
 mod recovery;
+mod rewrite;
 mod segment;
 mod shared;
 mod state;
 mod supply;
-mod unshare;
 mod wants;
 mod writer;
 

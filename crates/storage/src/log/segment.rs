@@ -129,6 +129,8 @@ pub(crate) struct SegmentMaker {
     spares: Arc<Spares>,
     /// So much is left free on the disk by a file that is made anew.
     leaves_bytes: u64,
+    /// A file that is made anew gets its space without zeros, where the file system can do that.
+    reserves: bool,
 }
 
 impl SegmentMaker {
@@ -146,6 +148,7 @@ impl SegmentMaker {
             next_epoch,
             spares,
             leaves_bytes: 0,
+            reserves: false,
         }
     }
 
@@ -153,6 +156,11 @@ impl SegmentMaker {
     /// again on a full disk: what it writes and removes is missed by others meanwhile.
     pub(crate) fn leave_space(&mut self) {
         self.leaves_bytes = self.segment_bytes;
+    }
+
+    /// Large batches need no zeros ahead of them (see `batch_sizes`).
+    pub(crate) fn expect_large_batches(&mut self, are_large: bool) {
+        self.reserves = are_large;
     }
 
     /// A segment with no batch in it, durable with its header and name. `piece_at`: how much is written at a time, after so
@@ -232,6 +240,9 @@ impl SegmentMaker {
     }
 
     fn prewrite(&self, file: &dyn DiskFile, piece_at: &dyn Fn(u64) -> usize) -> io::Result<()> {
+        if self.reserves && file.reserve(self.segment_bytes)? {
+            return Ok(());
+        }
         let mut zeros = AlignedBytes::default();
         let mut at = 0;
         while at < self.segment_bytes {

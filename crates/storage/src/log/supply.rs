@@ -53,6 +53,8 @@ struct ShelfState {
     shortage: Option<String>,
     /// A snapshot or a copy was made since the spares were looked at.
     spares_in_doubt: bool,
+    /// The last segment was filled by large batches.
+    are_batches_large: bool,
     stopped: bool,
 }
 
@@ -94,6 +96,7 @@ impl Shelf {
                 let _ = maker.sort_out_spares();
                 continue;
             }
+            maker.expect_large_batches(state.are_batches_large);
             drop(state);
             // A panic must not leave the writer waiting for ever.
             let made = panic::catch_unwind(AssertUnwindSafe(|| maker.make(&piece_at)))
@@ -121,8 +124,9 @@ impl Shelf {
         }
     }
 
-    fn take(&self, shared: &Shared) -> io::Result<Arc<SegmentFile>> {
+    fn take(&self, shared: &Shared, are_batches_large: bool) -> io::Result<Arc<SegmentFile>> {
         let mut state = self.lock();
+        state.are_batches_large = are_batches_large;
         loop {
             if let Some(segment) = state.ready.pop_front() {
                 shared.wants.lock().waits_for = None;
@@ -157,6 +161,7 @@ impl Supply {
             failure: None,
             shortage: None,
             spares_in_doubt: false,
+            are_batches_large: false,
             stopped: false,
         };
         let shelf = Arc::new(Shelf {
@@ -171,13 +176,17 @@ impl Supply {
     }
 
     /// The next segment. Waits while there is no space or no open file for it, until the log is closed.
-    pub(super) fn take(&mut self, shared: &Shared) -> io::Result<Arc<SegmentFile>> {
+    pub(super) fn take(
+        &mut self,
+        shared: &Shared,
+        are_batches_large: bool,
+    ) -> io::Result<Arc<SegmentFile>> {
         match self {
             Self::Inline { ready, maker } => match ready.pop_front() {
                 Some(segment) => Ok(segment),
                 None => maker.make(&|_| AWAITED_BYTES),
             },
-            Self::Background(shelf) => shelf.take(shared),
+            Self::Background(shelf) => shelf.take(shared, are_batches_large),
             Self::Moving => Err(io::Error::other("no supply of segments")),
         }
     }

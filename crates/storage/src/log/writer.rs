@@ -4,16 +4,17 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::batch_sizes::BatchSizes;
 use super::footer::{self, Footer, FooterEntry, TRAILER_BYTES};
 use super::format::{
     self, BATCH_HEADER_BYTES, BatchBuilder, BatchHeader, BatchKind, Position, RECORD_HEADER_BYTES,
     RecordKind, Standing,
 };
+use super::rewrite::Rewriter;
 use super::segment::{DATA_START, SegmentFile, SegmentMaker, TableChange};
 use super::shared::{Shared, Waited, copy_of};
 use super::state::{Op, Settled};
 use super::supply::Supply;
-use super::unshare::Unsharer;
 use super::{Done, LogConfig, Record};
 use crate::disk::DiskFile;
 use crate::vote::VoteFile;
@@ -45,7 +46,8 @@ pub struct LogWriter {
     mark_due: bool,
     active: Option<Active>,
     supply: Supply,
-    unsharer: Unsharer,
+    rewriter: Rewriter,
+    sizes: BatchSizes,
     batch: BatchBuilder,
     failed: bool,
 }
@@ -101,7 +103,8 @@ impl LogWriter {
                 ready: start.ready.into(),
                 maker: start.maker,
             },
-            unsharer: Unsharer::default(),
+            rewriter: Rewriter::default(),
+            sizes: BatchSizes::default(),
             batch: BatchBuilder::default(),
             failed: false,
         }
@@ -129,18 +132,19 @@ impl LogWriter {
     fn run_until_closed(&mut self) -> io::Result<()> {
         loop {
             if !self.failed
-                && let Err(error) = self.unshare()
+                && let Err(error) = self.rewrite()
             {
                 self.failed = true;
                 self.shared.fail(&error);
             }
             let idle_after = match self.mark_due {
                 true => IDLE_MARK_AFTER,
-                false => self.unsharer.pause(),
+                false => self.rewriter.pause(&self.sizes),
             };
             match self.shared.wait(idle_after) {
                 Waited::Work => _ = self.run_once(),
-                Waited::Idle => self.mark_idle(),
+                Waited::Idle if self.mark_due => self.mark_idle(),
+                Waited::Idle => self.sizes.note_rest(),
                 Waited::Closed => {
                     self.mark_idle();
                     return match self.shared.lock().failed() {
@@ -152,22 +156,22 @@ impl LogWriter {
         }
     }
 
-    /// Takes back a piece of the space that a snapshot or a copy shares.
-    fn unshare(&mut self) -> io::Result<()> {
-        if self.unsharer.is_time_to_look() {
+    /// Writes a piece of the space ahead that is shared, or only reserved.
+    fn rewrite(&mut self) -> io::Result<()> {
+        if self.rewriter.is_time_to_look() {
             let mut files = vec![(Arc::clone(self.vote.file()), 0)];
             let active = self.active.iter();
             files.extend(active.map(|active| (Arc::clone(&active.segment.file), active.end)));
             let ready = self.supply.ready().into_iter();
             files.extend(ready.map(|segment| (Arc::clone(&segment.file), 0)));
-            if self.unsharer.look(&files, &self.shared) {
+            if self.rewriter.look(&files, &self.shared) {
                 self.supply.doubt_spares();
             }
         }
         if let Some(active) = &self.active {
-            self.unsharer.pass(&active.segment.file, active.end);
+            self.rewriter.pass(&active.segment.file, active.end);
         }
-        self.unsharer.write_piece(&self.shared)
+        self.rewriter.write_piece(&self.shared, &self.sizes)
     }
 
     /// Writes and syncs what is waiting, as far as it fits one batch, then answers. Returns false when nothing was waiting.
@@ -392,9 +396,9 @@ impl LogWriter {
 
     fn activate(&mut self, settled: &mut Settled) -> io::Result<()> {
         if let Some(complete) = &self.active {
-            self.unsharer.pass(&complete.segment.file, u64::MAX);
+            self.rewriter.pass(&complete.segment.file, u64::MAX);
         }
-        let segment = self.supply.take(&self.shared)?;
+        let segment = self.supply.take(&self.shared, self.sizes.end_segment())?;
         self.shared.counts.note_segment();
         settled.changes.push(TableChange::Segment(segment.clone()));
         self.active = Some(Active {
@@ -446,6 +450,7 @@ impl LogWriter {
                 self.supply.with_space(&self.shared, once)
             })?;
         active.end += bytes;
+        self.sizes.note(bytes);
         self.supply.keep_up_with(active.end);
         self.sequence += 1;
         self.shared.counts.note_write(bytes);
