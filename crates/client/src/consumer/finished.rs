@@ -1,4 +1,7 @@
 //! The newest settlements that were confirmed.
+//!
+//! They are asked for only after a session has moved: a node that is a little behind sends their leases again, before all others. So
+//! a settlement is only appended here, and the index exists for a while after a move.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -7,33 +10,57 @@ use crate::receive::Settlement;
 
 /// How many are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;
+/// So many deliveries after a move may be old ones: those that were held, and as many that the node granted while it was behind.
+const DOUBTED_MAX: usize = 2 * FINISHED_MAX;
 
-/// The receipts are copies: a slice would keep the whole frame that it came in.
 #[derive(Debug, Default)]
 pub(super) struct Finished {
+    /// One after the other. They are copies: a slice would keep the whole frame that it came in.
+    receipts: VecDeque<u8>,
+    /// Each with the length of its receipt.
+    settlements: VecDeque<(usize, Settlement)>,
+    index: Option<Index>,
+}
+
+#[derive(Debug)]
+struct Index {
     settlements: HashMap<Box<[u8]>, Settlement>,
-    order: VecDeque<Box<[u8]>>,
+    lookups_left: usize,
 }
 
 impl Finished {
     pub(super) fn add(&mut self, receipt: &Receipt, settlement: Settlement) {
-        let receipt: Box<[u8]> = receipt.as_bytes().as_ref().into();
-        if self
-            .settlements
-            .insert(receipt.clone(), settlement)
-            .is_none()
+        if self.settlements.len() == FINISHED_MAX
+            && let Some((length, _)) = self.settlements.pop_front()
         {
-            self.order.push_back(receipt);
+            self.receipts.drain(..length);
         }
-        while self.order.len() > FINISHED_MAX {
-            if let Some(oldest) = self.order.pop_front() {
-                self.settlements.remove(&oldest);
-            }
+        let receipt: &[u8] = receipt.as_bytes();
+        self.receipts.extend(receipt);
+        self.settlements.push_back((receipt.len(), settlement));
+        if let Some(index) = &mut self.index {
+            index.settlements.insert(receipt.into(), settlement);
         }
     }
 
-    pub(super) fn of(&self, receipt: &[u8]) -> Option<Settlement> {
-        self.settlements.get(receipt).copied()
+    /// The session has moved to another stream.
+    pub(super) fn expect_repeats(&mut self) {
+        let mut bytes = self.receipts.iter().copied();
+        let with_receipt = |&(length, settlement): &(usize, Settlement)| {
+            (bytes.by_ref().take(length).collect(), settlement)
+        };
+        self.index = Some(Index {
+            settlements: self.settlements.iter().map(with_receipt).collect(),
+            lookups_left: DOUBTED_MAX,
+        });
+    }
+
+    /// How a lease that is delivered now was settled before.
+    pub(super) fn of(&mut self, receipt: &[u8]) -> Option<Settlement> {
+        self.index.take_if(|index| index.lookups_left == 0);
+        let index = self.index.as_mut()?;
+        index.lookups_left -= 1;
+        index.settlements.get(receipt).copied()
     }
 }
 
@@ -47,8 +74,22 @@ mod tests {
         for number in 0..=FINISHED_MAX {
             finished.add(&Receipt::from_bytes(number.to_string()), Settlement::Ack);
         }
+        finished.expect_repeats();
         assert_eq!(finished.of(b"0"), None);
         assert_eq!(finished.of(b"1"), Some(Settlement::Ack));
+        assert_eq!(finished.of(b"10000"), Some(Settlement::Ack));
         assert_eq!(finished.settlements.len(), FINISHED_MAX);
+    }
+
+    #[test]
+    fn what_is_settled_after_a_move_is_known_until_the_index_goes() {
+        let mut finished = Finished::default();
+        finished.expect_repeats();
+        finished.add(&Receipt::from_bytes("late"), Settlement::Release);
+        for _ in 0..DOUBTED_MAX {
+            assert_eq!(finished.of(b"late"), Some(Settlement::Release));
+        }
+        assert_eq!(finished.of(b"new"), None);
+        assert!(finished.index.is_none());
     }
 }

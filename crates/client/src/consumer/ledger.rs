@@ -6,9 +6,10 @@
 
 mod releases;
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
+use foldhash::HashMap;
 use ticketrail_api::v1::{self, SettleOutcome};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -434,7 +435,9 @@ impl Ledger {
     /// leases are over, and all of them will be delivered again to someone.
     pub(super) fn stream_opened(&mut self, resumed: bool) {
         self.first_frame = 1;
-        if !resumed {
+        if resumed {
+            self.finished.expect_repeats();
+        } else {
             self.buffer.clear();
             self.leases.lose_all();
         }
