@@ -66,7 +66,11 @@ pub(super) fn shared(file: &File, from: u64) -> Vec<Range<u64>> {
 
 /// The ranges from an offset on that have space, and were never written.
 pub(super) fn reserved(file: &File, from: u64) -> Vec<Range<u64>> {
-    with_flag(file, from, FIEMAP_EXTENT_UNWRITTEN)
+    // XFS also reserves space behind the end of a file that grows.
+    let len = file.metadata().map_or(0, |metadata| metadata.len());
+    let ranges = with_flag(file, from, FIEMAP_EXTENT_UNWRITTEN).into_iter();
+    let within = ranges.map(|range| range.start..range.end.min(len));
+    within.filter(|range| !range.is_empty()).collect()
 }
 
 /// As far as the file system tells of them.
