@@ -75,8 +75,8 @@ pub trait DiskFile: Send + Sync {
     fn shared_ranges(&self, _from: u64) -> Vec<Range<u64>> {
         Vec::new()
     }
-    /// Gives an empty file `len` bytes of zeros and the space for them, without writing them. `false`: the file system does not keep
-    /// such a promise, and nothing was done. Durable after [`DiskFile::sync_data`].
+    /// Takes the space for the first `len` bytes without writing them; what the file did not have reads as zeros. `false`: the file
+    /// system does not keep such a promise, and nothing was done. Durable after [`DiskFile::sync_data`].
     fn reserve(&self, _len: u64) -> io::Result<bool> {
         Ok(false)
     }

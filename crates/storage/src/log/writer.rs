@@ -119,6 +119,7 @@ impl LogWriter {
         if let Some(active) = &self.active {
             self.supply.keep_up_with(active.end);
         }
+        self.reserve_again();
         let result = self.run_until_closed();
         self.supply.stop();
         if preparer.join().is_err() && result.is_ok() {
@@ -127,6 +128,15 @@ impl LogWriter {
             ));
         }
         result
+    }
+
+    /// A copy of the folder may have holes where space was only reserved.
+    fn reserve_again(&self) {
+        let active = self.active.iter().map(|active| Arc::clone(&active.segment));
+        for segment in active.chain(self.supply.ready()) {
+            // Without space now, the write that needs it waits for it.
+            let _ = segment.file.reserve(segment.bytes);
+        }
     }
 
     fn run_until_closed(&mut self) -> io::Result<()> {
