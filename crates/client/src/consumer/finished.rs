@@ -1,7 +1,7 @@
 //! The newest settlements that were confirmed.
 //!
-//! They are asked for only after a session has moved: a node that is a little behind sends their leases again, before all others. So
-//! a settlement is only appended here, and the index exists for a while after a move.
+//! They are asked for only after a session has moved. A settlement may be committed just after the move, and then its lease is sent
+//! again, before all newer ones. So a settlement is only appended here, and the index exists for a while after a move.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -10,7 +10,7 @@ use crate::receive::Settlement;
 
 /// How many are remembered: as many as a consumer can hold.
 const FINISHED_MAX: usize = 10_000;
-/// So many deliveries after a move may be old ones: those that were held, and as many that the node granted while it was behind.
+/// So many deliveries after a move are looked up: twice as many as a consumer can hold.
 const DOUBTED_MAX: usize = 2 * FINISHED_MAX;
 
 #[derive(Debug, Default)]

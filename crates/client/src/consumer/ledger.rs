@@ -128,8 +128,8 @@ impl Ledger {
         first_end
     }
 
-    /// Buffers a delivery, unless its settlement was confirmed before: a session that moved to a node which is
-    /// a little behind sends such leases again. Then the settlement is only repeated.
+    /// Buffers a delivery, unless its settlement was confirmed before: a session that moved before that
+    /// settlement was committed gets such leases again. Then the settlement is only repeated.
     fn new_lease(&mut self, delivery: v1::Delivery, now: Instant, end: Instant) -> Key {
         self.next_key += 1;
         let key = self.next_key;
