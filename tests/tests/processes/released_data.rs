@@ -120,7 +120,21 @@ async fn what_each_release_stored_opens_whole() {
     for release in Release::ALL {
         println!("release {}", release.name);
         opens_whole(release).await;
+        producer_goes_on(release).await;
     }
+}
+
+/// On the day on which the data was stored. By the rules of 0.1.0, a producer is forgotten a week later.
+async fn producer_goes_on(release: Release) {
+    let builder = Cluster::builder().nodes(1).program(Program::Faulty);
+    let cluster = builder.prepared().await;
+    unpack(&release.fixture("data.tar.gz"), &cluster.data_dir(1));
+    let identity = fs::metadata(cluster.data_dir(1).join("log/identity")).unwrap();
+    let age = identity.modified().unwrap().elapsed().unwrap_or_default();
+    cluster.set_fault(1, "wall-clock-offset-ms", format!("-{}", age.as_millis()));
+    cluster.goes_on(1);
+    cluster.restart(1).await;
+    assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
 }
 
 async fn opens_whole(release: Release) {
@@ -139,7 +153,10 @@ async fn opens_whole(release: Release) {
             "{queue}"
         );
     }
-    assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
+    if release.state_version > 1 {
+        // Named producers are kept, however old the data is.
+        assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
+    }
     let held = SettleRequest::decode(&fs::read(release.fixture("held")).unwrap()[..]).unwrap();
     let held: Vec<_> = held.items.into_iter().map(|item| item.receipt).collect();
     let settled = settle(&cluster.on(1), "orders", &held, SettleKind::Ack).await;
