@@ -11,6 +11,7 @@ mod exchange_type;
 mod message;
 mod reason;
 mod transaction;
+pub mod unary;
 mod user;
 
 pub use reason::{DOMAIN, Reason};

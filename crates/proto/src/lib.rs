@@ -18,7 +18,7 @@ pub mod public;
 pub mod receipt;
 pub mod stored;
 
-pub use ticketrail_api::v1;
+pub use ticketrail_api::{unary, v1};
 
 /// Node to node, package `ticketrail.peer.v1`.
 pub mod peer {

@@ -15329,3 +15329,167 @@ pub mod user_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+crate::unary::call!("/ticketrail.v1.ClusterService/GetCluster", GetClusterRequest, GetClusterResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/ListClients", ListClientsRequest, ListClientsResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/AddNode", AddNodeRequest, AddNodeResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/PromoteNode", PromoteNodeRequest, PromoteNodeResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/DemoteNode", DemoteNodeRequest, DemoteNodeResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/RemoveNode", RemoveNodeRequest, RemoveNodeResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/TransferLeadership", TransferLeadershipRequest, TransferLeadershipResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/SetTlsPolicy", SetTlsPolicyRequest, SetTlsPolicyResponse);
+crate::unary::call!("/ticketrail.v1.ConsumerService/Receive", ReceiveRequest, ReceiveResponse);
+crate::unary::call!("/ticketrail.v1.ConsumerService/Settle", SettleRequest, SettleResponse);
+crate::unary::call!("/ticketrail.v1.ConsumerService/Peek", PeekRequest, PeekResponse);
+crate::unary::call!("/ticketrail.v1.ConsumerService/ListConsumers", ListConsumersRequest, ListConsumersResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/PurgeQueue", PurgeQueueRequest, PurgeQueueResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/GetQueueStats", GetQueueStatsRequest, GetQueueStatsResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/PauseQueue", PauseQueueRequest, PauseQueueResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/ResumeQueue", ResumeQueueRequest, ResumeQueueResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/ListLeases", ListLeasesRequest, ListLeasesResponse);
+crate::unary::call!("/ticketrail.v1.QueueAdminService/EndLeases", EndLeasesRequest, EndLeasesResponse);
+crate::unary::methods!(
+    queue_admin_service_server, QueueAdminServiceServer, QueueAdminService,
+    purge_queue(PurgeQueueRequest),
+    get_queue_stats(GetQueueStatsRequest),
+    pause_queue(PauseQueueRequest),
+    resume_queue(ResumeQueueRequest),
+    list_leases(ListLeasesRequest),
+    end_leases(EndLeasesRequest),
+);
+crate::unary::call!("/ticketrail.v1.TopologyService/CreateNamespace", CreateNamespaceRequest, CreateNamespaceResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/GetNamespace", GetNamespaceRequest, GetNamespaceResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ListNamespaces", ListNamespacesRequest, ListNamespacesResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/DeleteNamespace", DeleteNamespaceRequest, DeleteNamespaceResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/SetQuota", SetQuotaRequest, SetQuotaResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/CreateQueue", CreateQueueRequest, CreateQueueResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/GetQueue", GetQueueRequest, GetQueueResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ListQueues", ListQueuesRequest, ListQueuesResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/UpdateQueue", UpdateQueueRequest, UpdateQueueResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/DeleteQueue", DeleteQueueRequest, DeleteQueueResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/CreateExchange", CreateExchangeRequest, CreateExchangeResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/GetExchange", GetExchangeRequest, GetExchangeResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ListExchanges", ListExchangesRequest, ListExchangesResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/UpdateExchange", UpdateExchangeRequest, UpdateExchangeResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/DeleteExchange", DeleteExchangeRequest, DeleteExchangeResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/CreateBinding", CreateBindingRequest, CreateBindingResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ListBindings", ListBindingsRequest, ListBindingsResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/DeleteBinding", DeleteBindingRequest, DeleteBindingResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/UpdateLabels", UpdateLabelsRequest, UpdateLabelsResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ExplainRoute", ExplainRouteRequest, ExplainRouteResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ApplyTopology", ApplyTopologyRequest, ApplyTopologyResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ExportTopology", ExportTopologyRequest, ExportTopologyResponse);
+crate::unary::methods!(
+    topology_service_server, TopologyServiceServer, TopologyService,
+    create_namespace(CreateNamespaceRequest),
+    get_namespace(GetNamespaceRequest),
+    list_namespaces(ListNamespacesRequest),
+    delete_namespace(DeleteNamespaceRequest),
+    set_quota(SetQuotaRequest),
+    create_queue(CreateQueueRequest),
+    get_queue(GetQueueRequest),
+    list_queues(ListQueuesRequest),
+    update_queue(UpdateQueueRequest),
+    delete_queue(DeleteQueueRequest),
+    create_exchange(CreateExchangeRequest),
+    get_exchange(GetExchangeRequest),
+    list_exchanges(ListExchangesRequest),
+    update_exchange(UpdateExchangeRequest),
+    delete_exchange(DeleteExchangeRequest),
+    create_binding(CreateBindingRequest),
+    list_bindings(ListBindingsRequest),
+    delete_binding(DeleteBindingRequest),
+    update_labels(UpdateLabelsRequest),
+    explain_route(ExplainRouteRequest),
+    apply_topology(ApplyTopologyRequest),
+    export_topology(ExportTopologyRequest),
+);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/SummarizeDeadLetters", SummarizeDeadLettersRequest, SummarizeDeadLettersResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/RedriveDeadLetters", RedriveDeadLettersRequest, RedriveDeadLettersResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/DeleteDeadLetters", DeleteDeadLettersRequest, DeleteDeadLettersResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/UndoRedrive", UndoRedriveRequest, UndoRedriveResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/ReplaceDeadLetter", ReplaceDeadLetterRequest, ReplaceDeadLetterResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/GetJob", GetJobRequest, GetJobResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/ListJobs", ListJobsRequest, ListJobsResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/PauseJob", PauseJobRequest, PauseJobResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/ResumeJob", ResumeJobRequest, ResumeJobResponse);
+crate::unary::call!("/ticketrail.v1.DeadLetterService/CancelJob", CancelJobRequest, CancelJobResponse);
+crate::unary::methods!(
+    dead_letter_service_server, DeadLetterServiceServer, DeadLetterService,
+    summarize_dead_letters(SummarizeDeadLettersRequest),
+    redrive_dead_letters(RedriveDeadLettersRequest),
+    delete_dead_letters(DeleteDeadLettersRequest),
+    undo_redrive(UndoRedriveRequest),
+    replace_dead_letter(ReplaceDeadLetterRequest),
+    get_job(GetJobRequest),
+    list_jobs(ListJobsRequest),
+    pause_job(PauseJobRequest),
+    resume_job(ResumeJobRequest),
+    cancel_job(CancelJobRequest),
+);
+crate::unary::call!("/ticketrail.v1.MessageService/SearchMessages", SearchMessagesRequest, SearchMessagesResponse);
+crate::unary::call!("/ticketrail.v1.MessageService/ListMessageEvents", ListMessageEventsRequest, ListMessageEventsResponse);
+crate::unary::call!("/ticketrail.v1.MessageService/DeleteMessages", DeleteMessagesRequest, DeleteMessagesResponse);
+crate::unary::call!("/ticketrail.v1.MessageService/MoveMessages", MoveMessagesRequest, MoveMessagesResponse);
+crate::unary::call!("/ticketrail.v1.MessageService/ReplaceMessage", ReplaceMessageRequest, ReplaceMessageResponse);
+crate::unary::call!("/ticketrail.v1.MessageService/ListKeys", ListKeysRequest, ListKeysResponse);
+crate::unary::methods!(
+    message_service_server, MessageServiceServer, MessageService,
+    search_messages(SearchMessagesRequest),
+    list_message_events(ListMessageEventsRequest),
+    delete_messages(DeleteMessagesRequest),
+    move_messages(MoveMessagesRequest),
+    replace_message(ReplaceMessageRequest),
+    list_keys(ListKeysRequest),
+);
+crate::unary::call!("/ticketrail.v1.PublisherService/Publish", PublishRequest, PublishResponse);
+crate::unary::call!("/ticketrail.v1.PublisherService/OpenProducer", OpenProducerRequest, OpenProducerResponse);
+crate::unary::call!("/ticketrail.v1.PublisherService/ListProducers", ListProducersRequest, ListProducersResponse);
+crate::unary::call!("/ticketrail.v1.PublisherService/DeleteProducer", DeleteProducerRequest, DeleteProducerResponse);
+crate::unary::call!("/ticketrail.v1.PublisherService/CancelDelayed", CancelDelayedRequest, CancelDelayedResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/CreateGroup", CreateGroupRequest, CreateGroupResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/GetGroup", GetGroupRequest, GetGroupResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/ListGroups", ListGroupsRequest, ListGroupsResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/UpdateGroup", UpdateGroupRequest, UpdateGroupResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/SeekGroup", SeekGroupRequest, SeekGroupResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/DeleteGroup", DeleteGroupRequest, DeleteGroupResponse);
+crate::unary::call!("/ticketrail.v1.StreamService/ReadStream", ReadStreamRequest, ReadStreamResponse);
+crate::unary::methods!(
+    stream_service_server, StreamServiceServer, StreamService,
+    create_group(CreateGroupRequest),
+    get_group(GetGroupRequest),
+    list_groups(ListGroupsRequest),
+    update_group(UpdateGroupRequest),
+    seek_group(SeekGroupRequest),
+    delete_group(DeleteGroupRequest),
+    read_stream(ReadStreamRequest),
+);
+crate::unary::call!("/ticketrail.v1.TransactionService/Transact", TransactRequest, TransactResponse);
+crate::unary::methods!(
+    transaction_service_server, TransactionServiceServer, TransactionService,
+    transact(TransactRequest),
+);
+crate::unary::call!("/ticketrail.v1.UserService/WhoAmI", WhoAmIRequest, WhoAmIResponse);
+crate::unary::call!("/ticketrail.v1.UserService/CreateUser", CreateUserRequest, CreateUserResponse);
+crate::unary::call!("/ticketrail.v1.UserService/GetUser", GetUserRequest, GetUserResponse);
+crate::unary::call!("/ticketrail.v1.UserService/ListUsers", ListUsersRequest, ListUsersResponse);
+crate::unary::call!("/ticketrail.v1.UserService/UpdateUser", UpdateUserRequest, UpdateUserResponse);
+crate::unary::call!("/ticketrail.v1.UserService/DeleteUser", DeleteUserRequest, DeleteUserResponse);
+crate::unary::call!("/ticketrail.v1.UserService/AddSecret", AddSecretRequest, AddSecretResponse);
+crate::unary::call!("/ticketrail.v1.UserService/EndSecret", EndSecretRequest, EndSecretResponse);
+crate::unary::call!("/ticketrail.v1.UserService/ExplainAccess", ExplainAccessRequest, ExplainAccessResponse);
+crate::unary::call!("/ticketrail.v1.UserService/ListAuditEntries", ListAuditEntriesRequest, ListAuditEntriesResponse);
+crate::unary::call!("/ticketrail.v1.UserService/GetLoginActivity", GetLoginActivityRequest, GetLoginActivityResponse);
+crate::unary::methods!(
+    user_service_server, UserServiceServer, UserService,
+    who_am_i(WhoAmIRequest),
+    create_user(CreateUserRequest),
+    get_user(GetUserRequest),
+    list_users(ListUsersRequest),
+    update_user(UpdateUserRequest),
+    delete_user(DeleteUserRequest),
+    add_secret(AddSecretRequest),
+    end_secret(EndSecretRequest),
+    explain_access(ExplainAccessRequest),
+    list_audit_entries(ListAuditEntriesRequest),
+    get_login_activity(GetLoginActivityRequest),
+);
