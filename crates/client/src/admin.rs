@@ -25,10 +25,7 @@ impl Client {
             queue: queue.into(),
             include_delayed,
         };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::admin(channel).purge_queue(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 
     /// The counts of a queue, exact at one point of the log.
@@ -55,12 +52,7 @@ impl Client {
         }
         self.check_group(&request.group).await?;
         let what = "listing consumers";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::consumer_service(channel)
-                .list_consumers(request)
-                .await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// Who holds messages of a queue, most of them first: consumers, and those who received them by a call. Up to 1,000; the answer says
@@ -133,11 +125,7 @@ impl ConsumerGroup {
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
-        self.client
-            .call(Repeat::Always, request, async |channel, request| {
-                Client::admin(channel).pause_queue(request).await
-            })
-            .await
+        self.client.call(Repeat::Always, request).await
     }
 
     /// Delivers again.
@@ -152,11 +140,7 @@ impl ConsumerGroup {
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
-        self.client
-            .call(Repeat::Always, request, async |channel, request| {
-                Client::admin(channel).resume_queue(request).await
-            })
-            .await
+        self.client.call(Repeat::Always, request).await
     }
 
     /// Its counts, as [`Client::queue_stats`] gives them.
@@ -171,12 +155,7 @@ impl ConsumerGroup {
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
-        let response = self
-            .client
-            .call(Repeat::Always, request, async |channel, request| {
-                Client::admin(channel).get_queue_stats(request).await
-            })
-            .await?;
+        let response = self.client.call(Repeat::Always, request).await?;
         Ok(response.stats.unwrap_or_default())
     }
 
@@ -192,11 +171,7 @@ impl ConsumerGroup {
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
-        self.client
-            .call(Repeat::Always, request, async |channel, request| {
-                Client::admin(channel).list_leases(request).await
-            })
-            .await
+        self.client.call(Repeat::Always, request).await
     }
 
     /// Takes messages back from their holders, as [`Client::end_leases`] does.
@@ -212,12 +187,7 @@ impl ConsumerGroup {
             group: self.name.clone(),
             holder: Some(holder),
         };
-        let response = self
-            .client
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Client::admin(channel).end_leases(request).await
-            })
-            .await?;
+        let response = self.client.call(Repeat::IfNothingDone, request).await?;
         Ok(response.ended)
     }
 }

@@ -1,16 +1,21 @@
 //! One unary call with its retries: which endpoint, how long, and whether to try again.
 
 use std::collections::BTreeSet;
-use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use prost::Message;
 use ticketrail_api::Reason;
+use ticketrail_api::unary::{AnyCodec, Outgoing, Unary, decode};
 use tokio::time::Instant;
-use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::client::Grpc;
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::{Code, Response, Status};
 use tracing::Instrument;
 
-use crate::client::{Client, FOR_EVER};
+use crate::client::{Client, DECODE_BYTES_MAX, FOR_EVER};
 use crate::convert::millis;
 use crate::error::{Error, NOT_PROPOSED, Result};
 use crate::pool::Pick;
@@ -42,61 +47,102 @@ pub(crate) enum Repeat {
     IfNothingDone,
 }
 
+/// A call without the types of its messages, so that all calls share the code of their attempts.
+struct Call<'a> {
+    /// Of its request.
+    name: &'static str,
+    path: &'static str,
+    request: Outgoing,
+    /// Decodes the answer, and keeps it.
+    read: &'a mut (dyn FnMut(Response<Bytes>) -> Sent + Send),
+}
+
+type Sent = std::result::Result<(), Status>;
+
+impl Call<'_> {
+    async fn send(&mut self, pick: &Pick, timeout: Duration) -> Sent {
+        let mut request = pick.request(Arc::clone(&self.request));
+        request.set_timeout(timeout);
+        let mut grpc = Grpc::new(pick.channel.clone()).max_decoding_message_size(DECODE_BYTES_MAX);
+        let ready = grpc.ready().await;
+        ready.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
+        let path = PathAndQuery::from_static(self.path);
+        (self.read)(grpc.unary(request, path, AnyCodec).await?)
+    }
+}
+
 impl Client {
     /// Makes a call until it is answered, may not be repeated, or its time is over. Dropping it takes nothing back.
-    pub(crate) async fn call<Q, R, F, Fut>(&self, repeat: Repeat, request: Q, send: F) -> Result<R>
-    where
-        Q: Clone,
-        F: Fn(Channel, Request<Q>) -> Fut,
-        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
-    {
-        self.call_waiting(repeat, Duration::ZERO, request, send)
-            .await
+    pub(crate) fn call<Q: Unary>(
+        &self,
+        repeat: Repeat,
+        request: Q,
+    ) -> impl Future<Output = Result<Q::Response>> {
+        self.call_waiting(repeat, Duration::ZERO, request)
     }
 
     /// As `call`, for a request that the server may hold back for `wait` on purpose.
-    pub(crate) async fn call_waiting<Q, R, F, Fut>(
+    pub(crate) fn call_waiting<Q: Unary>(
         &self,
         repeat: Repeat,
         wait: Duration,
         request: Q,
-        send: F,
-    ) -> Result<R>
-    where
-        Q: Clone,
-        F: Fn(Channel, Request<Q>) -> Fut,
-        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
-    {
-        let span = tracing::debug_span!("call", request = name_of::<Q>());
-        self.attempt(repeat, wait, request, send)
-            .instrument(span)
-            .await
+    ) -> impl Future<Output = Result<Q::Response>> {
+        self.call_path(
+            Q::PATH,
+            repeat,
+            wait,
+            Arc::new(request),
+            Response::into_inner,
+        )
     }
 
-    async fn attempt<Q, R, F, Fut>(
+    /// As `call_waiting`, for any service. `take` sees the answer with its metadata.
+    pub(crate) async fn call_path<Q: Message + 'static, R: Message + Default>(
         &self,
+        path: &'static str,
         repeat: Repeat,
         wait: Duration,
-        request: Q,
-        send: F,
-    ) -> Result<R>
-    where
-        Q: Clone,
-        F: Fn(Channel, Request<Q>) -> Fut,
-        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
-    {
+        request: Arc<Q>,
+        take: fn(Response<R>) -> R,
+    ) -> Result<R> {
+        let mut answer = R::default();
+        let call = Call {
+            name: name_of::<Q>(),
+            path,
+            request,
+            read: &mut |response| {
+                let (metadata, bytes, extensions) = response.into_parts();
+                answer = take(Response::from_parts(metadata, decode(bytes)?, extensions));
+                Ok(())
+            },
+        };
+        self.start(repeat, wait, call).await?;
+        Ok(answer)
+    }
+
+    /// Boxed and not inlined, so that the attempts are compiled once, and not by each crate that makes a call.
+    #[inline(never)]
+    fn start<'a>(
+        &'a self,
+        repeat: Repeat,
+        wait: Duration,
+        call: Call<'a>,
+    ) -> BoxFuture<'a, Result<()>> {
+        let span = tracing::debug_span!("call", request = call.name);
+        Box::pin(self.attempt(repeat, wait, call).instrument(span))
+    }
+
+    async fn attempt(&self, repeat: Repeat, wait: Duration, mut call: Call<'_>) -> Result<()> {
         let mut attempts = Attempts::new(self, repeat, wait);
         let mut is_login_renewed = false;
         loop {
             let (pick, timeout) = attempts.begin()?;
-            let mut framed = pick.request(request.clone());
-            framed.set_timeout(timeout);
-            let answer =
-                tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));
+            let answer = tokio::time::timeout(timeout + ANSWER_GRACE, call.send(&pick, timeout));
             let error = match answer.await {
-                Ok(Ok(response)) => {
+                Ok(Ok(())) => {
                     attempts.succeeded(&pick);
-                    return Ok(response.into_inner());
+                    return Ok(());
                 }
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
                 Err(_) => Error::timed_out(&pick.endpoint, timeout),

@@ -19,14 +19,7 @@ use crate::tls::TlsOptions;
 use crate::way::Way;
 use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
-use ticketrail_api::v1::dead_letter_service_client::DeadLetterServiceClient;
-use ticketrail_api::v1::message_service_client::MessageServiceClient;
 use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
-use ticketrail_api::v1::queue_admin_service_client::QueueAdminServiceClient;
-use ticketrail_api::v1::stream_service_client::StreamServiceClient;
-use ticketrail_api::v1::topology_service_client::TopologyServiceClient;
-use ticketrail_api::v1::transaction_service_client::TransactionServiceClient;
-use ticketrail_api::v1::user_service_client::UserServiceClient;
 
 /// How long a call may take with all its retries, unless said otherwise.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,7 +29,7 @@ pub(crate) const UNREACHABLE_MAX: Duration = Duration::from_secs(4);
 /// Stands for a longer time, such as `Duration::MAX`: 30 years can be added to any clock, and sent as a deadline.
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// The largest answer that is accepted; above what the server sends, so that it is the server that refuses.
-const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
+pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 
 /// A connection to a cluster. Cheap to clone; clones share their connections.
 ///
@@ -268,36 +261,8 @@ impl Client {
         ConsumerServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
 
-    pub(crate) fn topology(channel: Channel) -> TopologyServiceClient<Channel> {
-        TopologyServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn admin(channel: Channel) -> QueueAdminServiceClient<Channel> {
-        QueueAdminServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn dead_letters(channel: Channel) -> DeadLetterServiceClient<Channel> {
-        DeadLetterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn messages(channel: Channel) -> MessageServiceClient<Channel> {
-        MessageServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn streams(channel: Channel) -> StreamServiceClient<Channel> {
-        StreamServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn transactions(channel: Channel) -> TransactionServiceClient<Channel> {
-        TransactionServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
     pub(crate) fn cluster_service(channel: Channel) -> ClusterServiceClient<Channel> {
         ClusterServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
-    }
-
-    pub(crate) fn user_service(channel: Channel) -> UserServiceClient<Channel> {
-        UserServiceClient::new(channel).max_decoding_message_size(DECODE_BYTES_MAX)
     }
 
     /// Says which endpoints did not answer, where one error stands for all of them.

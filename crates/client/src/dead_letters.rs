@@ -78,13 +78,7 @@ impl Client {
         request.namespace = self.namespace.clone();
         self.check_group(&request.group).await?;
         request.filter = self.understood(&request.queue, request.filter).await?;
-        let response = self
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Self::dead_letters(channel)
-                    .redrive_dead_letters(request)
-                    .await
-            })
-            .await?;
+        let response = self.call(Repeat::IfNothingDone, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -112,11 +106,7 @@ impl Client {
             namespace: self.namespace.clone(),
             job_id,
         };
-        let response = self
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Self::dead_letters(channel).undo_redrive(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::IfNothingDone, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -196,14 +186,7 @@ impl ConsumerGroup {
             queue: self.stream.clone(),
             group: self.name.clone(),
         };
-        let response = self
-            .client
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Client::dead_letters(channel)
-                    .delete_dead_letters(request)
-                    .await
-            })
-            .await?;
+        let response = self.client.call(Repeat::IfNothingDone, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -266,14 +249,7 @@ impl ConsumerGroup {
         };
         let mut pages = Pages::default();
         loop {
-            let mut page = self
-                .client
-                .call(Repeat::Always, request.clone(), async |channel, request| {
-                    Client::dead_letters(channel)
-                        .summarize_dead_letters(request)
-                        .await
-                })
-                .await?;
+            let mut page = self.client.call(Repeat::Always, request.clone()).await?;
             request.page_token = std::mem::take(&mut page.next_page_token);
             pages.add(page);
             if request.page_token.is_empty() {
@@ -299,14 +275,7 @@ impl ConsumerGroup {
             ..letter
         };
         // The second one of two attempts finds no dead letter: nothing is published twice.
-        let response = self
-            .client
-            .call(Repeat::Always, request, async |channel, request| {
-                Client::dead_letters(channel)
-                    .replace_dead_letter(request)
-                    .await
-            })
-            .await?;
+        let response = self.client.call(Repeat::Always, request).await?;
         Ok(Published {
             message_id: response.message_id,
             queues: response.queues,

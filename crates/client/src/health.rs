@@ -1,12 +1,17 @@
 //! Whether a node says that it is well: the standard gRPC health service.
 
-use tonic_health::pb::HealthCheckRequest;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tonic::Response;
 use tonic_health::pb::health_check_response::ServingStatus;
-use tonic_health::pb::health_client::HealthClient;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::Result;
+
+const CHECK: &str = "/grpc.health.v1.Health/Check";
 
 /// What is asked of a node's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,11 +39,15 @@ impl Client {
     /// `CONNECT_FAILED` and its like when no node answers in time.
     pub async fn health(&self, of: HealthOf) -> Result<bool> {
         let service = of.name().to_owned();
-        let request = HealthCheckRequest { service };
-        let answer = self
-            .call(Repeat::Always, request, async |channel, request| {
-                HealthClient::new(channel).check(request).await
-            })
+        let request = Arc::new(HealthCheckRequest { service });
+        let answer: HealthCheckResponse = self
+            .call_path(
+                CHECK,
+                Repeat::Always,
+                Duration::ZERO,
+                request,
+                Response::into_inner,
+            )
             .await?;
         Ok(answer.status == i32::from(ServingStatus::Serving))
     }

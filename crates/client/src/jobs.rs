@@ -26,11 +26,7 @@ impl Client {
             namespace: self.namespace.clone(),
             job_id,
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::dead_letters(channel).get_job(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -48,11 +44,7 @@ impl Client {
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
-            let page = self
-                .call(Repeat::Always, request, async |channel, request| {
-                    Self::dead_letters(channel).list_jobs(request).await
-                })
-                .await?;
+            let page = self.call(Repeat::Always, request).await?;
             all.extend(page.jobs);
             page_token = page.next_page_token;
             if page_token.is_empty() {
@@ -90,11 +82,7 @@ impl Client {
             namespace: self.namespace.clone(),
             job_id,
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::dead_letters(channel).pause_job(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -108,11 +96,7 @@ impl Client {
             namespace: self.namespace.clone(),
             job_id,
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::dead_letters(channel).resume_job(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 
@@ -126,11 +110,7 @@ impl Client {
             namespace: self.namespace.clone(),
             job_id,
         };
-        let response = self
-            .call(Repeat::IfNothingDone, request, async |channel, request| {
-                Self::dead_letters(channel).cancel_job(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::IfNothingDone, request).await?;
         Ok(response.job.unwrap_or_default())
     }
 }

@@ -42,10 +42,7 @@ impl Client {
     ) -> Result<v1::ListKeysResponse> {
         self.fill_namespace(&mut request.namespace);
         let what = "listing keys";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).list_keys(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 }
 

@@ -1,6 +1,10 @@
 //! Who belongs to the cluster, and changes of it. Any node takes them; each but a transfer is repeated until it is
 //! answered: what is done already is answered OK.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use ticketrail_api::unary::Unary;
 use ticketrail_api::v1;
 
 use crate::call::Repeat;
@@ -14,15 +18,13 @@ impl Client {
     ///
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn cluster(&self) -> Result<v1::GetClusterResponse> {
-        self.call(
-            Repeat::Always,
-            v1::GetClusterRequest {},
-            async |channel, request| {
-                let answer = Self::cluster_service(channel).get_cluster(request).await;
-                answer.map(crate::clock::with_time)
-            },
-        )
-        .await
+        let (path, request) = (
+            v1::GetClusterRequest::PATH,
+            Arc::new(v1::GetClusterRequest {}),
+        );
+        let with_time = |answer| crate::clock::with_time(answer).into_inner();
+        self.call_path(path, Repeat::Always, Duration::ZERO, request, with_time)
+            .await
     }
 
     /// The clients of one node: who is connected, and what each consumes.
@@ -31,12 +33,7 @@ impl Client {
     ///
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn clients(&self) -> Result<v1::ListClientsResponse> {
-        self.call(
-            Repeat::Always,
-            v1::ListClientsRequest {},
-            async |channel, request| Self::cluster_service(channel).list_clients(request).await,
-        )
-        .await
+        self.call(Repeat::Always, v1::ListClientsRequest {}).await
     }
 
     /// Makes a running node with an empty disk a learner, or sets the addresses of a member.
@@ -55,10 +52,7 @@ impl Client {
             client_address: client_address.into(),
             peer_address: peer_address.into(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::cluster_service(channel).add_node(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Makes a learner a voter.
@@ -69,10 +63,7 @@ impl Client {
     /// and what any call may end with: see [`Error`](crate::Error).
     pub async fn promote_node(&self, node_id: u64) -> Result<v1::PromoteNodeResponse> {
         let request = v1::PromoteNodeRequest { node_id };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::cluster_service(channel).promote_node(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Makes a voter a learner.
@@ -82,10 +73,7 @@ impl Client {
     /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn demote_node(&self, node_id: u64) -> Result<v1::DemoteNodeResponse> {
         let request = v1::DemoteNodeRequest { node_id };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::cluster_service(channel).demote_node(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Removes a node for good, up or down.
@@ -95,10 +83,7 @@ impl Client {
     /// `NODE_NOT_FOUND`, `NO_MAJORITY`, `CHANGE_IN_PROGRESS`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn remove_node(&self, node_id: u64) -> Result<v1::RemoveNodeResponse> {
         let request = v1::RemoveNodeRequest { node_id };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::cluster_service(channel).remove_node(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Makes a voter the leader; 0 for the most complete of the others.
@@ -112,12 +97,7 @@ impl Client {
         node_id: u64,
     ) -> Result<v1::TransferLeadershipResponse> {
         let request = v1::TransferLeadershipRequest { node_id };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::cluster_service(channel)
-                .transfer_leadership(request)
-                .await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 
     /// Sets whether the nodes accept connections without TLS. Each node follows within a second.
@@ -131,9 +111,6 @@ impl Client {
             policy: policy.into(),
         };
         let what = "setting the TLS policy";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::cluster_service(channel).set_tls_policy(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 }

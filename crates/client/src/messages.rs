@@ -45,10 +45,7 @@ impl Client {
             self.fill_namespace(&mut request.namespace);
         }
         let what = "searching messages";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).search_messages(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// Lists what happened to a message and its copies, as far as the answering node remembers. The message may have left its queue.
@@ -62,10 +59,7 @@ impl Client {
             message_id,
         };
         let what = "listing the events of a message";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).list_message_events(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// Deletes up to 1,000 messages that are ready, delayed or parked. An empty namespace in the request means that of this client.
@@ -82,10 +76,7 @@ impl Client {
     ) -> Result<v1::DeleteMessagesResponse> {
         self.fill_namespace(&mut request.namespace);
         let what = "deleting single messages";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).delete_messages(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// Moves up to 1,000 messages that are ready, delayed or parked to the end of another queue. The namespace and a lost answer are
@@ -100,10 +91,7 @@ impl Client {
     ) -> Result<v1::MoveMessagesResponse> {
         self.fill_namespace(&mut request.namespace);
         let what = "moving single messages";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).move_messages(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// Publishes a message to the end of a queue and deletes a ready, delayed or parked message of that queue, in one command. An empty
@@ -120,9 +108,6 @@ impl Client {
         self.fill_namespace(&mut request.namespace);
         let what = "replacing a message";
         // A second attempt does not find the old message, so nothing is published twice.
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::messages(channel).replace_message(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 }

@@ -231,11 +231,7 @@ impl Client {
                 queue: queue.unwrap_or_default().to_owned(),
                 message_ids: chunk.to_vec(),
             };
-            let response = self
-                .call(Repeat::IfNothingDone, request, async |channel, request| {
-                    Self::publisher(channel).cancel_delayed(request).await
-                })
-                .await?;
+            let response = self.call(Repeat::IfNothingDone, request).await?;
             missing.extend(response.missing_message_ids);
         }
         Ok(missing)
@@ -258,11 +254,7 @@ impl Client {
     ) -> Result<Vec<Published>> {
         let producer = request.producer.as_ref();
         let first_sequence = producer.map(|producer| producer.first_sequence);
-        let response = self
-            .call(repeat, request, async |channel, request| {
-                Self::publisher(channel).publish(request).await
-            })
-            .await?;
+        let response = self.call(repeat, request).await?;
         let position = response.position;
         let results = (0..).zip(response.results);
         let published = results.map(|(place, result)| Published {

@@ -187,7 +187,6 @@ impl Client {
                 Repeat::Always,
                 wanted.wait.saturating_add(wanted.max_batch_wait),
                 request,
-                async |channel, request| Self::consumer_service(channel).receive(request).await,
             )
             .await?;
         let now = Instant::now();
@@ -258,11 +257,7 @@ impl Client {
                 queue: queue.clone(),
                 items: chunk.to_vec(),
             };
-            let response = self
-                .call(Repeat::Always, request, async |channel, request| {
-                    Self::consumer_service(channel).settle(request).await
-                })
-                .await?;
+            let response = self.call(Repeat::Always, request).await?;
             outcomes.extend(response.results.iter().map(v1::SettleResult::outcome));
         }
         Ok(outcomes)
@@ -322,11 +317,7 @@ impl Client {
             self.check_filter_known(filter).await?;
         }
         let offsets = filter.map_or_else(Vec::new, |filter| filter.offsets.clone());
-        let mut page = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::consumer_service(channel).peek(request).await
-            })
-            .await?;
+        let mut page = self.call(Repeat::Always, request).await?;
         // A node of release 0.2.0 overlooks them.
         page.messages
             .retain(|message| offsets.is_empty() || offsets.contains(&message.offset));

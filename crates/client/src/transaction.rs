@@ -126,11 +126,7 @@ impl Client {
             request_id,
         };
         let (what, repeat) = ("a transaction", Repeat::WithOwnRequestId);
-        let response = self
-            .call_newer(what, repeat, request, async |channel, request| {
-                Self::transactions(channel).transact(request).await
-            })
-            .await?;
+        let response = self.call_newer(what, repeat, request).await?;
         let position = response.position;
         let published = response.results.into_iter().map(|result| Published {
             message_id: result.message_id,

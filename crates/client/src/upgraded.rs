@@ -4,9 +4,9 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use ticketrail_api::Reason;
+use ticketrail_api::unary::Unary;
 use ticketrail_api::v1::{DeduplicationMode, KeyFailurePolicy, QueueSettings};
-use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::Code;
 
 use crate::call::Repeat;
 use crate::client::Client;
@@ -86,21 +86,15 @@ impl Client {
 
     /// Makes a call that is new in release 0.3.0. After an older node the next one is asked, since a cluster has both during an upgrade.
     /// If all are older, it fails with `NOT_YET` and a sentence about `what`.
-    pub(crate) async fn call_newer<Q, R, F, Fut>(
+    pub(crate) async fn call_newer<Q: Unary + Clone>(
         &self,
         what: &str,
         repeat: Repeat,
         request: Q,
-        send: F,
-    ) -> Result<R>
-    where
-        Q: Clone,
-        F: Fn(Channel, Request<Q>) -> Fut,
-        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
-    {
+    ) -> Result<Q::Response> {
         let mut outcome_unknown = false;
         for _ in 0..self.shared.pool.len() {
-            match self.call(repeat, request.clone(), &send).await {
+            match self.call(repeat, request.clone()).await {
                 // A refusal that names a field comes from a node that knows the call.
                 Err(error) if error.code() == Code::Unimplemented && error.field().is_none() => {
                     outcome_unknown |= error.is_outcome_unknown();

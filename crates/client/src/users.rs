@@ -35,10 +35,7 @@ impl Client {
     /// [`Error`](crate::Error).
     pub async fn who_am_i(&self) -> Result<v1::WhoAmIResponse> {
         let request = v1::WhoAmIRequest {};
-        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel).who_am_i(request).await
-        })
-        .await
+        self.call_newer(WHAT, Repeat::Always, request).await
     }
 
     /// Creates a user. Only this answer has its token.
@@ -51,13 +48,7 @@ impl Client {
         &self,
         request: v1::CreateUserRequest,
     ) -> Result<v1::CreateUserResponse> {
-        self.call_newer(
-            WHAT,
-            Repeat::IfNothingDone,
-            request,
-            async |channel, request| Self::user_service(channel).create_user(request).await,
-        )
-        .await
+        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
     }
 
     /// A user, without the values of its secrets.
@@ -67,9 +58,7 @@ impl Client {
     /// `USER_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn user(&self, name: impl Into<String>) -> Result<v1::User> {
         let request = v1::GetUserRequest { name: name.into() };
-        let answer = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel).get_user(request).await
-        });
+        let answer = self.call_newer(WHAT, Repeat::Always, request);
         Ok(answer.await?.user.unwrap_or_default())
     }
 
@@ -85,9 +74,7 @@ impl Client {
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
-            let page = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-                Self::user_service(channel).list_users(request).await
-            });
+            let page = self.call_newer(WHAT, Repeat::Always, request);
             let page = page.await?;
             all.extend(page.users);
             page_token = page.next_page_token;
@@ -106,10 +93,7 @@ impl Client {
         &self,
         request: v1::UpdateUserRequest,
     ) -> Result<v1::UpdateUserResponse> {
-        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel).update_user(request).await
-        })
-        .await
+        self.call_newer(WHAT, Repeat::Always, request).await
     }
 
     /// Deletes a user. `anonymous` stays, and loses all its rights.
@@ -120,13 +104,7 @@ impl Client {
     /// Not repeated where the outcome is unknown.
     pub async fn delete_user(&self, name: impl Into<String>) -> Result<v1::DeleteUserResponse> {
         let request = v1::DeleteUserRequest { name: name.into() };
-        self.call_newer(
-            WHAT,
-            Repeat::IfNothingDone,
-            request,
-            async |channel, request| Self::user_service(channel).delete_user(request).await,
-        )
-        .await
+        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
     }
 
     /// Gives a user another secret. Only this answer has the token.
@@ -136,13 +114,7 @@ impl Client {
     /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and what any call may end with: see [`Error`](crate::Error).
     /// Not repeated where the outcome is unknown.
     pub async fn add_secret(&self, request: v1::AddSecretRequest) -> Result<v1::AddSecretResponse> {
-        self.call_newer(
-            WHAT,
-            Repeat::IfNothingDone,
-            request,
-            async |channel, request| Self::user_service(channel).add_secret(request).await,
-        )
-        .await
+        self.call_newer(WHAT, Repeat::IfNothingDone, request).await
     }
 
     /// Sets the end of a secret, and returns its user.
@@ -151,9 +123,7 @@ impl Client {
     ///
     /// `USER_NOT_FOUND`, `SECRET_NOT_FOUND`, `LAST_ADMIN`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn end_secret(&self, request: v1::EndSecretRequest) -> Result<v1::User> {
-        let answer = self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel).end_secret(request).await
-        });
+        let answer = self.call_newer(WHAT, Repeat::Always, request);
         Ok(answer.await?.user.unwrap_or_default())
     }
 
@@ -171,10 +141,7 @@ impl Client {
             user: user.into(),
             wanted: Some(wanted),
         };
-        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel).explain_access(request).await
-        })
-        .await
+        self.call_newer(WHAT, Repeat::Always, request).await
     }
 
     /// A page of the audit log, the newest entry first. An empty namespace in the request matches all.
@@ -186,17 +153,8 @@ impl Client {
         &self,
         request: v1::ListAuditEntriesRequest,
     ) -> Result<v1::ListAuditEntriesResponse> {
-        self.call_newer(
-            "the audit log",
-            Repeat::Always,
-            request,
-            async |channel, request| {
-                Self::user_service(channel)
-                    .list_audit_entries(request)
-                    .await
-            },
-        )
-        .await
+        self.call_newer("the audit log", Repeat::Always, request)
+            .await
     }
 
     /// Asks every member what it has seen of one user's logins, or of all if `user` is empty.
@@ -231,11 +189,6 @@ impl Client {
         let request = v1::GetLoginActivityRequest {
             user: user.to_owned(),
         };
-        self.call_newer(WHAT, Repeat::Always, request, async |channel, request| {
-            Self::user_service(channel)
-                .get_login_activity(request)
-                .await
-        })
-        .await
+        self.call_newer(WHAT, Repeat::Always, request).await
     }
 }

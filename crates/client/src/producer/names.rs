@@ -41,11 +41,7 @@ impl Client {
             name: name.clone(),
             expected: expected.into(),
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::publisher(channel).open_producer(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         let opened = OpenedProducer {
             id: response.producer_id,
             epoch: response.epoch,
@@ -72,10 +68,7 @@ impl Client {
             page_token: page_token.into(),
             name_prefix: name_prefix.into(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::publisher(channel).list_producers(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// All named producers of the namespace whose names begin so, by name; with an empty prefix all of them.
@@ -114,10 +107,7 @@ impl Client {
             namespace: self.namespace.clone(),
             name: name.into(),
         };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::publisher(channel).delete_producer(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 }
 

@@ -72,9 +72,7 @@ impl ConsumerGroup {
         let what = "showing a group";
         let response = self
             .client
-            .call_newer(what, Repeat::Always, request, async |channel, request| {
-                Client::streams(channel).get_group(request).await
-            })
+            .call_newer(what, Repeat::Always, request)
             .await?;
         Ok(response.group.unwrap_or_default())
     }
@@ -99,11 +97,7 @@ impl ConsumerGroup {
             etag: String::new(),
         };
         let what = "changing a group";
-        self.client
-            .call_newer(what, Repeat::Always, request, async |channel, request| {
-                Client::streams(channel).update_group(request).await
-            })
-            .await
+        self.client.call_newer(what, Repeat::Always, request).await
     }
 
     /// Moves the group backwards or forwards, also while its consumers work. It then gets every message from the new position on, and
@@ -143,11 +137,7 @@ impl ConsumerGroup {
             false => Repeat::IfNothingDone,
         };
         let what = "moving a group";
-        self.client
-            .call_newer(what, repeat, request, async |channel, request| {
-                Client::streams(channel).seek_group(request).await
-            })
-            .await
+        self.client.call_newer(what, repeat, request).await
     }
 
     /// Deletes the group, with its position and its parked messages. Its consumers end. The stream keeps its messages.
@@ -162,10 +152,6 @@ impl ConsumerGroup {
             name: self.name.clone(),
         };
         let (what, repeat) = ("deleting a group", Repeat::IfNothingDone);
-        self.client
-            .call_newer(what, repeat, request, async |channel, request| {
-                Client::streams(channel).delete_group(request).await
-            })
-            .await
+        self.client.call_newer(what, repeat, request).await
     }
 }

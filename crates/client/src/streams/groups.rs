@@ -70,10 +70,7 @@ impl Client {
             settings: Some(settings),
         };
         let what = "creating a group";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::streams(channel).create_group(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// A page of the groups of a stream, with their lag. An empty name means all streams of the namespace. `page_token` is the
@@ -94,10 +91,7 @@ impl Client {
             page_token: page_token.into(),
         };
         let what = "listing groups";
-        self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::streams(channel).list_groups(request).await
-        })
-        .await
+        self.call_newer(what, Repeat::Always, request).await
     }
 
     /// All groups of a stream, by name. An empty name means all streams of the namespace.

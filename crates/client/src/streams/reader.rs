@@ -83,10 +83,7 @@ impl Client {
     ) -> Result<v1::ReadStreamResponse> {
         request.namespace = self.namespace.clone();
         let wait = from_proto(request.wait).unwrap_or_default();
-        self.call_waiting(Repeat::Always, wait, request, async |channel, request| {
-            Self::streams(channel).read_stream(request).await
-        })
-        .await
+        self.call_waiting(Repeat::Always, wait, request).await
     }
 }
 

@@ -116,10 +116,7 @@ impl Client {
             namespace: self.namespace.clone(),
             binding: Some(binding),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).create_binding(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// A page of the bindings of the namespace, oldest exchange first, and oldest binding first in each; `None` for all of
@@ -140,10 +137,7 @@ impl Client {
             page_size: Some(PAGE_SIZE),
             page_token: page_token.into(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).list_bindings(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// All bindings of the namespace, of one exchange, or to one destination, in that order.
@@ -190,10 +184,7 @@ impl Client {
             namespace: self.namespace.clone(),
             binding: Some(binding.into()),
         };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::topology(channel).delete_binding(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 }
 

@@ -61,11 +61,7 @@ impl Client {
             true => Repeat::Always,
             false => Repeat::IfNothingDone,
         };
-        let response = self
-            .call(repeat, request, async |channel, request| {
-                Self::topology(channel).apply_topology(request).await
-            })
-            .await?;
+        let response = self.call(repeat, request).await?;
         Ok(response.changes)
     }
 
@@ -78,11 +74,7 @@ impl Client {
         let request = v1::ExportTopologyRequest {
             namespace: self.namespace.clone(),
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::topology(channel).export_topology(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.topology.unwrap_or_default())
     }
 }

@@ -59,10 +59,7 @@ impl Client {
             settings: Some(settings),
             labels,
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).create_exchange(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Shows an exchange.
@@ -75,11 +72,7 @@ impl Client {
             namespace: self.namespace.clone(),
             name: name.into(),
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::topology(channel).get_exchange(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.exchange.unwrap_or_default())
     }
 
@@ -97,11 +90,7 @@ impl Client {
                 page_size: Some(PAGE_SIZE),
                 page_token,
             };
-            let page = self
-                .call(Repeat::Always, request, async |channel, request| {
-                    Self::topology(channel).list_exchanges(request).await
-                })
-                .await?;
+            let page = self.call(Repeat::Always, request).await?;
             all.extend(page.exchanges);
             page_token = page.next_page_token;
             if page_token.is_empty() {
@@ -131,10 +120,7 @@ impl Client {
                 paths: vec!["alternate_exchange".to_owned()],
             }),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).update_exchange(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Deletes an exchange, on request with its bindings. Messages that are in queues stay there.
@@ -153,10 +139,7 @@ impl Client {
             name: name.into(),
             with_bindings,
         };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::topology(channel).delete_exchange(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 
     /// Tells which way a message would go, and by which bindings, without publishing it; for one that would reach no queue, the
@@ -188,9 +171,6 @@ impl Client {
             routing_key: item.routing_key.clone(),
             headers: headers.cloned().unwrap_or_default(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).explain_route(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 }

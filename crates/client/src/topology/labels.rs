@@ -63,9 +63,7 @@ impl Client {
             set,
             remove,
         };
-        let answer = self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).update_labels(request).await
-        });
+        let answer = self.call(Repeat::Always, request);
         answer.await.map_err(|error| match error.code() {
             // An older node does not know the call, and cannot say why.
             Code::Unimplemented => not_yet("`labels`")

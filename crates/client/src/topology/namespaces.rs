@@ -35,10 +35,7 @@ impl Client {
             name: name.into(),
             labels,
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).create_namespace(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Shows a namespace.
@@ -48,11 +45,7 @@ impl Client {
     /// `NAMESPACE_NOT_FOUND`; and what any call may end with: see [`Error`](crate::Error).
     pub async fn get_namespace(&self, name: impl Into<String>) -> Result<v1::Namespace> {
         let request = v1::GetNamespaceRequest { name: name.into() };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::topology(channel).get_namespace(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.namespace.unwrap_or_default())
     }
 
@@ -70,11 +63,7 @@ impl Client {
                 page_token,
                 ..Default::default()
             };
-            let page = self
-                .call(Repeat::Always, request, async |channel, request| {
-                    Self::topology(channel).list_namespaces(request).await
-                })
-                .await?;
+            let page = self.call(Repeat::Always, request).await?;
             all.extend(page.namespaces);
             page_token = page.next_page_token;
             if page_token.is_empty() {
@@ -92,9 +81,7 @@ impl Client {
     pub async fn set_quota(&self, mut request: v1::SetQuotaRequest) -> Result<v1::Namespace> {
         self.fill_namespace(&mut request.namespace);
         let what = "setting a quota";
-        let answer = self.call_newer(what, Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).set_quota(request).await
-        });
+        let answer = self.call_newer(what, Repeat::Always, request);
         Ok(answer.await?.namespace.unwrap_or_default())
     }
 
@@ -109,9 +96,6 @@ impl Client {
         name: impl Into<String>,
     ) -> Result<v1::DeleteNamespaceResponse> {
         let request = v1::DeleteNamespaceRequest { name: name.into() };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::topology(channel).delete_namespace(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 }

@@ -44,10 +44,7 @@ impl Client {
             settings: Some(settings),
             labels,
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).create_queue(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Shows a queue.
@@ -60,11 +57,7 @@ impl Client {
             namespace: self.namespace.clone(),
             name: name.into(),
         };
-        let response = self
-            .call(Repeat::Always, request, async |channel, request| {
-                Self::topology(channel).get_queue(request).await
-            })
-            .await?;
+        let response = self.call(Repeat::Always, request).await?;
         Ok(response.queue.unwrap_or_default())
     }
 
@@ -107,10 +100,7 @@ impl Client {
             label_prefix: label_prefix.to_owned(),
             ..Default::default()
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).list_queues(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// All queues of the namespace, by name.
@@ -152,10 +142,7 @@ impl Client {
             update_mask: Some(prost_types::FieldMask { paths }),
             etag: String::new(),
         };
-        self.call(Repeat::Always, request, async |channel, request| {
-            Self::topology(channel).update_queue(request).await
-        })
-        .await
+        self.call(Repeat::Always, request).await
     }
 
     /// Deletes a queue and all its messages, or a stream with its groups.
@@ -187,9 +174,6 @@ impl Client {
             only_if_empty,
             ..Default::default()
         };
-        self.call(Repeat::IfNothingDone, request, async |channel, request| {
-            Self::topology(channel).delete_queue(request).await
-        })
-        .await
+        self.call(Repeat::IfNothingDone, request).await
     }
 }
