@@ -24,6 +24,7 @@ mod stream;
 mod stream_service;
 mod topology;
 mod transaction;
+mod unary;
 mod users;
 
 pub(crate) use health::{health, watch as watch_health};

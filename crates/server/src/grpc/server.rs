@@ -28,6 +28,7 @@ use super::queue_admin::QueueAdmin;
 use super::stream_service::Streams;
 use super::topology::Topology;
 use super::transaction::Transactions;
+use super::unary::UnaryServer;
 use super::users::Users;
 use crate::limits;
 use crate::node::SharedNode;
@@ -49,6 +50,11 @@ pub(crate) fn routes(
                 .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
         };
     }
+    macro_rules! unary {
+        ($server:ident, $service:ident) => {
+            UnaryServer::<$server<$service>>::new($service(node.clone()), request_max)
+        };
+    }
     let mut routes = client_server()
         .layer(CallLayer {
             node: node.clone(),
@@ -56,14 +62,14 @@ pub(crate) fn routes(
         })
         .add_service(service!(PublisherServiceServer, Publisher))
         .add_service(service!(ConsumerServiceServer, Consumer))
-        .add_service(service!(TransactionServiceServer, Transactions))
-        .add_service(service!(TopologyServiceServer, Topology))
-        .add_service(service!(QueueAdminServiceServer, QueueAdmin))
-        .add_service(service!(DeadLetterServiceServer, DeadLetters))
-        .add_service(service!(MessageServiceServer, Messages))
-        .add_service(service!(StreamServiceServer, Streams))
+        .add_service(unary!(TransactionServiceServer, Transactions))
+        .add_service(unary!(TopologyServiceServer, Topology))
+        .add_service(unary!(QueueAdminServiceServer, QueueAdmin))
+        .add_service(unary!(DeadLetterServiceServer, DeadLetters))
+        .add_service(unary!(MessageServiceServer, Messages))
+        .add_service(unary!(StreamServiceServer, Streams))
         .add_service(service!(ClusterServiceServer, Cluster))
-        .add_service(service!(UserServiceServer, Users))
+        .add_service(unary!(UserServiceServer, Users))
         .add_service(health);
     if reflection {
         let descriptors = || {
