@@ -60,6 +60,8 @@ pub struct AppliedEntry<'a> {
     pub term: u64,
     /// Its encoded `store.v1.Entry`: message bodies are slices of it.
     pub payload: &'a Bytes,
+    /// The messages of its publishes.
+    pub bodies: stored::Bodies,
     /// The commands.
     pub entry: &'a CoreEntry,
     /// For each command, who waits for it.
@@ -241,6 +243,7 @@ impl ReplicaState {
                 index: id.index,
                 term: term_of(&id),
                 payload,
+                bodies: decoded.bodies,
                 entry: &decoded.entry,
                 origins: &decoded.origins,
                 outcomes: &outcomes,
@@ -292,6 +295,7 @@ impl ReplicaState {
                 index: id.index,
                 term: term_of(&id),
                 payload: &Bytes::new(),
+                bodies: stored::Bodies::default(),
                 entry: &nothing,
                 origins: &[],
                 outcomes: &[],

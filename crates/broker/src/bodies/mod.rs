@@ -1,15 +1,15 @@
 //! From a reference to a message's bytes: out of the entry that published it, which is still in
-//! memory for normal traffic and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
+//! memory for normal traffic (`recent`) and read back from the log for a backlog (`cold`). Nothing here waits for a disk on the runtime's thread.
 //!
 //! Start at [`Bodies`]. `pace` and `headroom` say how fast a backlog may be read. `sieve` finds the messages that have a text.
 
 mod cold;
 mod headroom;
 mod pace;
+mod recent;
 mod sieve;
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,12 +23,11 @@ use tokio::time::{Instant, timeout_at};
 use self::cold::Cold;
 pub use self::headroom::Strain;
 pub(crate) use self::pace::{Cost, Pace};
+pub(crate) use self::recent::Recent;
 pub(crate) use self::sieve::{Sieve, Sieves};
 use crate::runtime::Enclose;
 
-/// New entries that are kept decoded.
-const RECENT_ENTRIES_MAX: usize = 4 * 1_024;
-/// Their bytes, at most, where consumers get them; as many are kept of what came from the disk.
+/// Most bytes of new entries that are kept decoded, where consumers get them; as many are kept of what came from the disk.
 pub(crate) const DELIVERED_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The same where somebody looks through a queue: that must not take the place of what is delivered.
 pub(crate) const BROWSED_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -38,7 +37,7 @@ const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 /// See the module.
 pub(crate) struct Bodies {
     replica: Replica,
-    recent: Mutex<Recent>,
+    recent: Arc<Recent>,
     cold: Cold,
     sieves: Sieves,
 }
@@ -50,14 +49,6 @@ pub(crate) struct Entry {
     /// It came from the disk.
     pub(crate) is_cold: bool,
     bytes: usize,
-}
-
-/// Decoded entries of those that the log has in memory.
-struct Recent {
-    entries: BTreeMap<u64, Entry>,
-    order: VecDeque<u64>,
-    bytes: usize,
-    bytes_max: usize,
 }
 
 /// Why a message is not there.
@@ -97,18 +88,13 @@ pub(crate) struct Browser<'a> {
 }
 
 impl Bodies {
-    /// Keeps so many bytes of new entries, and as many of what it read last from the disk.
-    pub(crate) fn new(replica: Replica, enclose: &Enclose, bytes_max: usize) -> Self {
+    /// Keeps as many bytes of what it read last from the disk as `recent` does of new entries.
+    pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<Recent>) -> Self {
         Self {
-            cold: Cold::new(replica.clone(), Arc::clone(enclose), bytes_max),
+            cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
             sieves: Sieves::default(),
             replica,
-            recent: Mutex::new(Recent {
-                entries: BTreeMap::new(),
-                order: VecDeque::new(),
-                bytes: 0,
-                bytes_max,
-            }),
+            recent,
         }
     }
 
@@ -130,15 +116,15 @@ impl Bodies {
 
     /// An entry, where that takes no wait.
     pub(crate) fn at_hand(&self, index: u64) -> Option<Entry> {
-        if let Some(entry) = self.recent().entries.get(&index) {
-            return Some(entry.clone());
+        if let Some(entry) = self.recent.get(index) {
+            return Some(entry);
         }
         let Some(payload) = self.replica.cached_body(index) else {
             return self.cold.at_hand(index);
         };
         // It was decoded when it was applied.
         let entry = Entry::decode(payload, false).ok()?;
-        self.recent().keep(index, entry.clone());
+        self.recent.keep(index, entry.clone());
         Some(entry)
     }
 
@@ -221,10 +207,6 @@ impl Bodies {
                 .any(|offset| state.is_live(grant.queue, offset))
         })
     }
-
-    fn recent(&self) -> std::sync::MutexGuard<'_, Recent> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Copied {
@@ -247,25 +229,6 @@ impl Entry {
             is_cold,
             bytes,
         })
-    }
-}
-
-impl Recent {
-    fn keep(&mut self, index: u64, entry: Entry) {
-        let bytes = entry.bytes;
-        if self.entries.insert(index, entry).is_some() {
-            return;
-        }
-        self.bytes += bytes;
-        self.order.push_back(index);
-        while self.order.len() > RECENT_ENTRIES_MAX || self.bytes > self.bytes_max {
-            let Some(oldest) = self.order.pop_front() else {
-                return;
-            };
-            if let Some(Entry { bytes, .. }) = self.entries.remove(&oldest) {
-                self.bytes -= bytes;
-            }
-        }
     }
 }
 

@@ -26,7 +26,7 @@ use ticketrail_core::{Owner, SessionId};
 
 use self::farewell::Farewell;
 use self::workers::roster::Roster;
-use crate::bodies::{Bodies, DELIVERED_BYTES_MAX};
+use crate::bodies::Bodies;
 use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::{Enclose, Entropy};
@@ -52,7 +52,7 @@ impl Deliverer {
         enclose: Enclose,
     ) -> Self {
         Self {
-            bodies: Bodies::new(log.replica.clone(), &enclose, DELIVERED_BYTES_MAX),
+            bodies: Bodies::new(log.replica.clone(), &enclose, Arc::clone(log.hub.recent())),
             roster: Mutex::new(Roster::new(log.wall_now())),
             log,
             admission,

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ticketrail_core::{Owner, Position, QueueId, SessionId, State};
+use ticketrail_core::{Event, Owner, Position, QueueId, SessionId, State};
 use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
@@ -35,7 +35,7 @@ use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
 use self::waiters::{Answer, AppliedCommand, Waiters};
-use crate::bodies::Pace;
+use crate::bodies::{DELIVERED_BYTES_MAX, Pace, Recent};
 
 /// See the module.
 pub(crate) struct Hub {
@@ -68,6 +68,7 @@ pub(crate) struct Hub {
     events: EventRing,
     letters: News,
     pace: Pace,
+    recent: Arc<Recent>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -102,6 +103,7 @@ impl Hub {
             events: EventRing::default(),
             letters: News::default(),
             pace: Pace::default(),
+            recent: Arc::new(Recent::new(DELIVERED_BYTES_MAX)),
         }
     }
 
@@ -138,6 +140,11 @@ impl Hub {
     /// How fast backlogs are delivered.
     pub(crate) fn pace(&self) -> &Pace {
         &self.pace
+    }
+
+    /// The new messages that consumers of this node get.
+    pub(crate) fn recent(&self) -> &Arc<Recent> {
+        &self.recent
     }
 
     /// When a group was last moved, whichever it was. Grants from before may be void.
@@ -200,6 +207,17 @@ impl Hub {
         }
     }
 
+    /// Whether an entry grants some of its own messages to a consumer of this process.
+    fn delivers_from(&self, applied: &AppliedEntry<'_>) -> bool {
+        applied.events.iter().any(|event| match event {
+            Event::Delivered { owner, grant, .. } => {
+                (owner.node, owner.boot) == (self.owner.node, self.owner.boot)
+                    && grant.body.position.index == applied.index
+            }
+            _ => false,
+        })
+    }
+
     fn answer(&self, applied: &AppliedEntry<'_>) {
         let mut waiters = lock(&self.waiters);
         for (place, origin) in applied.origins.iter().enumerate() {
@@ -220,9 +238,12 @@ impl Hub {
 }
 
 impl AppliedSink for Hub {
-    fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
+    fn applied(&self, state: &State, mut applied: AppliedEntry<'_>) {
         let now = Instant::now();
         self.pace.applied(&applied.entry.commands, now);
+        if self.delivers_from(&applied) {
+            self.recent.keep_applied(&mut applied);
+        }
         // Also of what is replayed: sessions of earlier boots are not this process's, and a new
         // leader may put entries of the present boot where this node's log had others.
         self.tell_sessions(&applied, state.lease_now(), now);

@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::{BootId, Entry, Event, NodeId, Outcome, Stamps};
-use ticketrail_proto::stored::Origin;
+use ticketrail_proto::stored::{Bodies, Origin};
 
 use super::sessions::{Now, Resynced};
 use super::*;
@@ -20,6 +20,7 @@ fn apply(hub: &Hub, index: u64, term: u64, origins: &[Option<Origin>]) {
             index,
             term,
             payload: &Bytes::new(),
+            bodies: Bodies::default(),
             entry: &Entry {
                 stamps: Stamps::default(),
                 commands: Vec::new(),
@@ -126,6 +127,7 @@ async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
             index: 10,
             term: 4,
             payload: &Bytes::new(),
+            bodies: Bodies::default(),
             entry: &Entry {
                 stamps: Stamps::default(),
                 commands: Vec::new(),

@@ -1,0 +1,73 @@
+//! The messages of new entries, kept decoded for their readers.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ticketrail_raft::AppliedEntry;
+
+use super::Entry;
+
+/// Most entries that are kept.
+const ENTRIES_MAX: usize = 4 * 1_024;
+
+/// See the module. The entry that was kept first is forgotten first.
+pub(crate) struct Recent {
+    kept: Mutex<Kept>,
+    bytes_max: usize,
+}
+
+#[derive(Default)]
+struct Kept {
+    entries: BTreeMap<u64, Entry>,
+    order: VecDeque<u64>,
+    bytes: usize,
+}
+
+impl Recent {
+    /// Keeps entries of so many bytes together.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self {
+            kept: Mutex::default(),
+            bytes_max,
+        }
+    }
+
+    /// Keeps the messages that were decoded to apply an entry, so that its deliveries need not decode it again.
+    pub(crate) fn keep_applied(&self, applied: &mut AppliedEntry<'_>) {
+        let entry = Entry {
+            messages: Arc::new(std::mem::take(&mut applied.bodies)),
+            is_cold: false,
+            bytes: applied.payload.len(),
+        };
+        self.keep(applied.index, entry);
+    }
+
+    pub(crate) fn get(&self, index: u64) -> Option<Entry> {
+        self.lock().entries.get(&index).cloned()
+    }
+
+    pub(super) fn bytes_max(&self) -> usize {
+        self.bytes_max
+    }
+
+    pub(super) fn keep(&self, index: u64, entry: Entry) {
+        let (mut kept, bytes) = (self.lock(), entry.bytes);
+        if kept.entries.insert(index, entry).is_some() {
+            return;
+        }
+        kept.bytes += bytes;
+        kept.order.push_back(index);
+        while kept.order.len() > ENTRIES_MAX || kept.bytes > self.bytes_max {
+            let Some(oldest) = kept.order.pop_front() else {
+                return;
+            };
+            if let Some(Entry { bytes, .. }) = kept.entries.remove(&oldest) {
+                kept.bytes -= bytes;
+            }
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
