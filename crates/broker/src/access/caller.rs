@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow};
 use ticketrail_proto::error::{Problem, Wanted};
 
@@ -343,9 +344,9 @@ impl Caller {
     }
 
     /// Boxed, so that it adds nothing to the size of the calls that are allowed.
-    async fn caught_up(&self) -> Result<&Self, Problem> {
-        Box::pin(self.0.access.catch_up_briefly()).await?;
-        Ok(self)
+    #[inline(never)]
+    fn caught_up(&self) -> BoxFuture<'_, Result<&Self, Problem>> {
+        Box::pin(async move { self.0.access.catch_up_briefly().await.map(|()| self) })
     }
 
     async fn until_not(&self, holds: impl Fn() -> bool) {

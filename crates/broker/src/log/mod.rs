@@ -157,7 +157,14 @@ impl Log {
     }
 
     /// A linearizable read: what was confirmed before it was called is applied here.
-    pub(crate) async fn read_barrier(&self, deadline: Instant) -> Result<(), Problem> {
+    ///
+    /// Boxed, since every call that reads awaits it: see "The build" in docs/decisions.md.
+    #[inline(never)]
+    pub(crate) fn read_barrier(&self, deadline: Instant) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(self.await_read_index(deadline))
+    }
+
+    async fn await_read_index(&self, deadline: Instant) -> Result<(), Problem> {
         loop {
             match tokio::time::timeout_at(deadline, self.replica.read_index()).await {
                 Ok(Ok(())) if self.is_founded() => return Ok(()),

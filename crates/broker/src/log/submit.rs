@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use ticketrail_core::{Act, Command, Outcome, Position, Rejection};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Origin, StoredCommand};
@@ -73,18 +74,32 @@ impl Log {
     }
 
     /// The same for a caller that has its own words for a rejection, which is an outcome here.
-    pub(crate) fn applied(
-        &self,
-        command: &Command,
-        messages: &[Bytes],
+    pub(crate) fn applied<'a>(
+        &'a self,
+        command: &'a Command,
+        messages: &'a [Bytes],
         urgency: Urgency,
         deadline: Instant,
-    ) -> impl Future<Output = Result<(Position, Outcome), Problem>> {
+    ) -> BoxFuture<'a, Result<(Position, Outcome), Problem>> {
         self.applied_audited(None, command, messages, urgency, deadline)
     }
 
     /// The same with an act. This node's log gets it too, and only that while the cluster is being upgraded.
-    pub(crate) async fn applied_audited(
+    ///
+    /// Boxed, since every call that writes awaits it: see "The build" in docs/decisions.md.
+    #[inline(never)]
+    pub(crate) fn applied_audited<'a>(
+        &'a self,
+        act: Option<&'a Act>,
+        command: &'a Command,
+        messages: &'a [Bytes],
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<(Position, Outcome), Problem>> {
+        Box::pin(self.attempt_until_applied(act, command, messages, urgency, deadline))
+    }
+
+    async fn attempt_until_applied(
         &self,
         act: Option<&Act>,
         command: &Command,
