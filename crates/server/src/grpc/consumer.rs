@@ -49,7 +49,7 @@ impl ConsumerService for Consumer {
         &self,
         request: Request<Streaming<v1::ConsumeRequest>>,
     ) -> Result<Response<Self::ConsumeStream>, Status> {
-        self.0.check_forward(&request)?;
+        self.0.check_forward(request.metadata())?;
         self.0.check_serving()?;
         let broker = self.0.on_behalf(&request)?;
         let place = self.0.broker.admission().place(Bound::Consumers)?;

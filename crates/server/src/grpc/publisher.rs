@@ -33,7 +33,7 @@ impl PublisherService for Publisher {
         &self,
         request: Request<Streaming<v1::PublishStreamRequest>>,
     ) -> Result<Response<Self::PublishStreamStream>, Status> {
-        self.0.check_forward(&request)?;
+        self.0.check_forward(request.metadata())?;
         self.0.check_serving()?;
         let broker = self.0.on_behalf(&request)?;
         let place = self.0.broker.admission().place(Bound::PublishStreams)?;

@@ -18,6 +18,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
@@ -316,16 +317,16 @@ impl Node {
         &self,
         request: tonic::Request<T>,
     ) -> Result<(T, Instant, OnBehalf), Problem> {
-        self.check_forward(&request)?;
+        self.check_forward(request.metadata())?;
         let (deadline, broker) = (Deadline::of(&request), self.on_behalf(&request)?);
         Ok((request.into_inner(), deadline, broker))
     }
 
     /// Refuses a request that must not be forwarded, where this node does not lead; and any where
     /// nobody does as far as this node can know.
-    pub(crate) fn check_forward<T>(&self, request: &tonic::Request<T>) -> Result<(), Problem> {
+    pub(crate) fn check_forward(&self, metadata: &MetadataMap) -> Result<(), Problem> {
         self.check_quorum()?;
-        let no_forward = request.metadata().get(NO_FORWARD);
+        let no_forward = metadata.get(NO_FORWARD);
         if no_forward.is_none_or(|value| value.as_bytes() != b"1") {
             return Ok(());
         }

@@ -59,7 +59,7 @@ impl Cluster {
         request: &Request<T>,
         wanted: Wanted,
     ) -> Result<MembersAnswer, Status> {
-        self.0.check_forward(request)?;
+        self.0.check_forward(request.metadata())?;
         let broker = self.0.on_behalf(request)?;
         members::change_for(&self.0, &broker, &wanted, Deadline::of(request)).await
     }
