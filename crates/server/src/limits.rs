@@ -217,8 +217,6 @@ pub(crate) const SCRAPER_BUFFER_BYTES: usize = 16 << 10;
 /// HTTP/2 window of a client's stream: what it may send before anything of it is read. Only publish and
 /// consume streams are ever left unread, so their number bounds what is.
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 << 10;
-/// The largest HTTP/2 frame of a client. Many clients make a system call for each frame, and the default is 16 KiB. A connection buffers one frame.
-pub(crate) const HTTP2_FRAME_BYTES_MAX: u32 = 64 << 10;
 /// HTTP/2 window of a client's connection: above those of all its streams together, so that streams that
 /// wait for their share hold nothing else up, such as settles.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;

@@ -88,7 +88,6 @@ pub(crate) fn routes(
 /// A gRPC server for clients, with our windows, pings and bounds.
 fn client_server() -> Server {
     server(limits::STREAM_WINDOW_BYTES, limits::CONNECTION_WINDOW_BYTES)
-        .max_frame_size(limits::HTTP2_FRAME_BYTES_MAX)
         .http2_keepalive_timeout(Some(limits::CLIENT_PING_TIMEOUT))
 }
 
