@@ -1,5 +1,6 @@
 //! One unary call with its retries: which endpoint, how long, and whether to try again.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,8 @@ use ticketrail_api::unary::{AnyCodec, Outgoing, Unary, decode};
 use tokio::time::Instant;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::{Code, Response, Status};
+use tonic::transport::Channel;
+use tonic::{Code, Request, Response, Status};
 use tracing::Instrument;
 
 use crate::client::{Client, DECODE_BYTES_MAX, FOR_EVER};
@@ -48,26 +50,27 @@ pub(crate) enum Repeat {
 }
 
 /// A call without the types of its messages, so that all calls share the code of their attempts.
-struct Call<'a> {
-    /// Of its request.
-    name: &'static str,
+#[derive(Clone, Copy)]
+struct Method {
+    request_name: &'static str,
     path: &'static str,
-    request: Outgoing,
-    /// Decodes the answer, and keeps it.
-    read: &'a mut (dyn FnMut(Response<Bytes>) -> Sent + Send),
+    decode: fn(Response<Bytes>) -> std::result::Result<Answer, Status>,
 }
 
-type Sent = std::result::Result<(), Status>;
+/// A `Response` of the call's own type.
+type Answer = Box<dyn Any + Send>;
 
-impl Call<'_> {
-    async fn send(&mut self, pick: &Pick, timeout: Duration) -> Sent {
-        let mut request = pick.request(Arc::clone(&self.request));
-        request.set_timeout(timeout);
-        let mut grpc = Grpc::new(pick.channel.clone()).max_decoding_message_size(DECODE_BYTES_MAX);
+impl Method {
+    async fn send(
+        self,
+        channel: Channel,
+        request: Request<Outgoing>,
+    ) -> std::result::Result<Response<Answer>, Status> {
+        let mut grpc = Grpc::new(channel).max_decoding_message_size(DECODE_BYTES_MAX);
         let ready = grpc.ready().await;
         ready.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
         let path = PathAndQuery::from_static(self.path);
-        (self.read)(grpc.unary(request, path, AnyCodec).await?)
+        (self.decode)(grpc.unary(request, path, AnyCodec).await?).map(Response::new)
     }
 }
 
@@ -82,67 +85,78 @@ impl Client {
     }
 
     /// As `call`, for a request that the server may hold back for `wait` on purpose.
-    pub(crate) fn call_waiting<Q: Unary>(
+    pub(crate) async fn call_waiting<Q: Unary>(
         &self,
         repeat: Repeat,
         wait: Duration,
         request: Q,
-    ) -> impl Future<Output = Result<Q::Response>> {
-        self.call_path(
-            Q::PATH,
-            repeat,
-            wait,
-            Arc::new(request),
-            Response::into_inner,
-        )
+    ) -> Result<Q::Response> {
+        let answer = self.call_path(Q::PATH, repeat, wait, request).await;
+        answer.map(Response::into_inner)
     }
 
-    /// As `call_waiting`, for any service. `take` sees the answer with its metadata.
-    pub(crate) async fn call_path<Q: Message + 'static, R: Message + Default>(
+    /// As `call_waiting`, for any service, and with the metadata of the answer.
+    pub(crate) async fn call_path<Q: Message + 'static, R: Message + Default + 'static>(
         &self,
         path: &'static str,
         repeat: Repeat,
         wait: Duration,
-        request: Arc<Q>,
-        take: fn(Response<R>) -> R,
-    ) -> Result<R> {
-        let mut answer = R::default();
-        let call = Call {
-            name: name_of::<Q>(),
+        request: Q,
+    ) -> Result<Response<R>> {
+        let method = Method {
+            request_name: name_of::<Q>(),
             path,
-            request,
-            read: &mut |response| {
+            decode: |response| {
                 let (metadata, bytes, extensions) = response.into_parts();
-                answer = take(Response::from_parts(metadata, decode(bytes)?, extensions));
-                Ok(())
+                let message: R = decode(bytes)?;
+                Ok(Box::new(Response::from_parts(
+                    metadata, message, extensions,
+                )))
             },
         };
-        self.start(repeat, wait, call).await?;
-        Ok(answer)
+        let answer = self.start(method, repeat, wait, Arc::new(request)).await?;
+        Ok(*answer.downcast().expect("`decode` above has made it"))
     }
 
     /// Boxed and not inlined, so that the attempts are compiled once, and not by each crate that makes a call.
     #[inline(never)]
-    fn start<'a>(
-        &'a self,
+    fn start(
+        &self,
+        method: Method,
         repeat: Repeat,
         wait: Duration,
-        call: Call<'a>,
-    ) -> BoxFuture<'a, Result<()>> {
-        let span = tracing::debug_span!("call", request = call.name);
-        Box::pin(self.attempt(repeat, wait, call).instrument(span))
+        request: Outgoing,
+    ) -> BoxFuture<'_, Result<Answer>> {
+        let span = tracing::debug_span!("call", request = method.request_name);
+        let send = move |channel, request| method.send(channel, request);
+        Box::pin(self.attempt(repeat, wait, request, send).instrument(span))
     }
 
-    async fn attempt(&self, repeat: Repeat, wait: Duration, mut call: Call<'_>) -> Result<()> {
+    /// Makes the attempts of a call through `send`, which tests replace.
+    pub(crate) async fn attempt<Q, R, F, Fut>(
+        &self,
+        repeat: Repeat,
+        wait: Duration,
+        request: Q,
+        send: F,
+    ) -> Result<R>
+    where
+        Q: Clone,
+        F: Fn(Channel, Request<Q>) -> Fut,
+        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
+    {
         let mut attempts = Attempts::new(self, repeat, wait);
         let mut is_login_renewed = false;
         loop {
             let (pick, timeout) = attempts.begin()?;
-            let answer = tokio::time::timeout(timeout + ANSWER_GRACE, call.send(&pick, timeout));
+            let mut framed = pick.request(request.clone());
+            framed.set_timeout(timeout);
+            let answer =
+                tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));
             let error = match answer.await {
-                Ok(Ok(())) => {
+                Ok(Ok(response)) => {
                     attempts.succeeded(&pick);
-                    return Ok(());
+                    return Ok(response.into_inner());
                 }
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
                 Err(_) => Error::timed_out(&pick.endpoint, timeout),

@@ -1,9 +1,7 @@
 //! Whether a node says that it is well: the standard gRPC health service.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use tonic::Response;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
@@ -39,16 +37,9 @@ impl Client {
     /// `CONNECT_FAILED` and its like when no node answers in time.
     pub async fn health(&self, of: HealthOf) -> Result<bool> {
         let service = of.name().to_owned();
-        let request = Arc::new(HealthCheckRequest { service });
-        let answer: HealthCheckResponse = self
-            .call_path(
-                CHECK,
-                Repeat::Always,
-                Duration::ZERO,
-                request,
-                Response::into_inner,
-            )
-            .await?;
+        let request = HealthCheckRequest { service };
+        let answer = self.call_path(CHECK, Repeat::Always, Duration::ZERO, request);
+        let answer: HealthCheckResponse = answer.await?.into_inner();
         Ok(answer.status == i32::from(ServingStatus::Serving))
     }
 }

@@ -1,7 +1,6 @@
 //! Who belongs to the cluster, and changes of it. Any node takes them; each but a transfer is repeated until it is
 //! answered: what is done already is answered OK.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_api::unary::Unary;
@@ -18,13 +17,9 @@ impl Client {
     ///
     /// What any call may end with: see [`Error`](crate::Error).
     pub async fn cluster(&self) -> Result<v1::GetClusterResponse> {
-        let (path, request) = (
-            v1::GetClusterRequest::PATH,
-            Arc::new(v1::GetClusterRequest {}),
-        );
-        let with_time = |answer| crate::clock::with_time(answer).into_inner();
-        self.call_path(path, Repeat::Always, Duration::ZERO, request, with_time)
-            .await
+        let (path, request) = (v1::GetClusterRequest::PATH, v1::GetClusterRequest {});
+        let answer = self.call_path(path, Repeat::Always, Duration::ZERO, request);
+        Ok(crate::clock::with_time(answer.await?).into_inner())
     }
 
     /// The clients of one node: who is connected, and what each consumes.

@@ -92,9 +92,17 @@ impl Client {
         repeat: Repeat,
         request: Q,
     ) -> Result<Q::Response> {
+        self.past_older_nodes(what, || self.call(repeat, request.clone()))
+            .await
+    }
+
+    async fn past_older_nodes<R, F>(&self, what: &str, call: impl Fn() -> F) -> Result<R>
+    where
+        F: Future<Output = Result<R>>,
+    {
         let mut outcome_unknown = false;
         for _ in 0..self.shared.pool.len() {
-            match self.call(repeat, request.clone()).await {
+            match call().await {
                 // A refusal that names a field comes from a node that knows the call.
                 Err(error) if error.code() == Code::Unimplemented && error.field().is_none() => {
                     outcome_unknown |= error.is_outcome_unknown();
@@ -121,6 +129,8 @@ mod tests {
     use super::*;
     use crate::client::ClientOptions;
     use std::cell::Cell;
+    use std::time::Duration;
+    use tonic::{Response, Status};
     use tonic_types::{ErrorDetails, StatusExt};
 
     /// What a node of release 0.2.0 answers.
@@ -133,13 +143,15 @@ mod tests {
     async fn asked(older: u32) -> (Result<()>, u32) {
         let client = ClientOptions::new().connect_lazy(["http://127.0.0.1:1,2,3"]);
         let (client, calls) = (client.unwrap(), Cell::new(0));
-        let answer = client.call_newer("searching", Repeat::Always, (), |_, _| {
+        let send = |_, _| {
             calls.set(calls.get() + 1);
             std::future::ready(match calls.get() <= older {
                 true => Err(no_such_method()),
                 false => Ok(Response::new(())),
             })
-        });
+        };
+        let call = || client.attempt(Repeat::Always, Duration::ZERO, (), send);
+        let answer = client.past_older_nodes("searching", call);
         (answer.await, calls.get())
     }
 

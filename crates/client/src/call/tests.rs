@@ -24,7 +24,7 @@ async fn fails_first(repeat: Repeat, statuses: Vec<Status>) -> (Result<u32>, u32
     let client = client(Duration::from_secs(5));
     let calls = Cell::new(0);
     let result = client
-        .call(repeat, (), |_, _| {
+        .attempt(repeat, Duration::ZERO, (), |_, _| {
             let call = calls.get();
             calls.set(call + 1);
             let answer = match statuses.get(call as usize) {
@@ -67,7 +67,7 @@ async fn a_full_queue_is_waited_for_unless_it_is_too_small() {
 async fn no_attempt_on_a_full_queue_begins_too_late_for_its_answer() {
     for timeout_ms in (1_000..2_000).step_by(50) {
         let client = client(Duration::from_millis(timeout_ms));
-        let call = client.call(Repeat::IfNothingDone, (), |_, _| async {
+        let call = client.attempt(Repeat::IfNothingDone, Duration::ZERO, (), |_, _| async {
             tokio::time::sleep(Duration::from_millis(200)).await;
             let soon = Some(Duration::from_millis(10));
             Err::<Response<()>, _>(refused(Code::ResourceExhausted, "QUEUE_FULL", soon))
@@ -122,7 +122,7 @@ async fn calls_that_all_fail_do_not_become_the_load() {
     let begun = Instant::now();
     let call = async || {
         client
-            .call(Repeat::Always, (), |_, _| {
+            .attempt(Repeat::Always, Duration::ZERO, (), |_, _| {
                 attempts.set(attempts.get() + 1);
                 async { Err::<Response<()>, _>(no_leader()) }
             })
@@ -138,7 +138,11 @@ async fn calls_that_all_fail_do_not_become_the_load() {
         "{retries} of {earned}"
     );
     // Successes earn more: then retries are few beside them.
-    let works = || client.call(Repeat::Always, (), |_, _| async { Ok(Response::new(())) });
+    let works = || {
+        client.attempt(Repeat::Always, Duration::ZERO, (), |_, _| async {
+            Ok(Response::new(()))
+        })
+    };
     for _ in 0..1_000 {
         works().await.unwrap();
     }
@@ -161,7 +165,7 @@ async fn a_pause_that_takes_longer_than_the_time_left_hides_no_error() {
 async fn a_request_that_is_long_on_its_way_gets_more_time_when_it_is_sent_again() {
     let client = client(Duration::from_secs(15));
     let calls = Cell::new(0);
-    let answer = client.call(Repeat::Always, (), |_, _| {
+    let answer = client.attempt(Repeat::Always, Duration::ZERO, (), |_, _| {
         calls.set(calls.get() + 1);
         async {
             // So long a slow line takes for a large batch.
@@ -184,7 +188,10 @@ async fn seconds_where_nobody_listens(options: ClientOptions) -> Vec<u64> {
     let begun = Instant::now();
     let call = async || {
         let send = |_, _| async { Err::<Response<()>, _>(nobody_listens()) };
-        let error = client.call(Repeat::Always, (), send).await.unwrap_err();
+        let error = client
+            .attempt(Repeat::Always, Duration::ZERO, (), send)
+            .await
+            .unwrap_err();
         assert_eq!(error.reason(), CONNECT_FAILED);
         begun.elapsed().as_secs()
     };
@@ -217,7 +224,7 @@ async fn the_longest_duration_means_for_ever() {
     let client = client(Duration::MAX);
     for repeat in [Repeat::Always, Repeat::IfNothingDone] {
         let begun = Instant::now();
-        let answer = client.call_waiting(repeat, Duration::MAX, (), |_, _| async move {
+        let answer = client.attempt(repeat, Duration::MAX, (), |_, _| async move {
             match begun.elapsed() < Duration::from_secs(3_600) {
                 true => Err(nobody_listens()),
                 false => Ok(Response::new(())),
@@ -233,7 +240,7 @@ async fn a_request_id_is_not_sent_again_when_the_cluster_may_have_forgotten_it()
     for repeat in [Repeat::WithRequestId, Repeat::WithOwnRequestId] {
         let (begun, lost) = (Instant::now(), Cell::new(None));
         // Ten minutes in which nothing is stored, one answer that is lost, and then an outage.
-        let answer = client.call(repeat, (), |_, _| {
+        let answer = client.attempt(repeat, Duration::ZERO, (), |_, _| {
             let is_lost = lost.get().is_none() && begun.elapsed().as_secs() >= 600;
             if is_lost {
                 lost.set(Some(Instant::now()));

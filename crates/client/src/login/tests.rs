@@ -1,4 +1,5 @@
 use std::cell::RefCell;
+use std::time::Duration;
 
 use tonic::{Code, Response, Status};
 use tonic_types::{ErrorDetails, StatusExt};
@@ -27,7 +28,7 @@ fn client(login: Login, endpoints: &str) -> Result<Client> {
 /// The `authorization` of each attempt of one call, if only `accepted` is let in. No connection is made.
 async fn attempts(client: &Client, accepted: &str) -> (Vec<String>, Result<()>) {
     let sent = RefCell::new(Vec::new());
-    let call = client.call(Repeat::IfNothingDone, (), |_, request| {
+    let call = client.attempt(Repeat::IfNothingDone, Duration::ZERO, (), |_, request| {
         let header = request.metadata().get("authorization");
         let header = header.map_or("", |header| header.to_str().unwrap());
         sent.borrow_mut().push(header.to_owned());
