@@ -1,6 +1,9 @@
 use bytes::Bytes;
 use ticketrail_core::event::SessionEnd;
-use ticketrail_core::{BootId, Entry, Event, NodeId, Outcome, Stamps};
+use ticketrail_core::{
+    BodyRef, BootId, Entry, Event, Fence, Grant, LeaseTime, MessageId, NodeId, Offset, Outcome,
+    Stamps, WallTime,
+};
 use ticketrail_proto::stored::{Bodies, Origin};
 
 use super::sessions::{Now, Resynced};
@@ -31,6 +34,29 @@ fn apply(hub: &Hub, index: u64, term: u64, origins: &[Option<Origin>]) {
             events: &[],
             trace: &[],
             replaying: false,
+        },
+    );
+}
+
+/// Applies entry 10.
+fn apply_events(hub: &Hub, events: &[Event], replaying: bool) {
+    hub.applied(
+        &State::new(),
+        AppliedEntry {
+            index: 10,
+            term: 4,
+            payload: &Bytes::new(),
+            bodies: Bodies::default(),
+            entry: &Entry {
+                stamps: Stamps::default(),
+                commands: Vec::new(),
+                acts: Vec::new(),
+            },
+            origins: &[],
+            outcomes: &[],
+            events,
+            trace: &[],
+            replaying,
         },
     );
 }
@@ -121,25 +147,7 @@ async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
         owner,
         why: SessionEnd::GraceOver,
     };
-    hub.applied(
-        &State::new(),
-        AppliedEntry {
-            index: 10,
-            term: 4,
-            payload: &Bytes::new(),
-            bodies: Bodies::default(),
-            entry: &Entry {
-                stamps: Stamps::default(),
-                commands: Vec::new(),
-                acts: Vec::new(),
-            },
-            origins: &[],
-            outcomes: &[],
-            events: &[ended],
-            trace: &[],
-            replaying: true,
-        },
-    );
+    apply_events(&hub, &[ended], true);
     let told = events.try_recv();
     assert!(matches!(told, Ok(SessionEvent::Ended(_))), "{told:?}");
 }
@@ -177,4 +185,46 @@ async fn a_session_that_a_snapshot_does_not_know_is_told_so() {
         }))
     );
     assert!(gone);
+}
+
+/// Whether entry 10 stays decoded after it has granted to `owner` a message of the entry `published_in`.
+fn is_kept_decoded(owner: Owner, published_in: u64) -> bool {
+    let position = Position {
+        index: published_in,
+        place: 0,
+    };
+    let grant = Grant {
+        queue: QueueId(1),
+        first_offset: Offset(1),
+        count: 1,
+        first_fence: Fence(1),
+        first_message_id: MessageId(1),
+        body: BodyRef { position, item: 0 },
+        delivery_count: 1,
+        deadline: LeaseTime(1_000),
+        published_at: WallTime(0),
+        deaths: Vec::new(),
+    };
+    let (hub, session) = (Hub::new(OWNER), SessionId(1));
+    apply_events(
+        &hub,
+        &[Event::Delivered {
+            session,
+            owner,
+            grant,
+        }],
+        false,
+    );
+    hub.recent().get(10).is_some()
+}
+
+#[tokio::test]
+async fn an_entry_stays_decoded_only_where_its_messages_are_delivered() {
+    let elsewhere = Owner {
+        node: NodeId(2),
+        ..OWNER
+    };
+    assert!(is_kept_decoded(OWNER, 10));
+    assert!(!is_kept_decoded(elsewhere, 10));
+    assert!(!is_kept_decoded(OWNER, 9));
 }
