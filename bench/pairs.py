@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Compares builds of Ticketrail on a machine whose speed varies. README.md explains it.
+
+Each build gets a cluster, and all clusters stay up. Short loads go to them in turn, so that neighbouring
+measurements see nearly the same machine. The result is the median of the ratios to the first build.
+"""
+
+import argparse
+import json
+import math
+import shutil
+import signal
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+NODES = (1, 2, 3)
+# For each load: whether it goes to the leader, and its options of `ticketrail bench`.
+LOADS: dict[str, tuple[bool, str]] = {
+    "end-to-end": (True, "e2e --count 120000 --window 1000"),
+    "sync-64": (True, "publish --count 6000 --producers 64 --window 1 --batch 1"),
+    "sync-1": (True, "publish --count 400 --producers 1 --window 1 --batch 1"),
+    "paced": (True, "e2e --count 400 --producers 1 --consumers 1 --rate 1000"),
+    "paced-follower": (False, "e2e --count 400 --producers 1 --consumers 1 --rate 1000"),
+}
+
+Figures = dict[str, float]
+
+
+def check_free(port: int) -> None:
+    """A load must never go to somebody else's nodes."""
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except (OSError, OverflowError) as error:
+        sys.exit(f"port {port} cannot be used ({error}); choose others with --port")
+
+
+class Cluster:
+    """Three nodes of one build, which is also their client. `cleanup` ends them and removes their data."""
+
+    def __init__(self, program: str, port: int, data: Path, cleanup: ExitStack) -> None:
+        for offset in range(1, 10):
+            check_free(port + offset)
+        self.program = program
+        self.addresses = {node: f"127.0.0.1:{port + node}" for node in NODES}
+        self.pids: list[int] = []
+        peers = {node: f"127.0.0.1:{port + 5 + node}" for node in NODES}
+        members = ",".join(f"{node}={peers[node]}@{self.addresses[node]}" for node in NODES)
+        folder = cleanup.enter_context(tempfile.TemporaryDirectory(dir=data))
+        for node in NODES:
+            command = [program, "serve", "--node-id", str(node), "--data-dir", f"{folder}/{node}"]
+            command += ["--listen", self.addresses[node], "--peer-listen", peers[node], "--bootstrap", members]
+            with open(data / f"{port + node}.log", "wb") as log:
+                process = cleanup.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
+            cleanup.callback(process.kill)
+            self.pids.append(process.pid)
+
+    def ask(self, node: int, command: str) -> str:
+        line = [self.program, "--endpoints", self.addresses[node], "--output", "json", *command.split()]
+        done = subprocess.run(line, capture_output=True, text=True, timeout=120, check=False)
+        if done.returncode != 0:
+            sys.exit(f"`{' '.join(line)}` failed: {done.stderr.strip()}")
+        return done.stdout
+
+    def cpu_ns(self) -> dict[Path, int]:
+        """For each thread. The sum in /proc/PID/stat counts in steps of 10 ms, which is too coarse."""
+        times: dict[Path, int] = {}
+        for pid in self.pids:
+            for thread in Path(f"/proc/{pid}/task").iterdir():
+                with suppress(OSError):  # The thread has ended.
+                    times[thread] = int((thread / "schedstat").read_text().split()[0])
+        return times
+
+    def measure(self, load: str) -> Figures:
+        at_leader, options = LOADS[load]
+        leader = json.loads(self.ask(1, "cluster status"))["leader_node_id"]
+        before = self.cpu_ns()
+        result = json.loads(self.ask(leader if at_leader else leader % len(NODES) + 1, f"bench {options}"))
+        cpu_ns = sum(after - before.get(thread, 0) for thread, after in self.cpu_ns().items())
+        measured = result["measured"]
+        latency = measured["deliver_ms"] or measured["confirm_ms"]
+        return {
+            "messages/s": measured["messages_per_second"],
+            "CPU, µs": cpu_ns / 1000 / result["totals"]["published"],
+            "p50, ms": latency["p50"],
+            "p99, ms": latency["p99"],
+        }
+
+
+def median_with_interval(ratios: list[float]) -> str:
+    """The interval is that of the sign test, at about 95 %."""
+    ratios = sorted(ratios)
+    outside = max(0, math.floor(len(ratios) / 2 - 0.98 * math.sqrt(len(ratios)) - 0.5))
+    return f"{statistics.median(ratios):.2f} ({ratios[outside]:.2f} to {ratios[-1 - outside]:.2f})"
+
+
+def compare(clusters: list[Cluster], load: str, rounds: int) -> None:
+    results: dict[Cluster, list[Figures]] = {cluster: [] for cluster in clusters}
+    for cluster in clusters:
+        for node in NODES:
+            cluster.ask(node, "health --wait")
+        cluster.measure(load)  # A warm-up.
+    for _ in range(rounds):
+        # Always in one order, so that each cluster rests equally long. A node that rests prepares segments of its log.
+        for cluster in clusters:
+            results[cluster].append(cluster.measure(load))
+    first, *others = results.values()
+    for figure in first[0]:
+        cells = [f"{statistics.median(one[figure] for one in first):,.2f}"]
+        cells += [median_with_interval([b[figure] / a[figure] for a, b in zip(first, other)]) for other in others]
+        print_row([f"{load}: {figure}", *cells])
+
+
+def print_row(cells: list[str]) -> None:
+    print("|", " | ".join(cells), "|", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", nargs="+", metavar="PROGRAM", help="release builds; the others are compared with the first")
+    parser.add_argument("--loads", default=",".join(LOADS), help="default: %(default)s")
+    parser.add_argument("--rounds", type=int, default=20, help="at least 6; default: %(default)s")
+    parser.add_argument("--port", type=int, default=27800, help="each build uses the next 10 ports; default: %(default)s")
+    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/pairs", help="folder for data and logs")
+    options = parser.parse_args()
+    loads: list[str] = options.loads.split(",")
+    if unknown := [load for load in loads if load not in LOADS]:
+        parser.error(f"--loads has no `{unknown[0]}`; choose from {', '.join(LOADS)}")
+    if missing := [program for program in options.programs if not shutil.which(program)]:
+        parser.error(f"`{missing[0]}` is not a program")
+    if options.rounds < 6:
+        parser.error("--rounds must be at least 6; fewer give no interval")
+    options.data.mkdir(parents=True, exist_ok=True)
+    print_row(["", *options.programs])
+    print_row(["---"] * (len(options.programs) + 1))
+    for load in loads:
+        with ExitStack() as cleanup:
+            places = enumerate(options.programs)
+            clusters = [Cluster(program, options.port + 10 * place, options.data, cleanup) for place, program in places]
+            compare(clusters, load, options.rounds)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit(130)
