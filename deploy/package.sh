@@ -24,8 +24,8 @@ if ! command -v dpkg-deb >/dev/null 2>&1; then
     exit 1
 fi
 if [ -z "$program" ]; then
-    cargo build --release --locked --bin ticketrail >&2
-    program=${CARGO_TARGET_DIR:-target}/release/ticketrail
+    cargo build --profile production --locked --bin ticketrail >&2
+    program=${CARGO_TARGET_DIR:-target}/production/ticketrail
 fi
 
 version=$("$program" --version | awk '{ print $2 }')
