@@ -63,7 +63,7 @@ class Cluster:
         line = [self.program, "--endpoints", self.addresses[node], "--output", "json", *command.split()]
         done = subprocess.run(line, capture_output=True, text=True, timeout=120, check=False)
         if done.returncode != 0:
-            sys.exit(f"`{' '.join(line)}` failed: {done.stderr.strip()}")
+            sys.exit(f"`{' '.join(line)}` ended with {done.returncode}; the nodes' logs are in --data\n{done.stderr}")
         return done.stdout
 
     def cpu_ns(self) -> dict[Path, int]:
@@ -85,7 +85,7 @@ class Cluster:
         latency = measured["deliver_ms"] or measured["confirm_ms"]
         return {
             "messages/s": measured["messages_per_second"],
-            "CPU, µs": cpu_ns / 1000 / result["totals"]["published"],
+            "CPU of all nodes, µs per message": cpu_ns / 1000 / result["totals"]["published"],
             "p50, ms": latency["p50"],
             "p99, ms": latency["p99"],
         }
@@ -125,7 +125,7 @@ def main() -> None:
     parser.add_argument("--loads", default=",".join(LOADS), help="default: %(default)s")
     parser.add_argument("--rounds", type=int, default=20, help="at least 6; default: %(default)s")
     parser.add_argument("--port", type=int, default=27800, help="each build uses the next 10 ports; default: %(default)s")
-    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/pairs", help="folder for data and logs")
+    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/pairs", help="for data and logs; default: %(default)s")
     options = parser.parse_args()
     loads: list[str] = options.loads.split(",")
     if unknown := [load for load in loads if load not in LOADS]:
@@ -134,7 +134,10 @@ def main() -> None:
         parser.error(f"`{missing[0]}` is not a program")
     if options.rounds < 6:
         parser.error("--rounds must be at least 6; fewer give no interval")
-    options.data.mkdir(parents=True, exist_ok=True)
+    try:
+        options.data.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        parser.error(f"--data must be a folder that can be made: {error}")
     print_row(["", *options.programs])
     print_row(["---"] * (len(options.programs) + 1))
     for load in loads:
