@@ -23,7 +23,7 @@ use tokio::time::{Instant, timeout_at};
 use self::cold::Cold;
 pub use self::headroom::Strain;
 pub(crate) use self::pace::{Cost, Pace};
-pub(crate) use self::recent::Recent;
+pub(crate) use self::recent::RecentEntries;
 pub(crate) use self::sieve::{Sieve, Sieves};
 use crate::runtime::Enclose;
 
@@ -37,7 +37,7 @@ const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 /// See the module.
 pub(crate) struct Bodies {
     replica: Replica,
-    recent: Arc<Recent>,
+    recent: Arc<RecentEntries>,
     cold: Cold,
     sieves: Sieves,
 }
@@ -89,7 +89,7 @@ pub(crate) struct Browser<'a> {
 
 impl Bodies {
     /// Keeps as many bytes of what it read last from the disk as `recent` does of new entries.
-    pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<Recent>) -> Self {
+    pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
             sieves: Sieves::default(),

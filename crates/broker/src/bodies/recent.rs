@@ -11,7 +11,7 @@ use super::Entry;
 const ENTRIES_MAX: usize = 4 * 1_024;
 
 /// See the module. The entry that was kept first is forgotten first.
-pub(crate) struct Recent {
+pub(crate) struct RecentEntries {
     kept: Mutex<Kept>,
     bytes_max: usize,
 }
@@ -23,7 +23,7 @@ struct Kept {
     bytes: usize,
 }
 
-impl Recent {
+impl RecentEntries {
     /// Keeps entries of so many bytes together.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self {

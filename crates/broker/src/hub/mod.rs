@@ -35,7 +35,7 @@ use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
 use self::waiters::{Answer, AppliedCommand, Waiters};
-use crate::bodies::{DELIVERED_BYTES_MAX, Pace, Recent};
+use crate::bodies::{DELIVERED_BYTES_MAX, Pace, RecentEntries};
 
 /// See the module.
 pub(crate) struct Hub {
@@ -68,7 +68,7 @@ pub(crate) struct Hub {
     events: EventRing,
     letters: News,
     pace: Pace,
-    recent: Arc<Recent>,
+    recent: Arc<RecentEntries>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -103,7 +103,7 @@ impl Hub {
             events: EventRing::default(),
             letters: News::default(),
             pace: Pace::default(),
-            recent: Arc::new(Recent::new(DELIVERED_BYTES_MAX)),
+            recent: Arc::new(RecentEntries::new(DELIVERED_BYTES_MAX)),
         }
     }
 
@@ -143,7 +143,7 @@ impl Hub {
     }
 
     /// The new messages that consumers of this node get.
-    pub(crate) fn recent(&self) -> &Arc<Recent> {
+    pub(crate) fn recent(&self) -> &Arc<RecentEntries> {
         &self.recent
     }
 

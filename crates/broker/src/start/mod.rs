@@ -18,7 +18,7 @@ pub use self::config::BrokerConfig;
 use self::sinks::Sinks;
 use crate::access::directory::Directory;
 use crate::access::{Access, end_secrets};
-use crate::bodies::{BROWSED_BYTES_MAX, Bodies, Recent};
+use crate::bodies::{BROWSED_BYTES_MAX, Bodies, RecentEntries};
 use crate::broker::{Broker, Parts};
 use crate::cluster::announce::announce;
 use crate::cluster::health;
@@ -96,7 +96,7 @@ impl Broker {
         let browsed = Arc::new(Bodies::new(
             replica.clone(),
             &config.enclose,
-            Arc::new(Recent::new(BROWSED_BYTES_MAX)),
+            Arc::new(RecentEntries::new(BROWSED_BYTES_MAX)),
         ));
         let cluster = Arc::new(Cluster::new(
             Arc::clone(&log),
