@@ -205,7 +205,7 @@ fn confirmed_messages_survive_whatever_happens() {
     not_void(&done, next_seed - first);
 }
 
-/// One of the two upgrades its cluster. How much they reach is left to chance: the fixed seeds answer for that.
+/// At least one of the two upgrades its cluster. How much they reach is left to chance: the fixed seeds answer for that.
 #[test]
 fn seeds_that_are_new_in_each_run_show_no_violation() {
     let first = fresh_seed();
@@ -338,6 +338,7 @@ fn not_void(done: &Counts, seeds: u64) {
     for (release, times) in [
         ("0.1.0", done.upgraded_from_0_1_0),
         ("0.2.0", done.upgraded_from_0_2_0),
+        ("0.3.0", done.upgraded_from_0_3_0),
     ] {
         // Each fourth seed begins with it, unless a node with the new program is the first to lead.
         assert!(

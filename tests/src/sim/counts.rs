@@ -44,6 +44,8 @@ pub struct Counts {
     pub upgraded_from_0_1_0: u64,
     /// Clusters that were upgraded from release 0.2.0.
     pub upgraded_from_0_2_0: u64,
+    /// Clusters that were upgraded from release 0.3.0.
+    pub upgraded_from_0_3_0: u64,
     /// Nodes that stopped themselves for their disk.
     pub stopped: u64,
     /// Entries applied on the nodes, again after restarts.
@@ -205,7 +207,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 83] {
+    fn numbers(&mut self) -> [&mut u64; 84] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -224,6 +226,7 @@ impl Counts {
             &mut self.killed,
             &mut self.upgraded_from_0_1_0,
             &mut self.upgraded_from_0_2_0,
+            &mut self.upgraded_from_0_3_0,
             &mut self.stopped,
             &mut self.applied,
             &mut self.purged,

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use bytes::Bytes;
 use ticketrail_broker::{Delivery, NewMessage};
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
-use ticketrail_core::version::{KEYS, RELEASE_0_1_0, RELEASE_0_2_0, STREAMS};
+use ticketrail_core::version::{KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, STREAMS};
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
 };
@@ -466,6 +466,7 @@ impl Record {
         let left = |release| u64::from(before == release && version > release);
         self.counts.upgraded_from_0_1_0 += left(RELEASE_0_1_0);
         self.counts.upgraded_from_0_2_0 += left(RELEASE_0_2_0);
+        self.counts.upgraded_from_0_3_0 += left(RELEASE_0_3_0);
     }
 
     /// Notes the last fence that each queue gave.

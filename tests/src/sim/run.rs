@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ticketrail_core::command::JobChange;
-use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0};
+use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0};
 use ticketrail_core::{
     DeadLetter, JobId, JobState, MessageId, NodeId, Offset, Peeked, QueueId, QueueSettings,
     QueueView, RetryBackoff, STATE_VERSION, State,
@@ -88,6 +88,7 @@ impl Options {
         match self.seed % 4 {
             0 => RELEASE_0_1_0,
             2 => RELEASE_0_2_0,
+            3 => RELEASE_0_3_0,
             _ => STATE_VERSION,
         }
     }

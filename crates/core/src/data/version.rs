@@ -4,7 +4,7 @@
 //! asks `State::has` (or `ApplyContext::has`) for its version, and until the log raises the state to it everything stays as the release before decided.
 
 /// The newest version of the state machine that this program knows. No feature is defined by it: it grows with each release.
-pub const STATE_VERSION: u32 = RELEASE_0_3_0;
+pub const STATE_VERSION: u32 = RELEASE_0_4_0;
 
 /// The version of release 0.1.0. Nothing is added to the version of a release: its nodes would not know it.
 pub const RELEASE_0_1_0: u32 = 1;
@@ -12,8 +12,11 @@ pub const RELEASE_0_1_0: u32 = 1;
 /// The version of release 0.2.0.
 pub const RELEASE_0_2_0: u32 = 2;
 
-/// The version of the next release. Whatever is new asks for this one.
+/// The version of release 0.3.0.
 pub const RELEASE_0_3_0: u32 = 3;
+
+/// The version of the next release. Whatever is new asks for this one.
+pub const RELEASE_0_4_0: u32 = 4;
 
 /// Queues and namespaces remember when they were created.
 pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
