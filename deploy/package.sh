@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes a Debian package of the program, its service with the user and the folders that it needs, manual pages and completions:
 #
-#     deploy/package.sh                                  # ticketrail_0.3.0_amd64.deb, say; builds the program first
+#     deploy/package.sh                                  # ticketrail_0.4.0_amd64.deb, say; builds the program first
 #     deploy/package.sh --program FILE --to FOLDER       # packs a program that is already built
 #
 # The package runs on the Debian that it was made on, and on newer ones. The script prints the name of its file.
