@@ -24,22 +24,34 @@ program="${XDG_CACHE_HOME:-$HOME/.cache}/ticketrail/released/$commit/ticketrail"
 
 if [ ! -x "$program" ]; then
     ! $only_find || exit 1
+    if grep -qxF "version = \"$release\"" Cargo.toml; then
+        echo "raise the version in Cargo.toml first: cargo would mix up the crates of release $release with today's" >&2
+        exit 2
+    fi
     source="$(mktemp -d)"
     trap 'rm -rf "$source"' EXIT
     git archive "$commit" | tar -xm -C "$source"
-    # The dependencies are those of the present checkout, mostly, and built by the same profile: they are built once for both. The
-    # packages themselves have another version there, so that those of the two are never mixed up.
-    sed -i '/^\[profile\.dev\]/,$d' "$source/Cargo.toml"
-    # Replica and server are not optimised: that takes longer than the release runs in tests.
-    sed -n '/^ticketrail-raft /d; /^ticketrail-server /d; /^\[profile\.dev\]/,$p' Cargo.toml >>"$source/Cargo.toml"
-    target="${CARGO_TARGET_DIR:-$PWD/target}"
-    # Beside an example, the dependencies have the features that `cargo test` gives them.
-    (cd "$source" && CARGO_TARGET_DIR="$target" cargo build --locked --workspace --bin ticketrail --example survey >&2)
+
+    # With today's profile, the dependencies that `cargo test --workspace` has built are used again. The release's own crates are not
+    # optimised: that takes longer than the release runs in tests.
+    {
+        git show "$commit:Cargo.toml" | awk '/^\[/ { keep = !/^\[profile\./ } keep'
+        awk '/^\[/ { keep = /^\[profile\.dev[].]/ } keep && !/^ticketrail-/' Cargo.toml
+    } >"$source/Cargo.toml"
+    # Program and example get names of their own, so that they replace nothing of today's in target/debug. Beside any example, the
+    # dependencies have the features that `cargo test` gives them.
+    sed -i '/^\[\[bin\]\]/,/^name/ s/^name = .*/name = "ticketrail-released"/' "$source/crates/cli/Cargo.toml"
+    mkdir -p "$source/crates/core/examples"
+    printf '//! Empty.\nfn main() {}\n' >"$source/crates/core/examples/released.rs"
+
+    target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+    # It is built only once, so nothing is kept for a later build.
+    (cd "$source" && CARGO_TARGET_DIR="$target" CARGO_INCREMENTAL=0 \
+        cargo build --locked --workspace --bin ticketrail-released --example released >&2)
     mkdir -p "$(dirname "$program")"
     # Renamed into place, so that half a program is never found.
-    cp "$target/debug/ticketrail" "$program.new"
+    cp "$target/debug/ticketrail-released" "$program.new"
     mv "$program.new" "$program"
-    # What lies there belongs to the release, and not to this checkout.
-    rm -f "$target/debug/ticketrail" "$target/debug/examples/survey"
+    rm -f "$target"/debug/ticketrail-released{,.d} "$target"/debug/examples/released{,.d}
 fi
 echo "$program"
