@@ -129,10 +129,11 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
         Some(path) => WrittenConfig::read(path).map_err(|error| usage(&error))?,
         None => WrittenConfig::default(),
     };
-    let path = args.config.clone();
+    let (path, test_segment_bytes) = (args.config.clone(), args.test_segment_bytes);
     let flags = written(args);
     let tls_flags = flags.tls.clone();
     let mut config = flags.or(file).validate().map_err(|error| usage(&error))?;
+    config.test_segment_bytes = test_segment_bytes;
     if let (Some(tls), Some(path)) = (&mut config.tls, path) {
         tls.follow_file(&path, tls_flags);
     }
@@ -156,6 +157,7 @@ fn written(args: Serve) -> WrittenConfig {
         accept_loss: args.accept_loss.then_some(true),
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,
+        election_timeout_ms: args.election_timeout_ms,
         tls: WrittenTls {
             certificate: args.tls_certificate,
             key: args.tls_key,

@@ -32,6 +32,12 @@ pub const DIGEST_EVERY: u64 = 100;
 /// So many of the kept digests, the newest.
 pub const DIGESTS_KEPT: usize = 256;
 
+/// How long a follower waits for a silent leader before an election, at least, unless the configuration says more.
+pub const ELECTION_TIMEOUT_DEFAULT: Duration = Duration::from_millis(450);
+
+/// The longest time between heartbeats: a node that hears none for a second stops serving.
+const HEARTBEAT_MS_MAX: u64 = 300;
+
 /// What a replica is told when it starts.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
@@ -45,12 +51,8 @@ pub struct ReplicaConfig {
     pub rejoin_from: Vec<NodeId>,
     /// What is known of the disk's past.
     pub past: Past,
-    /// The leader shows that it lives this often.
-    pub heartbeat_ms: u64,
-    /// Shortest election timeout.
-    pub election_min_ms: u64,
-    /// Longest election timeout, and the leader's lease.
-    pub election_max_ms: u64,
+    /// How long a follower waits for a silent leader before an election, at least. It waits up to a third longer, by chance.
+    pub election_timeout: Duration,
     /// An entry that peers do not acknowledge for so long is sent again.
     pub append_timeout_ms: u64,
     /// Largest entry in bytes; a larger proposal is refused.
@@ -98,9 +100,7 @@ impl ReplicaConfig {
             boot_id,
             rejoin_from: Vec::new(),
             past: Past::default(),
-            heartbeat_ms: 50,
-            election_min_ms: 150,
-            election_max_ms: 300,
+            election_timeout: ELECTION_TIMEOUT_DEFAULT,
             append_timeout_ms: 1_000,
             entry_bytes_max: 32 << 20,
             checkpoint_every: Duration::from_secs(10),
@@ -121,11 +121,14 @@ impl ReplicaConfig {
 
     /// As openraft wants it.
     pub(crate) fn openraft(&self) -> Result<Config, openraft::ConfigError> {
+        // A follower first waits for the leader's lease, which is `election_timeout_max`, and then for a time between the two.
+        let third = u64::try_from(self.election_timeout.as_millis() / 3).unwrap_or(u64::MAX);
         Config {
             cluster_name: format!("{:032x}", self.cluster_id),
-            heartbeat_interval: self.heartbeat_ms,
-            election_timeout_min: self.election_min_ms,
-            election_timeout_max: self.election_max_ms,
+            // Also the time in which a heartbeat must be answered, so it has to grow with the distance between nodes.
+            heartbeat_interval: (third / 3).min(HEARTBEAT_MS_MAX),
+            election_timeout_min: third,
+            election_timeout_max: third.saturating_mul(2),
             enable_pre_vote: Some(true),
             // With the default a restarted leader goes on in its old term. If the crash took entries
             // that it had replicated before its own fsync, it uses their log ids again for others.
@@ -142,5 +145,27 @@ impl ReplicaConfig {
             ..Config::default()
         }
         .validate()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The heartbeat, and the shortest and longest silence before an election.
+    fn timers_ms(election_timeout: Duration) -> [u64; 3] {
+        let config = ReplicaConfig {
+            election_timeout,
+            ..ReplicaConfig::new(1, NodeId(1), BootId(1))
+        };
+        let raft = config.openraft().unwrap();
+        let (lease, min) = (raft.election_timeout_max, raft.election_timeout_min);
+        [raft.heartbeat_interval, lease + min, 2 * lease]
+    }
+
+    #[test]
+    fn the_timers_of_raft_follow_the_election_timeout() {
+        assert_eq!(timers_ms(ELECTION_TIMEOUT_DEFAULT), [50, 450, 600]);
+        assert_eq!(timers_ms(Duration::from_secs(9)), [300, 9_000, 12_000]);
     }
 }

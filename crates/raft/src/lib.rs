@@ -62,7 +62,9 @@ pub use backup::{
     BackupContents, Expired, FirstMember, RestoreError, check_backup, restore_backup,
 };
 pub use compaction::{CompactionCounts, DiskUse};
-pub use config::{DIGEST_EVERY, DIGESTS_KEPT, FRAME_BYTES_MAX, GROUP, ReplicaConfig};
+pub use config::{
+    DIGEST_EVERY, DIGESTS_KEPT, ELECTION_TIMEOUT_DEFAULT, FRAME_BYTES_MAX, GROUP, ReplicaConfig,
+};
 pub use divergence::DigestCounts;
 pub use error::{BootstrapError, PeerRefusal, ProposeError, ReadError, StartError};
 pub use figures::Figures;

@@ -154,8 +154,10 @@ pub(crate) const BACKUP_PIECE_BYTES: usize = 1 << 20;
 pub(crate) const ADDRESS_BYTES_MAX: usize = 255;
 /// The reported health is looked at so often.
 pub(crate) const HEALTH_LOOK: Duration = Duration::from_millis(250);
-/// A node that hears of no quorum for so long, which is longer than any election, sends its clients
-/// elsewhere.
+/// The longest election timeout that the configuration may set.
+pub(crate) const ELECTION_TIMEOUT_HARD: Duration = Duration::from_secs(10);
+/// A node that hears of no quorum for so long sends its clients elsewhere. An election is over sooner, unless its timeout is
+/// above two seconds.
 pub(crate) const QUORUM_LOST_AFTER: Duration = Duration::from_secs(3);
 /// How long a stop waits for calls and streams to end, where the configuration does not say.
 pub(crate) const STOP_WAIT_DEFAULT: Duration = Duration::from_secs(10);

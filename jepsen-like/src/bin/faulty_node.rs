@@ -14,7 +14,8 @@
 //! A file `diverges-at` that is there at the start names an entry of the log that this node applies otherwise
 //! than the others: a state that goes wrong in memory.
 //!
-//! `TICKETRAIL_METRICS_LISTEN`, `TICKETRAIL_TLS_CERTIFICATE` and `TICKETRAIL_TLS_CA` count as they do for the program that is shipped.
+//! `TICKETRAIL_METRICS_LISTEN`, `TICKETRAIL_TLS_CERTIFICATE`, `TICKETRAIL_TLS_CA`, `TICKETRAIL_ELECTION_TIMEOUT_MS` and
+//! `TICKETRAIL_TEST_SEGMENT_BYTES` count as they do for the program that is shipped.
 //!
 //! For tests only, and no part of what is installed.
 
@@ -71,7 +72,11 @@ async fn serve() -> anyhow::Result<()> {
         .ok()
         .or(tls.certificate.take());
     tls.ca = env::var("TICKETRAIL_TLS_CA").ok().or(tls.ca.take());
-    let config = config.validate()?;
+    let number = |name| env::var(name).ok().map(|text| text.parse()).transpose();
+    config.election_timeout_ms =
+        number("TICKETRAIL_ELECTION_TIMEOUT_MS")?.or(config.election_timeout_ms);
+    let mut config = config.validate()?;
+    config.test_segment_bytes = number("TICKETRAIL_TEST_SEGMENT_BYTES")?;
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
     tokio::spawn(faults.clone().plant_panics());

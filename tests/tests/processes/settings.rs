@@ -139,6 +139,10 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
         ("catch_up", config.catch_up.to_string()),
         ("trust_disk", config.trust_disk.to_string()),
         ("accept_loss", config.accept_loss.to_string()),
+        (
+            "election_timeout_ms",
+            config.election_timeout.as_millis().to_string(),
+        ),
         ("reflection", config.reflection.to_string()),
         ("users.admin_socket", config.users.admin_socket.to_string()),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),

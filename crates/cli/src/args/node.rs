@@ -87,6 +87,13 @@ pub(crate) struct Serve {
     /// --join]
     #[arg(long, env = "TICKETRAIL_CLUSTER_ID", value_name = "HEX")]
     pub(crate) cluster_id: Option<String>,
+    /// How long the leader may be silent before an election, in milliseconds. Give all nodes at least ten times the longest round
+    /// trip between them [default: 450]
+    #[arg(long, env = "TICKETRAIL_ELECTION_TIMEOUT_MS", value_name = "MS")]
+    pub(crate) election_timeout_ms: Option<u64>,
+    /// For the tests of this program: the size of the log's segments
+    #[arg(long, env = "TICKETRAIL_TEST_SEGMENT_BYTES", hide = true)]
+    pub(crate) test_segment_bytes: Option<u64>,
     /// Whether clients may fetch the protos by gRPC reflection [default: true]
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub(crate) reflection: Option<bool>,

@@ -295,8 +295,9 @@ async fn what_is_not_for_this_node_is_refused() {
     }
 }
 
-/// Whether the first election after a leader's death chooses the follower that alone has the last entry, and the higher id.
-async fn the_longer_log_wins_at_once() -> bool {
+/// It alone has the last entry, and the higher id. That it takes one election depends on time: see `tests/tests/sim/succession.rs`.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_follower_with_the_longest_log_succeeds_a_dead_leader() {
     let mut cluster = Cluster::start(3).await;
     let dead = cluster.leader().await;
     let term = cluster.replica(dead).leadership().borrow().term;
@@ -314,16 +315,4 @@ async fn the_longer_log_wins_at_once() -> bool {
     .await;
     let next = cluster.leader().await;
     assert_eq!(next, followers[1]);
-    cluster.replica(next).leadership().borrow().term == term + 1
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_follower_with_the_longest_log_succeeds_a_dead_leader() {
-    // A busy machine may delay the question for the logs. If the ids alone decided, each try would take two elections.
-    for _ in 0..3 {
-        if the_longer_log_wins_at_once().await {
-            return;
-        }
-    }
-    panic!("the follower with the shorter log stood first");
 }

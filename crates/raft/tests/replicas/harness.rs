@@ -235,7 +235,7 @@ impl Cluster {
         let mut config = ReplicaConfig::new(CLUSTER, id, BootId(self.boots));
         config.entry_bytes_max = 32 << 10;
         // A machine that is busy for a moment shall not make another leader.
-        (config.election_min_ms, config.election_max_ms) = (1_000, 2_000);
+        config.election_timeout = Duration::from_secs(3);
         (self.adapt)(&mut config);
         let heard = Arc::new(Heard::default());
         let wire = Arc::new(Wire {

@@ -8,7 +8,7 @@ use ticketrail_core::NodeId;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_proposal_without_lease_waits_as_long_as_its_term() {
     let cluster = Cluster::start_with(3, |config| {
-        (config.election_min_ms, config.election_max_ms) = (150, 300);
+        config.election_timeout = ticketrail_raft::ELECTION_TIMEOUT_DEFAULT;
     })
     .await;
     let leader = cluster.leader().await;

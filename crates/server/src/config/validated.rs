@@ -1,10 +1,11 @@
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use thiserror::Error;
 use ticketrail_broker::MessageLimits;
 use ticketrail_core::NodeId;
-use ticketrail_raft::PeerAddress;
+use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 use tonic::transport::Uri;
 
 use super::entrance::{Entrance, cluster_id};
@@ -12,7 +13,7 @@ use super::overload::{OverloadLimits, overload_limits};
 use super::snapshots::Snapshots;
 use super::tls::TlsConfig;
 use super::users::UsersConfig;
-use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics, WrittenStop};
+use super::written::{WrittenConfig, WrittenLimits, WrittenLog, WrittenMetrics};
 use crate::limits;
 
 /// What is logged unless said otherwise: what happens to the node, and not each detail of a vote.
@@ -44,6 +45,11 @@ pub struct ServerConfig {
     pub entrance: Entrance,
     /// Where others reach this node.
     pub address: PeerAddress,
+    /// How long it waits for a silent leader before an election.
+    pub election_timeout: Duration,
+    /// Size of the log's segments, for tests, which write less with small ones. It is no setting: a segment bounds an entry, so
+    /// a node with smaller segments than its leader's could be sent an entry that it cannot store.
+    pub test_segment_bytes: Option<u64>,
     /// Its TLS; none without a certificate.
     pub tls: Option<TlsConfig>,
     /// Its first user and its admin socket.
@@ -219,13 +225,25 @@ impl WrittenConfig {
             cluster_id,
             entrance,
             address,
+            election_timeout: milliseconds(
+                "election_timeout_ms",
+                self.election_timeout_ms,
+                ELECTION_TIMEOUT_DEFAULT,
+                ELECTION_TIMEOUT_DEFAULT..=limits::ELECTION_TIMEOUT_HARD,
+            )?,
+            test_segment_bytes: None,
             tls: self.tls.validate()?,
             users: self.users.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: dead_bytes_max(self.storage.dead_bytes_max)?,
             snapshots: Snapshots::validate(&self.snapshots)?,
-            stop_timeout: stop_timeout(&self.stop)?,
+            stop_timeout: milliseconds(
+                "stop.timeout_ms",
+                self.stop.timeout_ms,
+                limits::STOP_WAIT_DEFAULT,
+                limits::STOP_WAIT_MIN..=limits::STOP_WAIT_HARD,
+            )?,
             metrics: metrics(self.metrics)?,
             console_listen: console_listen(self.console.listen)?,
             log: log(self.log)?,
@@ -337,17 +355,19 @@ fn message_limits(written: &WrittenLimits) -> Result<MessageLimits, ConfigError>
     })
 }
 
-fn stop_timeout(written: &WrittenStop) -> Result<Duration, ConfigError> {
-    let Some(timeout_ms) = written.timeout_ms else {
-        return Ok(limits::STOP_WAIT_DEFAULT);
-    };
-    let timeout = Duration::from_millis(timeout_ms);
-    let (min, max) = (limits::STOP_WAIT_MIN, limits::STOP_WAIT_HARD);
-    if !(min..=max).contains(&timeout) {
-        let must = format!("{}..{} (milliseconds)", min.as_millis(), max.as_millis());
-        return Err(invalid("stop.timeout_ms", must, timeout_ms));
+fn milliseconds(
+    setting: &'static str,
+    written: Option<u64>,
+    default: Duration,
+    bounds: RangeInclusive<Duration>,
+) -> Result<Duration, ConfigError> {
+    let time = written.map_or(default, Duration::from_millis);
+    if !bounds.contains(&time) {
+        let (min, max) = (bounds.start().as_millis(), bounds.end().as_millis());
+        let must = format!("{min}..{max} (milliseconds)");
+        return Err(invalid(setting, must, time.as_millis()));
     }
-    Ok(timeout)
+    Ok(time)
 }
 
 #[cfg(test)]
@@ -490,6 +510,10 @@ mod tests {
             (
                 |w| w.stop.timeout_ms = Some(999),
                 "`stop.timeout_ms` must be 1000..600000",
+            ),
+            (
+                |w| w.election_timeout_ms = Some(449),
+                "`election_timeout_ms` must be 450..10000",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
             (

@@ -47,6 +47,9 @@ pub struct WrittenConfig {
     /// Address at which other nodes reach this node, `host:port`. For a node that joins or has moved; a first
     /// member takes it from `bootstrap` (default `peer_listen`).
     pub peer_advertise: Option<String>,
+    /// Time in milliseconds without a sign from the leader after which a node starts an election. Give all nodes
+    /// at least ten times the longest round trip between them (default 450; 450 to 10,000).
+    pub election_timeout_ms: Option<u64>,
     /// Encryption, and the proof that a node is one. [TLS](tls.md) explains it.
     #[serde(default)]
     pub tls: WrittenTls,
@@ -238,6 +241,7 @@ impl WrittenConfig {
             accept_loss: self.accept_loss.or(other.accept_loss),
             advertise: self.advertise.or(other.advertise),
             peer_advertise: self.peer_advertise.or(other.peer_advertise),
+            election_timeout_ms: self.election_timeout_ms.or(other.election_timeout_ms),
             tls: self.tls.or(other.tls),
             users: self.users.or(other.users),
             storage: WrittenStorage {

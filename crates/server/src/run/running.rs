@@ -99,7 +99,10 @@ impl Running {
             data_dir = %config.data_dir.display(),
             "starting"
         );
-        let (disk_of, log_config) = (machine.disk_of, LogConfig::new(me.cluster_id, me.node.0));
+        let (disk_of, mut log_config) = (machine.disk_of, LogConfig::new(me.cluster_id, me.node.0));
+        if let Some(bytes) = config.test_segment_bytes {
+            log_config.segment_bytes = bytes;
+        }
         let fresh = DiskId(rand::random::<u128>().max(1));
         let open = move || Folders::open_on(&root, log_config, fresh, &*disk_of);
         let opened = tokio::task::spawn_blocking(open).await;
@@ -138,6 +141,7 @@ impl Running {
         set_addresses(&peers, &members)?;
         let replica_config = ReplicaConfig {
             past,
+            election_timeout: config.election_timeout,
             dead_bytes_max: config.dead_bytes_max,
             rejoin_from: members.keys().copied().collect(),
             snapshot_bytes: config.snapshots.every_bytes,
