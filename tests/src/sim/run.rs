@@ -108,12 +108,7 @@ pub struct Report {
 /// Runs a simulation.
 #[must_use]
 pub fn run(options: Options) -> Report {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .build()
-        .expect("a runtime on this thread needs nothing of the system");
-    let (trace, violations, counts) = runtime.block_on(simulate(options)).finish();
+    let (trace, violations, counts) = on_virtual_time(simulate(options)).finish();
     Report {
         trace,
         violations,
@@ -121,22 +116,19 @@ pub fn run(options: Options) -> Report {
     }
 }
 
+/// Runs on this thread, with a clock that stands still until everybody waits.
+pub(crate) fn on_virtual_time<T>(simulation: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .expect("a runtime on this thread needs nothing of the system");
+    runtime.block_on(simulation)
+}
+
 async fn simulate(options: Options) -> Arc<History> {
-    let history = History::new(options.traced);
-    let network = Network::new(Dice::new(options.seed, 1), options.planted, history.clone());
-    let node = |id| {
-        let dice = Dice::new(options.seed, 100 + id);
-        (id, SimNode::new(id, dice, &options))
-    };
-    let mut world = World {
-        nodes: (1..=options.nodes).map(node).collect(),
-        network: network.clone(),
-        history: history.clone(),
-        dice: Dice::new(options.seed, 2),
-        options: options.clone(),
-        ongoing: Vec::new(),
-        operation: None,
-    };
+    let mut world = World::new(options.clone());
+    let (network, history) = (world.network.clone(), world.history.clone());
     world.restart_the_dead().await;
     let stop = Arc::new(AtomicBool::new(false));
     let mut operator = world.client(u64::MAX, &stop);
@@ -181,14 +173,33 @@ async fn simulate(options: Options) -> Arc<History> {
 }
 
 impl World {
-    fn client(&self, id: u64, stop: &Arc<AtomicBool>) -> Client {
+    /// Its nodes do not run yet.
+    pub(crate) fn new(options: Options) -> Self {
+        let history = History::new(options.traced);
+        let network = Network::new(Dice::new(options.seed, 1), options.planted, history.clone());
+        let node = |id| {
+            let dice = Dice::new(options.seed, 100 + id);
+            (id, SimNode::new(id, dice, &options))
+        };
+        Self {
+            nodes: (1..=options.nodes).map(node).collect(),
+            network,
+            history,
+            dice: Dice::new(options.seed, 2),
+            options,
+            ongoing: Vec::new(),
+            operation: None,
+        }
+    }
+
+    pub(crate) fn client(&self, id: u64, stop: &Arc<AtomicBool>) -> Client {
         let dice = Dice::new(self.options.seed, 200_u64.wrapping_add(id));
         let (network, history) = (self.network.clone(), self.history.clone());
         let stale = self.options.planted == Some(Planted::StaleReads);
         Client::new(id, network, history, dice, stop.clone(), stale)
     }
 
-    async fn form(&mut self, operator: &mut Client) -> Option<()> {
+    pub(crate) async fn form(&mut self, operator: &mut Client) -> Option<()> {
         let members: BTreeMap<NodeId, PeerAddress> = self
             .ids()
             .into_iter()

@@ -23,7 +23,7 @@ async fn a_closed_cluster_keeps_its_rights_its_audit_and_its_secrets() {
     let done = |what: &str| println!("{:?}: {what}", began.elapsed());
     let mut closed = Closed::start().await;
 
-    taking_away::a_right_ends_within_a_second_on_each_node(&closed).await;
+    taking_away::a_right_ends_on_each_node_with_the_change(&closed).await;
     done("a right was taken away");
     passwords::many_wrong_ones_disturb_nobody(&closed).await;
     done("passwords were guessed");

@@ -1,7 +1,9 @@
 //! What a user can still do after a right, or the user itself, is gone.
+//!
+//! This checks the order of events. The second within which a right ends is measured in the simulator: `tests/tests/sim/rights.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::cell::Cell;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -26,13 +28,10 @@ use crate::tls::assert_says;
 const ORDERS: &str = "orders";
 /// The queue whose messages are held when the right goes.
 const HELD: &str = "invoices";
-const PROMISED: Duration = secs(1);
-/// A busy machine may keep a node waiting once. It does not do so each time.
-const ROUNDS_MAX: usize = 5;
 /// Each program has so many messages confirmed before the right goes.
 const CONFIRMED_BEFORE: usize = 10;
 
-pub(super) async fn a_right_ends_within_a_second_on_each_node(closed: &Closed) {
+pub(super) async fn a_right_ends_on_each_node_with_the_change(closed: &Closed) {
     let cluster = &closed.cluster;
     for queue in [ORDERS, HELD] {
         cluster.queue(queue).create().await;
@@ -42,23 +41,9 @@ pub(super) async fn a_right_ends_within_a_second_on_each_node(closed: &Closed) {
     let token = closed.user("billing", &[], ORDERS).await;
 
     let mut confirmed = BTreeSet::new();
-    let mut too_slow: BTreeMap<NodeId, Vec<Duration>> =
-        cluster.ids().into_iter().map(|id| (id, vec![])).collect();
-    for round in 0..ROUNDS_MAX {
-        for (id, took, bodies) in give_and_take_away(closed, &token, round).await {
-            println!("node {id} refused {took:?} after the answer");
-            confirmed.extend(bodies);
-            if took <= PROMISED {
-                too_slow.remove(&id);
-            } else if let Some(times) = too_slow.get_mut(&id) {
-                times.push(took);
-            }
-        }
-        if too_slow.is_empty() {
-            break;
-        }
+    for changer in cluster.ids() {
+        confirmed.extend(give_and_take_away(closed, &token, changer).await);
     }
-    assert!(too_slow.is_empty(), "{too_slow:?}");
 
     let stored = cluster.peek_all(ORDERS).await.into_iter();
     let stored: BTreeSet<Bytes> = stored.map(|one| one.message.unwrap().body).collect();
@@ -68,18 +53,23 @@ pub(super) async fn a_right_ends_within_a_second_on_each_node(closed: &Closed) {
     assert_eq!(counts, [1, 1, 1], "what was held came back uncounted");
 }
 
-/// For each node: how long after the answer to the change it had refused both a producer and a consumer, and what it had confirmed.
-async fn give_and_take_away(
-    closed: &Closed,
-    token: &str,
-    round: usize,
-) -> Vec<(NodeId, Duration, Vec<Bytes>)> {
+/// How far the change that takes the rights away has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Change {
+    NotAsked,
+    Asked,
+    /// Each node has answered a linearizable read that began after the answer to the change.
+    Applied,
+}
+
+/// Changes the rights through one node, while the user publishes and consumes on all. Returns what was confirmed.
+async fn give_and_take_away(closed: &Closed, token: &str, changer: NodeId) -> Vec<Bytes> {
     let cluster = &closed.cluster;
     let rights = vec![
         permission(Right::Publish, "orders*"),
         permission(Right::Consume, HELD),
     ];
-    let mut admin = cluster.on(cluster.leader().await).users;
+    let mut admin = cluster.on(changer).users;
     let update = |allow, disallow| UpdateUserRequest {
         name: "billing".to_owned(),
         allow,
@@ -91,6 +81,7 @@ async fn give_and_take_away(
     admin.update_user(give).await.unwrap();
 
     let (under_way, mut how_many) = watch::channel(0);
+    let change = Cell::new(Change::NotAsked);
     let through = async |id: NodeId| {
         let billing = cluster.on(id).logged_in(&Authorization::token(token));
         let mut one = open(HELD);
@@ -98,25 +89,32 @@ async fn give_and_take_away(
         let mut consumer = Consumer::open(&billing, one).await.unwrap();
         consumer.deliveries(1).await.unwrap();
         let program = closed.program(id, token).await;
-        let name = format!("round {round}, node {id}");
-        let publishing = publish_until_refused(program, &name, &under_way);
-        let (bodies, ()) = tokio::join!(publishing, is_ended(consumer));
-        (id, Instant::now(), bodies)
+        let name = format!("changed at {changer}, published at {id}");
+        let publishing = publish_until_refused(program, &name, &under_way, &change);
+        let consuming = async {
+            is_ended(consumer).await;
+            assert_ne!(change.get(), Change::NotAsked, "node {id}");
+        };
+        tokio::join!(publishing, consuming).0
     };
     let take_away = async {
         let all = cluster.ids().len();
         how_many.wait_for(|count| *count == all).await.unwrap();
+        change.set(Change::Asked);
         admin.update_user(update(vec![], rights)).await.unwrap();
-        Instant::now()
+        join_all(cluster.ids().into_iter().map(|id| cluster.serves(id))).await;
+        change.set(Change::Applied);
+        for id in cluster.ids() {
+            is_refused_at_once(&cluster.on(id).logged_in(&Authorization::token(token))).await;
+        }
     };
     let programs = join_all(cluster.ids().into_iter().map(&through));
     let both = timeout(secs(60), async { tokio::join!(programs, take_away) });
-    let (refused, answered) = both.await.expect("each node refuses");
+    let (confirmed, ()) = both.await.expect("each node refuses");
 
     let is_back = |stats: &QueueStats| stats.ready == 3;
     cluster.stats_when(HELD, "all to be back", is_back).await;
-    let since = |(id, at, bodies): (_, Instant, _)| (id, at.duration_since(answered), bodies);
-    refused.into_iter().map(since).collect()
+    confirmed.concat()
 }
 
 /// Returns what was confirmed.
@@ -124,22 +122,47 @@ async fn publish_until_refused(
     program: Client,
     name: &str,
     under_way: &watch::Sender<usize>,
+    change: &Cell<Change>,
 ) -> Vec<Bytes> {
     let producer = program.producer().start().await.unwrap();
     let mut confirmed = Vec::new();
     loop {
         let body = Bytes::from(format!("{name}, order {}", confirmed.len()));
+        let when_sent = change.get();
         let sent = producer.publish(ORDERS, Message::new(body.clone())).await;
         if let Err(error) = async { sent?.await }.await {
             assert_eq!(error.reason(), "NOT_ALLOWED", "{name}: {error}");
-            assert!(confirmed.len() >= CONFIRMED_BEFORE, "{name}: {error}");
+            assert_ne!(change.get(), Change::NotAsked, "{name}: {error}");
             assert_says(error.message(), &["user allow billing publish"]);
             return confirmed;
         }
+        assert_ne!(when_sent, Change::Applied, "{body:?} was confirmed");
         confirmed.push(body);
         if confirmed.len() == CONFIRMED_BEFORE {
             under_way.send_modify(|count| *count += 1);
         }
+    }
+}
+
+async fn is_refused_at_once(user: &Clients) {
+    let mut user = user.clone();
+    let one = within(secs(10), batch(vec![item(ORDERS, "too late")]));
+    let next = ReceiveRequest {
+        queue: HELD.to_owned(),
+        ..ReceiveRequest::default()
+    };
+    for status in [
+        user.publisher.publish(one).await.unwrap_err(),
+        user.consumer
+            .receive(within(secs(10), next))
+            .await
+            .unwrap_err(),
+    ] {
+        let refused = Refused::from(&status);
+        assert!(
+            refused.is(Code::PermissionDenied, "NOT_ALLOWED"),
+            "{refused}"
+        );
     }
 }
 
