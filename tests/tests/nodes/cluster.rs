@@ -2,6 +2,37 @@
 
 use crate::support::{Cluster, PATIENCE, bodies, item, seconds};
 use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+impl Cluster {
+    /// Runs a check with the place of the leader, and repeats it only if it failed and the term has changed meanwhile.
+    pub(crate) async fn unless_elected<T>(
+        &self,
+        check: impl AsyncFn(usize) -> Result<T, String>,
+    ) -> T {
+        let end = Instant::now() + PATIENCE;
+        loop {
+            let before = self.terms().await;
+            let seen = match check(self.leader().await).await {
+                Ok(value) => return value,
+                Err(seen) => seen,
+            };
+            assert_ne!(self.terms().await, before, "without an election: {seen}");
+            assert!(Instant::now() < end, "elections do not end: {seen}");
+        }
+    }
+
+    /// The term of each node.
+    async fn terms(&self) -> Vec<u64> {
+        let mut terms = Vec::new();
+        for place in 0..self.nodes.len() {
+            let request = v1::GetClusterRequest {};
+            let answer = self.cluster(place).get_cluster(request).await.unwrap();
+            terms.push(answer.get_ref().term);
+        }
+        terms
+    }
+}
 
 fn request(max: u32, attempt: &str) -> v1::ReceiveRequest {
     v1::ReceiveRequest {
@@ -119,16 +150,12 @@ async fn a_lost_answer_of_receive_is_given_again_by_another_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_tell_of_the_same_cluster() {
     let cluster = Cluster::start(3).await;
-    // A busy machine may cause an election between two questions.
-    let end = std::time::Instant::now() + PATIENCE;
-    while let Err(seen) = all_name_the_leader(&cluster).await {
-        assert!(std::time::Instant::now() < end, "{seen}");
-    }
+    let check = async |leader| all_name_the_leader(&cluster, leader).await;
+    cluster.unless_elected(check).await;
 }
 
 /// An error is what an election explains.
-async fn all_name_the_leader(cluster: &Cluster) -> Result<(), String> {
-    let leader = cluster.leader().await;
+async fn all_name_the_leader(cluster: &Cluster, leader: usize) -> Result<(), String> {
     for place in 0..3 {
         let answer = cluster
             .cluster(place)

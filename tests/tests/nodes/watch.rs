@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use crate::support::{Cluster, PATIENCE, channel};
+use crate::support::{Cluster, PATIENCE, SEGMENT_BYTES, channel};
 use ticketrail_proto::error::reason_of;
 use ticketrail_proto::v1;
 use tokio::time::timeout;
@@ -50,21 +50,17 @@ async fn told(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watch_tells_of_another_leader_and_ends_with_the_node() {
     let mut cluster = Cluster::start(3).await;
-    // A busy machine may cause an election before the watch begins.
-    let begun = timeout(PATIENCE, async {
-        loop {
-            let leader = cluster.leader().await;
-            let watched = (leader + 1) % 3;
-            let mut watching = watch(&cluster, watched).await;
-            let first = told(&mut watching, |_| true).await;
-            assert_eq!(first.answering_node_id, cluster.nodes[watched].id);
-            if first.leader_node_id == cluster.nodes[leader].id {
-                return (leader, watched, watching, first);
-            }
+    let begin = async |leader: usize| {
+        let watched = (leader + 1) % 3;
+        let mut watching = watch(&cluster, watched).await;
+        let first = told(&mut watching, |_| true).await;
+        assert_eq!(first.answering_node_id, cluster.nodes[watched].id);
+        match first.leader_node_id == cluster.nodes[leader].id {
+            true => Ok((leader, watched, watching, first)),
+            false => Err(format!("the first answer names another leader: {first:?}")),
         }
-    });
-    let (leader, watched, mut watching, first) =
-        begun.await.expect("a first answer that names the leader");
+    };
+    let (leader, watched, mut watching, first) = cluster.unless_elected(begin).await;
     cluster.stop(leader).await.unwrap();
     let other = |seen: &v1::GetClusterResponse| {
         ![0, first.leader_node_id].contains(&seen.leader_node_id) && seen.term > first.term
@@ -92,8 +88,6 @@ async fn a_watch_is_not_made_to_look_all_the_time() {
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().contains("interval"), "{refused:?}");
 }
-
-const SEGMENT_BYTES: u64 = 64 << 20;
 
 fn bytes_in(folder: &Path) -> u64 {
     let files = fs::read_dir(folder).unwrap();

@@ -90,9 +90,9 @@ async fn says(cluster: &Cluster, id: NodeId, words: &str) {
     .await;
 }
 
-/// Asks for a leader until it leads: a busy machine may elect another first, and the command says so.
+/// Asks for a leader. Another one may win the election, and the command says so.
 async fn hand_over_to(cluster: &Cluster, node: NodeId) {
-    until(&format!("node {node} to lead"), secs(30), async || {
+    let transfer = async || {
         let output = cluster
             .ticketrail(&["cluster", "transfer", &node.to_string()])
             .await;
@@ -105,8 +105,9 @@ async fn hand_over_to(cluster: &Cluster, node: NodeId) {
             "{said}"
         );
         if leads { Ok(()) } else { Err(said) }
-    })
-    .await;
+    };
+    let what = format!("the transfer to node {node}");
+    cluster.unless_elected(&what, transfer).await;
 }
 
 /// Waits until the leader has not heard of a node for longer than one that answers may be silent.

@@ -234,13 +234,13 @@ async fn a_node_that_holds_what_an_operator_gave_up_says_so_and_stops_nobody_els
     shop.start(&[3]);
     // Beyond every term that node 1 has seen.
     for _ in 0..4 {
-        // On a busy machine the old leader may win the election.
-        until("another leader", secs(60), async || {
+        // The old leader may win the election.
+        let transfer = async || {
             shop.cluster.serves(2).await;
             let output = shop.cluster.ticketrail(&["cluster", "transfer"]).await;
             output.status.success().then_some(()).ok_or(output)
-        })
-        .await;
+        };
+        shop.cluster.unless_elected("a transfer", transfer).await;
     }
     shop.cluster.queue("after the loss").create().await;
     shop.start(&[1]);

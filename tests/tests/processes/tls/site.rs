@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use ticketrail_client::{ClientOptions, Login};
 use ticketrail_tests::cluster::tls::{TestCa, put};
-use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, Tap, ports, secs, until};
+use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, Tap, ports, secs};
 use ticketrail_tls::{Ca, KeyPair, Pem};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -58,7 +58,7 @@ impl Site {
         let at = |port: &u16| format!("127.0.0.1:{port}");
         let nodes = ports.iter().map(at).collect::<Vec<_>>().join(",");
         let line = format!("ticketrail {init} --nodes {nodes} --data-dir \"$PWD/data\"");
-        let said = self.ok(&line).await;
+        let said = self.run(&line).await.expect(&line);
         self.cluster.trust(Some(&self.file(CA_FILE)));
         self.cluster.log_in(Some(&self.file(TOKEN_FILE)));
 
@@ -143,23 +143,21 @@ impl Site {
         )
     }
 
-    /// Runs a command until it succeeds, since it may meet an election.
+    /// Runs a command that must succeed unless it meets an election.
     pub(super) async fn ok(&self, line: &str) -> String {
-        until(line, READY_WITHIN, async || self.run(line).await).await
+        let command = async || self.run(line).await;
+        self.cluster.unless_elected(line, command).await
     }
 
-    /// Runs a command that must never succeed, until it gives this reason.
+    /// Runs a command that must never succeed, and gives this reason unless it meets an election.
     pub(super) async fn refused(&self, line: &str, because: &[&str]) {
-        until(
-            &format!("`{line}` to say {because:?}"),
-            READY_WITHIN,
-            async || {
-                let said = self.run(line).await.expect_err(line);
-                let says_it = because.iter().all(|words| said.contains(words));
-                says_it.then_some(()).ok_or(said)
-            },
-        )
-        .await;
+        let says_why = async || {
+            let said = self.run(line).await.expect_err(line);
+            let says_it = because.iter().all(|words| said.contains(words));
+            says_it.then_some(()).ok_or(said)
+        };
+        let what = format!("the refusal of `{line}` for {because:?}");
+        self.cluster.unless_elected(&what, says_why).await;
     }
 
     /// Stops a node as an operator does.
