@@ -12,7 +12,7 @@ use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::streams::{Consume, open};
-use crate::support::{Cluster, PATIENCE, seconds};
+use crate::support::{Cluster, PATIENCE, item, seconds};
 
 fn of_queue(queue: &str) -> v1::ListConsumersRequest {
     v1::ListConsumersRequest {
@@ -265,9 +265,26 @@ async fn bad_requests_are_refused_by_field_and_a_long_list_is_cut() {
     // The longest names and user agents: a thousand of them take a tenth of an answer.
     for queue in (0..12).map(|queue| queue.to_string()) {
         cluster.queue(&queue).await;
+        // A program that holds a message stays listed, however long the other calls take.
+        let hundred = v1::PublishRequest {
+            items: vec![item(&queue, "x"); 100],
+            ..Default::default()
+        };
+        let mut publisher = cluster.publisher(0);
+        for _ in 0..10 {
+            publisher.publish(hundred.clone()).await.unwrap();
+        }
         let call = |name| {
-            let (mut service, request) = (service.clone(), receive(&queue, &format!("{name:255}")));
-            async move { service.receive(request).await.map(drop).unwrap() }
+            let request = v1::ReceiveRequest {
+                max_messages: Some(1),
+                lease_duration: seconds(12 * 3_600),
+                ..receive(&queue, &format!("{name:255}"))
+            };
+            let mut service = service.clone();
+            async move {
+                let answer = service.receive(request).await.unwrap();
+                assert_eq!(answer.get_ref().deliveries.len(), 1);
+            }
         };
         let calls = futures::stream::iter(0..1_000);
         calls.for_each_concurrent(100, call).await;
