@@ -1,8 +1,9 @@
 //! Every alert that is shipped fires when its trouble is there, and ends with it; while nothing is wrong, none does.
 //!
 //! The trouble is real, and so is what the nodes tell of it. Prometheus' own program then evaluates the rules on a timeline of hours: see
-//! `timeline`.
+//! `timeline`. Each phase is judged once, when the nodes tell of its trouble or of its end: see `signs`.
 
+mod signs;
 mod streams;
 mod timeline;
 mod tls;
@@ -21,13 +22,12 @@ use tokio::time::{Instant, sleep};
 use self::timeline::{BETWEEN, Look, Phase};
 use crate::examples::run;
 use crate::observability::http;
-use crate::skipped;
 
 /// So long everything must be well before, and after.
 const WELL_MINUTES: u32 = 100;
 /// So long a trouble lasts: most rules look back for an hour.
 const TROUBLE_MINUTES: u32 = 100;
-/// Of each node, where disks of their own can be mounted.
+/// Of each node.
 const DISK_BYTES: u64 = 1 << 30;
 /// Small enough that they are reached.
 const CONFIG: &str = "\
@@ -42,8 +42,8 @@ const OF_A_MILLION_IDS: &str = "TicketrailDeduplicationIds";
 const OF_OTHER_ADDRESSES: &str = "TicketrailOpen";
 
 const TIDY_EVERY: Duration = secs(2);
-/// How often a moment is looked at before what it shows counts.
-const TRIES_MAX: u32 = 8;
+/// How long the nodes may take to tell of a trouble, or of its end.
+const TOLD_WITHIN: Duration = secs(120);
 /// A phase is judged with those before it, so many in all: further than any rule looks back.
 const PHASES_SEEN: usize = 3;
 
@@ -53,17 +53,20 @@ pub(crate) struct Watch {
     addresses: BTreeMap<u64, String>,
     rules: String,
     phases: Vec<Phase>,
-    has_disks: bool,
     began: Instant,
 }
 
 impl Watch {
     async fn start() -> Self {
-        let has_disks = SmallDisk::is_possible(FileSystem::Ext4).is_ok();
-        let mut builder = Cluster::builder().program(Program::Faulty).config(CONFIG);
-        if has_disks {
-            builder = builder.small_disks(DISK_BYTES, FileSystem::Ext4);
+        if let Err(why) = SmallDisk::is_possible(FileSystem::Ext4) {
+            panic!("this test mounts disks, which needs root, loop devices and mkfs.ext4: {why}");
         }
+        // The bounds on disks and on dead bodies are chosen for segments of the usual size.
+        let mut builder = Cluster::builder()
+            .program(Program::Faulty)
+            .default_segments()
+            .small_disks(DISK_BYTES, FileSystem::Ext4)
+            .config(CONFIG);
         let addresses = (1..=3).map(|id| (id, format!("127.0.0.1:{}", ports::free())));
         let addresses: BTreeMap<u64, String> = addresses.collect();
         for (id, address) in &addresses {
@@ -74,21 +77,25 @@ impl Watch {
             addresses,
             rules: fs::read_to_string(folder().join("alerts.yml")).unwrap(),
             phases: Vec::new(),
-            has_disks,
             began: Instant::now(),
         }
     }
 
     async fn look(&self) -> Look {
         let mut nodes = BTreeMap::new();
-        let (at, wall) = (Instant::now(), SystemTime::now());
+        let (began, wall) = (Instant::now(), SystemTime::now());
         for (id, address) in &self.addresses {
             let answer = http::get(address, "/metrics").await;
             let told = answer.ok().filter(|answer| answer.status == 200);
             let told = told.map(|told| timeline::series(&told.body, &self.rules));
             nodes.insert(*id, told);
         }
-        Look { at, wall, nodes }
+        Look {
+            began,
+            ended: Instant::now(),
+            wall,
+            nodes,
+        }
     }
 
     /// What is wrong now goes on for hours, with what `meanwhile` does again and again, and these alerts fire.
@@ -97,42 +104,36 @@ impl Watch {
     }
 
     async fn lasts(&mut self, minutes: u32, fires: &[&'static str], meanwhile: impl AsyncFn()) {
-        for tries_left in (0..TRIES_MAX).rev() {
-            let first = self.look().await;
-            // From the end of the look: on a busy machine that alone takes longer, and nothing would happen in between.
-            let looked_at = Instant::now();
-            while looked_at.elapsed() < BETWEEN {
-                meanwhile().await;
+        let first = self.look().await;
+        let last = until(&format!("signs of {fires:?}"), TOLD_WITHIN, async || {
+            loop {
                 sleep(BETWEEN / 20).await;
-            }
-            let looks = [first, self.look().await];
-            println!("after {:.1?}: {}", self.began.elapsed(), fires.join(", "));
-            self.phases.push(Phase {
-                minutes,
-                looks,
-                fires: fires.to_vec(),
-            });
-            match self.fires_as_it_should() {
-                Ok(()) => return,
-                // On a busy machine a moment may show nothing of what goes on, or a slow sync where all is well.
-                Err(why) if tries_left > 0 => {
-                    println!("once more: {why}");
-                    self.phases.pop();
+                meanwhile().await;
+                if first.ended.elapsed() >= BETWEEN {
+                    break;
                 }
-                Err(why) => panic!("{why}"),
             }
-        }
-    }
-
-    /// Asks Prometheus' own tool about the last phase.
-    fn fires_as_it_should(&self) -> Result<(), String> {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("alerts.yml"), &self.rules).unwrap();
-        let test = timeline::as_test(&self.phases[self.phases.len().saturating_sub(PHASES_SEEN)..]);
-        fs::write(folder.path().join("made.yml"), test).unwrap();
-        let mut promtool = Command::new("promtool");
-        promtool.args(["test", "rules", "made.yml"]);
-        run(promtool.current_dir(folder.path())).map(drop)
+            let last = self.look().await;
+            if !timeline::are_apart(&first, &last) {
+                return Err("the looks take too long");
+            }
+            match fires
+                .iter()
+                .find(|alert| !signs::show(alert, &first, &last))
+            {
+                Some(unseen) => Err(*unseen),
+                None => Ok(last),
+            }
+        })
+        .await;
+        println!("after {:.1?}: {}", self.began.elapsed(), fires.join(", "));
+        self.phases.push(Phase {
+            minutes,
+            looks: [first, last],
+            fires: fires.to_vec(),
+        });
+        let seen = &self.phases[self.phases.len().saturating_sub(PHASES_SEEN)..];
+        fires_as_it_should(&self.rules, seen).unwrap_or_else(|why| panic!("{why}"));
     }
 
     /// Nothing is wrong any more.
@@ -163,7 +164,54 @@ impl Watch {
             Ok(())
         })
         .await;
+        self.all_have_caught_up().await;
+        until("the last trouble to end", TOLD_WITHIN, async || {
+            let left = self.look().await.told().find_map(signs::left);
+            if left.is_some() {
+                // The leader looks at the clocks only when it stamps an entry.
+                troubles::verbs(&self.cluster, &["queue purge idle"]).await;
+            }
+            left.map_or(Ok(()), Err)
+        })
+        .await;
+        self.all_have_caught_up().await;
         self.lasts(WELL_MINUTES, &[], async || {}).await;
+    }
+
+    /// What a node syncs or applies between two looks would be taken to go on for hours.
+    async fn all_have_caught_up(&self) {
+        let leader = self.cluster.leader().await;
+        let last = troubles::number(self, leader, "ticketrail_raft_last_log_index").await;
+        for id in self.cluster.ids() {
+            for name in [
+                "ticketrail_raft_durable_index",
+                "ticketrail_raft_applied_index",
+            ] {
+                until(&format!("{name} {last}"), TOLD_WITHIN, async || {
+                    let index = troubles::number(self, id, name).await;
+                    (index >= last).then_some(()).ok_or((id, index))
+                })
+                .await;
+            }
+        }
+    }
+}
+
+/// Asks Prometheus' own tool about the last of these phases.
+fn fires_as_it_should(rules: &str, phases: &[Phase]) -> Result<(), String> {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("alerts.yml"), rules).unwrap();
+    fs::write(folder.path().join("made.yml"), timeline::as_test(phases)).unwrap();
+    promtool(&["test", "rules", "made.yml"], folder.path())
+}
+
+fn promtool(arguments: &[&str], folder: &Path) -> Result<(), String> {
+    run(Command::new("promtool").args(arguments).current_dir(folder)).map(drop)
+}
+
+fn require_promtool() {
+    if let Err(why) = promtool(&["--version"], &folder()) {
+        panic!("this test needs promtool (`apt-get install prometheus`): {why}");
     }
 }
 
@@ -171,11 +219,23 @@ fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/prometheus")
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
-    if let Err(why) = run(Command::new("promtool").arg("--version")) {
-        return skipped("the test of alerts", &why);
+#[test]
+#[ignore = "needs promtool"]
+fn the_shipped_rules_pass_their_own_tests() {
+    require_promtool();
+    for arguments in [
+        ["check", "rules", "alerts.yml"],
+        ["test", "rules", "alerts.test.yml"],
+        ["check", "config", "prometheus.yml"],
+    ] {
+        promtool(&arguments, &folder()).unwrap_or_else(|why| panic!("{why}"));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs promtool, and root to mount disks"]
+async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
+    require_promtool();
     let mut watch = Watch::start().await;
     troubles::create_queues(&watch.cluster).await;
     streams::create_a_healthy_one(&watch.cluster).await;
@@ -199,17 +259,8 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
     let alerts = alerts.filter(|alert| ![OF_A_MILLION_IDS, OF_OTHER_ADDRESSES].contains(alert));
     let quiet: Vec<&str> = alerts.filter(|alert| !fired.contains(alert)).collect();
-    let of_disks = [
-        "TicketrailPublishesBlocked",
-        "TicketrailStreamFillsDisk",
-        "TicketrailDiskLow",
-        "TicketrailDiskFull",
-        "TicketrailDiskWasFull",
-        "TicketrailDiskFillsSoon",
-    ];
-    let expected: &[&str] = match watch.has_disks {
-        true => &[],
-        false => &of_disks,
-    };
-    assert_eq!(quiet, expected, "no trouble here makes these fire");
+    assert!(
+        quiet.is_empty(),
+        "no trouble here makes these fire: {quiet:?}"
+    );
 }

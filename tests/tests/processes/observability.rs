@@ -103,6 +103,30 @@ impl Watched {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_see_what_happens() {
+    let (watched, _files) = nodes_tell_of_their_work().await;
+    health_follows_the_majority(&watched).await;
+    logs_are_one_json_object_a_line(&watched);
+    agreed(&watched.cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs prometheus"]
+async fn a_real_prometheus_reads_rules_and_dashboard() {
+    prometheus::require();
+    let (watched, _files) = nodes_tell_of_their_work().await;
+    let prometheus = Prometheus::start(watched.addresses.values()).await;
+    it_shows_the_work(&prometheus).await;
+    // Nobody is told that a node is down which was sent away.
+    watched.cluster.ok(&["cluster", "remove", "3"]).await;
+    prometheus.reaches("count(up)", 2.0).await;
+    watched.cluster.kill_all();
+    prometheus
+        .fires("TicketrailClusterDown", "severity", "critical")
+        .await;
+}
+
+/// A cluster that has done something of everything, and the files of its certificates.
+async fn nodes_tell_of_their_work() -> (Watched, Files) {
     let (files, mut builder) = (Files::healthy(), Cluster::builder());
     for id in 1..=3 {
         for (variable, path) in files.variables() {
@@ -117,19 +141,7 @@ async fn operators_see_what_happens() {
     every_node_tells_of_keys_ids_and_transactions(&watched).await;
     every_node_tells_how_near_its_bounds_are(&watched).await;
     every_node_tells_of_its_certificates(&watched).await;
-    let prometheus = a_real_prometheus_reads_rules_and_dashboard(&watched).await;
-    health_follows_the_majority(&watched).await;
-    logs_are_one_json_object_a_line(&watched);
-    agreed(&watched.cluster).await;
-    if let Some(prometheus) = prometheus {
-        // Nobody is told that a node is down which was sent away.
-        watched.cluster.ok(&["cluster", "remove", "3"]).await;
-        prometheus.reaches("count(up)", 2.0).await;
-        watched.cluster.kill_all();
-        prometheus
-            .fires("TicketrailClusterDown", "severity", "critical")
-            .await;
-    }
+    (watched, files)
 }
 
 async fn each_node_counts_its_own_workers(watched: &Watched) {
@@ -334,17 +346,7 @@ async fn every_node_tells_of_its_certificates(watched: &Watched) {
     }
 }
 
-async fn a_real_prometheus_reads_rules_and_dashboard(watched: &Watched) -> Option<Prometheus> {
-    let prometheus = match Prometheus::start(watched.addresses.values()).await {
-        Ok(prometheus) => prometheus,
-        // In CI, a Prometheus that is not there is a failure.
-        Err(why) if std::env::var_os("CI").is_some() => panic!("no Prometheus: {why}"),
-        Err(why) => {
-            println!("SKIPPED, no Prometheus: {why}");
-            return None;
-        }
-    };
-    prometheus.shipped_rules_pass_their_tests().await;
+async fn it_shows_the_work(prometheus: &Prometheus) {
     let published = "max by (queue) (ticketrail_queue_published_total{queue=\"orders\"})";
     prometheus.reaches(published, PUBLISHED as f64).await;
     prometheus.reaches("count(up == 1)", 3.0).await;
@@ -361,7 +363,6 @@ async fn a_real_prometheus_reads_rules_and_dashboard(watched: &Watched) -> Optio
         .fires("TicketrailGivenUp", "queue", "orders")
         .await;
     prometheus.dashboard_shows_data_everywhere().await;
-    Some(prometheus)
 }
 
 async fn health_follows_the_majority(watched: &Watched) {

@@ -2,6 +2,8 @@
 //!
 //! A phase is what the nodes told at two moments. Whatever was going on between them is taken to go on as long as the phase lasts: counters
 //! grow at the rate that was seen, and so do ages and what fills up. All else stays as it was.
+//!
+//! The speed of the machine does not count: what happened between two looks took [`BETWEEN`], however long it really took.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -14,9 +16,24 @@ pub(super) type Series = BTreeMap<String, f64>;
 
 /// What all nodes told at one moment; none of one that did not answer.
 pub(super) struct Look {
-    pub(super) at: Instant,
+    /// The nodes were asked between these two instants.
+    pub(super) began: Instant,
+    pub(super) ended: Instant,
     pub(super) wall: SystemTime,
     pub(super) nodes: BTreeMap<u64, Option<Series>>,
+}
+
+impl Look {
+    /// What those told that answered.
+    pub(super) fn told(&self) -> impl Iterator<Item = &Series> {
+        self.nodes.values().flatten()
+    }
+}
+
+/// Whether two looks are short beside the time between them. Else an age that began anew may have grown as much as one that did not.
+pub(super) fn are_apart(first: &Look, second: &Look) -> bool {
+    let looking = (first.ended - first.began) + (second.ended - second.began);
+    second.began - first.ended >= 2 * looking
 }
 
 /// What went on for a while.
@@ -39,6 +56,13 @@ const GROWS: [&str; 3] = [
 const RECENT: &str = "_recent_";
 /// Times of day, which are told by the clock of the timeline.
 const TIMES: [&str; 2] = ["_timestamp_seconds", "process_start_time_seconds"];
+
+/// The buckets of the log's syncs, up to their bound.
+const SYNCS: &str = "ticketrail_log_sync_seconds_bucket{le=\"";
+/// The bound of the last bucket whose syncs are quick.
+const QUICK_SYNC_SECONDS: f64 = 0.1;
+/// An idle node makes a sync or two between two looks, and a stall of the machine may hit those. That is no slow disk.
+const STALLED_SYNCS_MAX: f64 = 2.0;
 
 /// Reads an answer of `/metrics`, as far as the rules ask for it.
 pub(super) fn series(text: &str, rules: &str) -> Series {
@@ -137,7 +161,8 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
     for phase in phases {
         let told = |look: &Look| look.nodes[&node].as_ref()?.get(name).copied();
         let [first, second] = &phase.looks;
-        let seconds = (second.at - first.at).as_secs_f64();
+        // At least so long lay between the answers of a node.
+        let seconds = (second.began - first.ended).as_secs_f64();
         let Some(last) = told(second) else {
             // It is gone: stale first, then nothing.
             all.push(match phase.minutes {
@@ -159,7 +184,8 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
             }
             None => last,
         };
-        let a_minute = (last - begin) / seconds * 60.0;
+        let goes_on = last - begin - stalled_syncs(phase, node, name).unwrap_or(0.0);
+        let a_minute = goes_on / BETWEEN.as_secs_f64() * 60.0;
         let (from, each) = match () {
             () if TIMES
                 .iter()
@@ -178,7 +204,7 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
                 (from, a_minute)
             }
             // Nothing happened in between that made it young again.
-            () if is_age && a_minute > 54.0 => (begin, 60.0),
+            () if is_age && last - begin > 0.9 * seconds => (begin, 60.0),
             () if !phase.fires.is_empty()
                 && a_minute > 0.0
                 && GROWS.iter().any(|part| name.contains(part)) =>
@@ -194,5 +220,53 @@ fn values(phases: &[Phase], node: u64, name: &str) -> String {
     all.join(" ")
 }
 
-/// Between the two looks of a phase.
+/// How many syncs of this bucket were held up by the machine while nothing was wrong. They happened once, and do not go on.
+fn stalled_syncs(phase: &Phase, node: u64, name: &str) -> Option<f64> {
+    let bound = name.strip_prefix(SYNCS)?.strip_suffix("\"}")?;
+    let added = |bound: &str| {
+        let name = format!("{SYNCS}{bound}\"}}");
+        let told = |look: &Look| look.nodes[&node].as_ref()?.get(&name).copied();
+        Some(told(&phase.looks[1])? - told(&phase.looks[0])?)
+    };
+    let quick = added(&QUICK_SYNC_SECONDS.to_string())?;
+    let is_stall = phase.fires.is_empty() && added("+Inf")? - quick <= STALLED_SYNCS_MAX;
+    is_stall.then_some((added(bound)? - quick).max(0.0))
+}
+
+/// Between the two looks of a phase, at least.
 pub(super) const BETWEEN: Duration = Duration::from_millis(800);
+
+/// The judge itself, on what a node may tell of its syncs while nothing should fire.
+#[test]
+#[ignore = "needs promtool"]
+fn a_stalled_sync_is_no_slow_disk_but_several_are() {
+    super::require_promtool();
+    let rules = std::fs::read_to_string(super::folder().join("alerts.yml")).unwrap();
+    let now = Instant::now();
+    let look = |at, slow: f64| {
+        let buckets = [
+            ("0.05", 9.0),
+            ("0.1", 9.0),
+            ("1", 9.0 + slow),
+            ("+Inf", 9.0 + slow),
+        ];
+        let buckets = buckets.map(|(bound, count)| (format!("{SYNCS}{bound}\"}}"), count));
+        Look {
+            began: at,
+            ended: at,
+            wall: SystemTime::now(),
+            nodes: [(1, Some(buckets.into()))].into(),
+        }
+    };
+    let judged = |slow| {
+        let phase = Phase {
+            minutes: 30,
+            looks: [look(now, 0.0), look(now + BETWEEN, slow)],
+            fires: Vec::new(),
+        };
+        super::fires_as_it_should(&rules, &[phase])
+    };
+    judged(STALLED_SYNCS_MAX).unwrap();
+    let why = judged(STALLED_SYNCS_MAX + 1.0).unwrap_err();
+    assert!(why.contains("TicketrailSlowSyncs"), "{why}");
+}

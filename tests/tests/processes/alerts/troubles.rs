@@ -386,9 +386,7 @@ pub(super) async fn of_clocks_and_disks(watch: &mut Watch) {
     }
     verbs(&cluster, &["queue purge idle"]).await;
     watch.well().await;
-    if watch.has_disks {
-        of_full_disks(watch).await;
-    }
+    of_full_disks(watch).await;
     of_bodies(watch).await;
 }
 

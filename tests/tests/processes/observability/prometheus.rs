@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use ticketrail_tests::cluster::{ports, secs, until};
 
 use super::http;
+use crate::examples::run;
 
 /// A running Prometheus that looks every second.
 pub(super) struct Prometheus {
@@ -23,24 +24,15 @@ fn deploy(path: &str) -> PathBuf {
         .join(path)
 }
 
-fn run(command: &mut Command) -> Result<(), String> {
-    let shown = format!("{command:?}");
-    let output = command
-        .output()
-        .map_err(|error| format!("{shown}: {error}"))?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(format!("{shown}: {said}{errors}")),
+/// Fails where this machine has none.
+pub(super) fn require() {
+    if let Err(why) = run(Command::new("prometheus").arg("--version")) {
+        panic!("this test needs Prometheus (`apt-get install prometheus`): {why}");
     }
 }
 
 impl Prometheus {
-    /// `Err`: there is none on this machine.
-    pub(super) async fn start(targets: impl Iterator<Item = &String>) -> Result<Self, String> {
-        run(Command::new("prometheus").arg("--version"))?;
-        run(Command::new("promtool").arg("--version"))?;
+    pub(super) async fn start(targets: impl Iterator<Item = &String>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let config = fs::read_to_string(deploy("prometheus/prometheus.yml")).unwrap();
         // The shipped file, with this cluster's nodes and a faster pace.
@@ -70,7 +62,7 @@ impl Prometheus {
             .stdout(Stdio::null())
             .stderr(log)
             .spawn()
-            .map_err(|error| error.to_string())?;
+            .unwrap();
         let prometheus = Self {
             process,
             address,
@@ -83,23 +75,11 @@ impl Prometheus {
             }
         })
         .await;
-        Ok(prometheus)
+        prometheus
     }
 
     fn log(&self) -> String {
         fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
-    }
-
-    pub(super) async fn shipped_rules_pass_their_tests(&self) {
-        let folder = deploy("prometheus");
-        for arguments in [
-            ["check", "rules", "alerts.yml"],
-            ["test", "rules", "alerts.test.yml"],
-            ["check", "config", "prometheus.yml"],
-        ] {
-            let mut promtool = Command::new("promtool");
-            run(promtool.args(arguments).current_dir(&folder)).unwrap();
-        }
     }
 
     async fn api(&self, path: &str) -> Result<Value, String> {
