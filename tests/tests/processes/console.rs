@@ -1,7 +1,9 @@
 //! The console, in a real browser on a real cluster: each page, what its buttons do, and that whatever users typed stays text.
 //!
-//! `TICKETRAIL_WRITE_FIXTURES=1 cargo test --workspace --test processes console` takes the pictures of the README and the docs anew.
-//! `TICKETRAIL_STORY=tabs,reaching` runs only these stories, after those of `dead_letters`.
+//! Each story is a test with a cluster and a browser of its own.
+//!
+//! `TICKETRAIL_WRITE_FIXTURES=1 cargo test --workspace --test processes console:: -- --ignored` takes the pictures of the README and the
+//! docs anew.
 
 mod browser;
 mod cluster;
@@ -19,66 +21,143 @@ mod texts;
 
 use std::env;
 use std::path::Path;
-use std::time::Instant;
 
 use tempfile::TempDir;
 use ticketrail_client::{Client, Delivery, QueueSettings, Settlement, Target};
-use ticketrail_tests::cluster::{secs, turn, until};
+use ticketrail_tests::cluster::{Turn, secs, turn, until};
+use tokio::sync::{Mutex, MutexGuard};
 
 use crate::docs::dev::Dev;
-use crate::examples::prepared;
-use browser::Browser;
+use browser::{Browser, Kit};
 
 /// What a page must never take for markup.
 const MARKUP: &str = "<img src=x onerror=\"window.broken=1\">'&amp;";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn people_see_and_do_in_a_browser_what_the_cluster_does() {
-    let Some(kit) = prepared("the console's pages", browser::prepare).await else {
-        return;
-    };
-    let _turn = turn(false).await;
-    let folder = TempDir::new().unwrap();
-    let mut dev = Dev::start(folder.path(), &["--demo"]).await;
-    let said = dev.banner.join("\n");
-    assert!(said.contains(&dev.console()), "{said}");
-    let client = Client::connect([dev.endpoints()]).await.unwrap();
-    let browser = Browser::open(&kit, &dev.console()).await;
-
-    dead_letters::all(&browser, &client).await;
-    story("message_stories", message_stories::all(&browser, &client)).await;
-    story("texts", texts::all(&browser, &client)).await;
-    story("reading", reading::all(&browser, &client)).await;
-    story(
-        "needs_and_workers",
-        needs_and_workers::all(&browser, &client),
-    )
-    .await;
-    story("editing", editing::all(&browser, &client)).await;
-    story("streams", streams::all(&browser, &client)).await;
-    story("cluster", cluster::all(&browser, &mut dev)).await;
-    story("playground", playground::all(&browser, &client, &dev)).await;
-    story("tabs", tabs::all(&browser, &dev)).await;
-    story("reaching", reaching::all(&kit, &dev)).await;
-    story("login", login::all(&kit)).await;
-    let thousands = reading::thousands_of_queues_stay_quick(&browser, &client);
-    story("thousands", thousands).await;
-    browser.close().await;
+#[ignore = "needs chromium and Python"]
+async fn names_and_markup_stay_text() {
+    in_a_browser(async |browser, demo| texts::all(browser, &demo.client).await).await;
 }
 
-/// Runs the stories of one subject, unless only others are asked for.
-fn story(name: &str, stories: impl Future<Output = ()>) -> impl Future<Output = ()> {
-    // All of them together are too large for a thread's stack.
-    let stories = Box::pin(stories);
-    async move {
-        let wanted = env::var("TICKETRAIL_STORY");
-        if wanted.is_ok_and(|wanted| wanted.split(',').all(|one| one != name)) {
-            return;
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn dead_letters_are_found_corrected_and_sent_again() {
+    in_a_browser(async |browser, demo| dead_letters::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn a_message_is_found_and_tells_its_story() {
+    in_a_browser(async |browser, demo| message_stories::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn everybody_can_read_the_pages() {
+    in_a_browser(async |browser, demo| reading::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn thousands_of_queues_stay_quick() {
+    in_a_browser(async |browser, demo| {
+        reading::thousands_of_queues_stay_quick(browser, &demo.client).await
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn queues_in_trouble_and_their_workers_are_shown() {
+    in_a_browser(async |browser, demo| needs_and_workers::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn the_topology_is_edited() {
+    in_a_browser(async |browser, demo| editing::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn streams_and_groups_are_made_and_moved() {
+    in_a_browser(async |browser, demo| streams::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn the_pages_tell_of_nodes_that_die() {
+    in_a_browser(async |browser, demo| cluster::all(browser, &mut demo.dev).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn the_playground_shows_what_its_code_does() {
+    in_a_browser(async |browser, demo| playground::all(browser, &demo.client, &demo.dev).await)
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn many_tabs_share_their_connections() {
+    in_a_browser(async |browser, demo| tabs::all(browser, &demo.dev).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn a_console_is_reached_after_a_restart_and_from_elsewhere() {
+    let (kit, _turns) = prepare().await;
+    Box::pin(reaching::all(&kit, &Demo::start().await.dev)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn users_log_in_and_see_what_they_may() {
+    let (kit, _turns) = prepare().await;
+    Box::pin(login::all(&kit)).await;
+}
+
+/// A running `ticketrail dev --demo`.
+struct Demo {
+    dev: Dev,
+    client: Client,
+    _folder: TempDir,
+}
+
+impl Demo {
+    async fn start() -> Self {
+        let folder = TempDir::new().unwrap();
+        let dev = Dev::start(folder.path(), &["--demo"]).await;
+        let said = dev.banner.join("\n");
+        assert!(said.contains(&dev.console()), "{said}");
+        let client = Client::connect([dev.endpoints()]).await.unwrap();
+        Self {
+            dev,
+            client,
+            _folder: folder,
         }
-        let began = Instant::now();
-        stories.await;
-        println!("{name}: {:.0?}", began.elapsed());
     }
+}
+
+/// Waits until no other story runs: two browsers are too much for two cores.
+async fn prepare() -> (Kit, (MutexGuard<'static, ()>, Turn)) {
+    static ONE_BROWSER: Mutex<()> = Mutex::const_new(());
+    let only = ONE_BROWSER.lock().await;
+    let kit = tokio::task::spawn_blocking(browser::prepare).await.unwrap();
+    let kit = kit.unwrap_or_else(|why| {
+        panic!("this test needs `apt-get install chromium chromium-driver python3-pip`: {why}")
+    });
+    (kit, (only, turn(false).await))
+}
+
+/// Runs a story that begins on the first page of a new cluster.
+async fn in_a_browser(story: impl AsyncFnOnce(&Browser, &mut Demo)) {
+    let (kit, _turns) = prepare().await;
+    let mut demo = Demo::start().await;
+    let browser = Browser::open(&kit, &demo.dev.console()).await;
+    // A story is too large for a thread's stack.
+    Box::pin(story(&browser, &mut demo)).await;
+    browser.close().await;
 }
 
 fn queue(dead_letter: Option<&str>) -> QueueSettings {

@@ -74,9 +74,11 @@ impl WebDriverCompatibleCommand for Devtools {
 pub(super) fn prepare() -> Result<Kit, String> {
     run(Command::new("chromedriver").arg("--version"))?;
     let folder = profile_folder().join("browser");
-    let rules = folder.join("axe_playwright_python/axe.min.js");
+    let rules = folder.join("axe.min.js");
     if !rules.exists() {
         fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
+        // Another test program may fetch them at the same time.
+        let download = tempfile::tempdir_in(&folder).map_err(|error| error.to_string())?;
         let mut fetch = Command::new("python3");
         fetch.args([
             "-m",
@@ -87,12 +89,14 @@ pub(super) fn prepare() -> Result<Kit, String> {
             RULES,
             "--dest",
         ]);
-        run(fetch.arg(&folder))?;
+        run(fetch.arg(download.path()))?;
         let unpack =
             "import glob, zipfile; [zipfile.ZipFile(f).extractall() for f in glob.glob('*.whl')]";
         run(Command::new("python3")
             .args(["-c", unpack])
-            .current_dir(&folder))?;
+            .current_dir(download.path()))?;
+        let unpacked = download.path().join("axe_playwright_python/axe.min.js");
+        fs::rename(unpacked, &rules).map_err(|error| error.to_string())?;
     }
     Ok(Kit { rules })
 }

@@ -7,14 +7,13 @@ use ticketrail_client::{
 use super::browser::Browser;
 use super::{fail, picture, queue, ready};
 
-/// Leaves the queues `payments` and `late`, with two dead letters, for the stories after it.
 pub(super) async fn all(browser: &Browser, client: &Client) {
     what_failed_is_found_and_sent_again(browser, client).await;
     one_copy_is_deleted_and_the_other_corrected(browser, client).await;
 }
 
-/// As a visitor who has read nothing: from the first page to messages that are back at work.
-async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client) {
+/// Three messages of the queue `payments` become dead letters in `late`.
+pub(super) async fn three_payments_fail(client: &Client) {
     client.create_queue("late", queue(None)).await.unwrap();
     client
         .create_queue("payments", queue(Some("late")))
@@ -29,7 +28,11 @@ async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client)
         fail(client, "payments", &delivery).await;
     }
     ready(client, "late", 3).await;
+}
 
+/// As a visitor who has read nothing: from the first page to messages that are back at work.
+async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client) {
+    three_payments_fail(client).await;
     browser.says("late has 3 dead letters").await;
     browser.size(1_200, 1_000).await;
     picture(browser, "overview").await;

@@ -7,10 +7,12 @@ use ticketrail_client::proto::{ApplyTopologyRequest, DeclaredQueue, Topology};
 use ticketrail_client::{Client, Publication};
 
 use super::browser::{Browser, ENTER, HOME};
+use super::dead_letters::three_payments_fail;
 use super::queue;
 use crate::number;
 
 pub(super) async fn all(browser: &Browser, client: &Client) {
+    three_payments_fail(client).await;
     everybody_can_read_each_page(browser).await;
     a_selection_outlasts_refreshes(browser, client).await;
     the_search_field_is_one_key_away(browser).await;
@@ -127,7 +129,6 @@ async fn a_chart_tells_its_values(browser: &Browser) {
     browser.is(&hidden).await;
 }
 
-/// Leaves its queues, so it comes after all stories that read lists.
 pub(super) async fn thousands_of_queues_stay_quick(browser: &Browser, client: &Client) {
     // A list must bear 9,000.
     let count = number("TICKETRAIL_CONSOLE_QUEUES", 2_000);
