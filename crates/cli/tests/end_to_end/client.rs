@@ -217,13 +217,8 @@ async fn closing_gives_back_without_counting(client: &Client) {
 
 /// It extends nothing, and the last message waits longer than a lease.
 async fn a_slow_consumer_keeps_what_it_has_not_begun(client: &Client) {
-    // A process that stalls rightly loses the short lease. One that does not keep what waits loses both.
-    if work_slowly(client, "slow", 2).await.is_err() {
-        work_slowly(client, "slower", 8).await.unwrap();
-    }
-}
-
-async fn work_slowly(client: &Client, queue: &str, lease_s: u64) -> Result<(), String> {
+    // Each message leaves two seconds of it for a process that stalls.
+    let (queue, lease) = ("slow", Duration::from_secs(5));
     let settings = QueueSettings::default();
     client.create_queue(queue, settings).await.unwrap();
     let producer = client.producer().start().await.unwrap();
@@ -231,20 +226,17 @@ async fn work_slowly(client: &Client, queue: &str, lease_s: u64) -> Result<(), S
         producer.publish(queue, number.to_string()).await.unwrap();
     }
     producer.close().await.unwrap();
-    let lease = Duration::from_secs(lease_s);
     let consumer = client.consumer(queue).lease(lease).start();
     let mut consumer = consumer.await.unwrap();
     for number in 0..3 {
         let working = next(&mut consumer).await;
         let lost = working.lease_lost();
         let work = tokio::time::timeout(lease * 3 / 5, lost.cancelled());
-        let is_kept = work.await.is_err() && working.delivery_count() == 1;
-        if !is_kept || working.ack().await.unwrap() != SettleOutcome::Ok {
-            return Err(format!("the lease of {number} was lost"));
-        }
+        assert!(work.await.is_err(), "the lease of {number} was lost");
+        assert_eq!(working.delivery_count(), 1);
+        assert_eq!(working.ack().await.unwrap(), SettleOutcome::Ok);
     }
     consumer.close().await.unwrap();
-    Ok(())
 }
 
 async fn a_repeated_attempt_gets_the_same_leases(client: &Client) {

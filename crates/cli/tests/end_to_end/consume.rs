@@ -69,19 +69,11 @@ impl Place {
 
     /// So many messages are in the queue, all of them ready, and none of them counts a delivery.
     fn is_untouched(&self, queue: &str, messages: usize) {
-        self.counts_no_delivery(queue, messages).unwrap();
-    }
-
-    /// As [`Self::is_untouched`], but a counted delivery is left to the caller: a stall may have ended a short lease.
-    fn counts_no_delivery(&self, queue: &str, messages: usize) -> Result<(), String> {
         let left = self.dev.json(&["queue", "peek", queue, "-n", "1000"]);
-        if let Some(counted) = left.iter().find(|one| one["delivery_count"] != 0) {
-            return Err(format!("{queue}: {counted}"));
-        }
-        let is_ready = |message: &Value| message["state"] == "ready";
-        assert!(left.iter().all(is_ready), "{queue}: {left:#?}");
+        let untouched =
+            |message: &Value| message["state"] == "ready" && message["delivery_count"] == 0;
+        assert!(left.iter().all(untouched), "{queue}: {left:#?}");
         assert_eq!(left.len(), messages, "{queue}");
-        Ok(())
     }
 
     /// Exit code, output and standard error of a line for the shell, in which `$t` is the program.
@@ -194,18 +186,14 @@ impl Drop for Consuming {
 }
 
 fn a_look_gives_back_what_it_showed(place: &Place) {
-    // A process that stalls rightly loses the short lease. One that does not extend loses both.
-    let looked = look(place, "looked-at", 1).or_else(|_| look(place, "looked-at-longer", 5));
-    looked.unwrap();
-}
-
-fn look(place: &Place, queue: &str, lease_s: u32) -> Result<(), String> {
-    place.queue(queue, &["--lease", &format!("{lease_s}s")], 25);
+    let queue = "looked-at";
+    // It is extended each second, which leaves two for a process that stalls.
+    place.queue(queue, &["--lease", "3s"], 25);
     // Longer than a lease.
-    let look = format!("consume {queue} --raw --hold {}s", 2 * lease_s);
+    let look = format!("consume {queue} --raw --hold 5s");
     let line = format!("script -qec 'stty rows 12 cols 80; $t {look}' /dev/null");
     let (_, seen, _) = place.shell(&line);
-    place.counts_no_delivery(queue, 25)?;
+    place.is_untouched(queue, 25);
     let expected = "\n9\r\n10\r\n10 of 25 messages shown, not removed";
     assert!(seen.contains(expected), "{seen}");
     let released = format!("10 messages released to `{queue}`");
@@ -213,14 +201,13 @@ fn look(place: &Place, queue: &str, lease_s: u32) -> Result<(), String> {
 
     // Where there is no terminal, somebody may want all of it.
     let (code, printed, said) = place.shell(&format!("$t {look}"));
-    place.counts_no_delivery(queue, 25)?;
+    place.is_untouched(queue, 25);
     assert_eq!((code, printed.lines().count()), (0, 25), "{printed}{said}");
     assert!(said.contains("25 messages shown, not removed"), "{said}");
 
     let (code, printed, said) = place.shell(&format!("$t consume {queue} --raw -n 3"));
-    place.counts_no_delivery(queue, 25)?;
+    place.is_untouched(queue, 25);
     assert_eq!((code, &*printed, &*said), (0, "1\n2\n3\n", ""));
-    Ok(())
 }
 
 fn who_reads_one_message_costs_one(place: &Place) {

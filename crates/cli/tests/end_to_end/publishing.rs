@@ -160,17 +160,11 @@ fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
     let input = folder.join("bounded");
     fs::write(&input, "1\n2\n3\n4\n").unwrap();
     let file = input.to_str().unwrap();
-    let fill = |queue: &'static str, timeout: &'static str| {
-        dev.ok(&["queue", "create", queue, "--max-messages", "2"]);
-        let publish = ["publish", queue, "--lines", "--file", file];
-        let (code, text) = dev.refused(&[&publish[..], &["--timeout", timeout]].concat());
-        (queue, publish, code, text)
-    };
-    // After a stall the time is over before the queue has refused anything.
-    let (queue, publish, code, text) = match fill("bounded", "1s") {
-        (.., text) if !text.contains("QUEUE_FULL") => fill("bounded-too", "8s"),
-        refused => refused,
-    };
+    let queue = "bounded";
+    dev.ok(&["queue", "create", queue, "--max-messages", "2"]);
+    let publish = ["publish", queue, "--lines", "--file", file];
+    // Also after a stall there is time for the queue to refuse.
+    let (code, text) = dev.refused(&[&publish[..], &["--timeout", "4s"]].concat());
     // Another code would say that nothing was done.
     assert!(code == 1 && text.contains("QUEUE_FULL"), "{text}");
     assert!(
