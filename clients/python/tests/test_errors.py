@@ -64,6 +64,7 @@ def test_an_error_is_one_of_grpc_and_crosses_processes(cluster: Cluster) -> None
         assert (error.code(), error.stored) == (grpc.StatusCode.NOT_FOUND, 0)
         assert error.reason == ticketrail.reason(error) == "QUEUE_NOT_FOUND"
         assert ("ticketrail-queue", "nothing-like-it") in error.trailing_metadata()
+        assert {item.key: item.value for item in error.trailing_metadata()}["ticketrail-queue"] == "nothing-like-it"
 
 
 @pytest.mark.parametrize(

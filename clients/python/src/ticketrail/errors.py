@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import traceback
 from collections.abc import Iterable
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 import grpc
 from google.protobuf import any_pb2, empty_pb2
@@ -41,6 +41,13 @@ KEYWORDS = {"GROUP_REQUIRED": "the keyword is `group=`", "TLS_REQUIRED": "pass i
 CALLS = re.compile(rf"\b({'|'.join(METHODS)})\b")
 
 
+class Metadatum(NamedTuple):
+    """An item of `Error.trailing_metadata()`. Its fields have the names that gRPC gives them."""
+
+    key: str
+    value: str | bytes
+
+
 class Error(grpc.RpcError):
     """A call has failed. `str(error)` is one line that says why, and what to do.
 
@@ -61,7 +68,7 @@ class Error(grpc.RpcError):
         super().__init__(text)
         self._code = code
         self._details = text
-        self._metadata = tuple((name, value) for name, value in metadata)
+        self._metadata = tuple(Metadatum(key, value) for key, value in metadata)
         self.reason: str = reason(self)
         self.stored: int = 0
 
@@ -74,7 +81,7 @@ class Error(grpc.RpcError):
         return self._details
 
     def trailing_metadata(self) -> Any:
-        """Pairs of a name and a value, such as `("ticketrail-queue", "orders")`."""
+        """Pairs of a `key` and a `value`, such as `("ticketrail-queue", "orders")`."""
         return self._metadata
 
     def initial_metadata(self) -> Any:
