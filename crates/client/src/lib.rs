@@ -341,6 +341,26 @@
 //! | WARN | A handler failed. An outage began, lasts (after 10 s, then ever more rarely, down to every 5 min) or ended. Leases were lost. A drain interrupted handlers. A producer ended. The retry budget is spent. |
 //! | DEBUG | A call is tried again. A stream was opened. A handler said "not now". A node stops. A producer is told to wait. The spans are `call`, `producer`, `consumer`, `worker` and `job`. |
 //! | TRACE | Frames, and each handler that ended well. |
+//!
+//! # Newer releases
+//!
+//! A program that compiles with release 0.3.0 or a later one also compiles with every newer release. Items are added, and never removed
+//! or changed. The generated types of [`proto`] gain fields and values, and [`Reason`] gains values. So end each literal of a generated
+//! message with `..Default::default()`, each pattern of one with `..`, and each `match` on such an enum with `_`.
+//!
+//! ```no_run
+//! use ticketrail_client::{MessageFilter, MessageState};
+//!
+//! let filter = MessageFilter { message_ids: vec![7], ..Default::default() };
+//! # let state = MessageState::Ready;
+//! let word = match state {
+//!     MessageState::Ready => "ready",
+//!     _ => "not ready",
+//! };
+//! ```
+//!
+//! The generated traits for servers gain a method with each new call. Take [`Bytes`], [`CancellationToken`], [`Code`] and [`prost_types`]
+//! from this crate: a newer release may depend on newer versions of theirs.
 #![deny(missing_docs, rustdoc::broken_intra_doc_links)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
