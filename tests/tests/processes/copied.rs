@@ -15,13 +15,12 @@ use tokio::process::Command;
 use crate::examples::{Example, addresses, built_in_go, prepared};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python, Go and IPv6 on loopback"]
 async fn copied_programs_lose_nothing_and_find_their_nodes() {
-    let (Some(python), Some(go)) = tokio::join!(
+    let (python, go) = tokio::join!(
         prepared("copied programs in python", crate::python::prepare),
         prepared("copied programs in go", built_in_go)
-    ) else {
-        return;
-    };
+    );
     let [python, go] = [Language::Python(python), Language::Go(go)].map(Copier::new);
 
     let first = Cluster::builder().nodes(1).start().await;

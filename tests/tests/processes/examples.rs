@@ -2,6 +2,7 @@
 //! they say is confirmed is worked on and acknowledged, exactly that, though the leader dies in the middle.
 
 mod logins;
+pub(crate) mod runner;
 
 use std::collections::BTreeSet;
 use std::env;
@@ -17,7 +18,8 @@ use ticketrail_tests::cluster::program::{self, profile_folder};
 use ticketrail_tests::cluster::{Cluster, secs, until, within};
 use tokio::process::{Child, Command as AsyncCommand};
 
-use crate::{python, skipped};
+use self::runner::{Programs, Runner};
+use crate::{go, python};
 
 /// So many that the leader dies in the middle, whatever the machine.
 const MESSAGES: usize = 3_000;
@@ -25,10 +27,26 @@ const MESSAGES: usize = 3_000;
 const MESSAGES_PIPELINED: usize = 15_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
+async fn a_program_in_python_publishes_and_another_works() {
+    let python = prepared("the examples in python", python::prepare).await;
+    let folder = root().join("examples/python");
+    let runner = Runner::new(Programs::Python { python, folder }).await;
+    runner.shop_and_workers().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Go"]
+async fn a_program_in_go_publishes_and_another_works() {
+    let built = prepared("the examples in go", built_in_go).await;
+    let runner = Runner::new(Programs::Go { built }).await;
+    runner.shop_and_workers().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn the_python_examples_survive_a_leader_kill() {
-    let Some(python) = prepared("the examples in python", python::prepare).await else {
-        return;
-    };
+    let python = prepared("the examples in python", python::prepare).await;
     let cluster = Cluster::start().await;
     let program = |name: &str| python::example(&python, name);
     survive(&cluster, &WORK, &program).await;
@@ -37,10 +55,9 @@ async fn the_python_examples_survive_a_leader_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Go"]
 async fn the_go_examples_survive_a_leader_kill() {
-    let Some(programs) = prepared("the examples in go", built_in_go).await else {
-        return;
-    };
+    let programs = prepared("the examples in go", built_in_go).await;
     let cluster = Cluster::start().await;
     let program = |name: &str| AsyncCommand::new(programs.join(name));
     survive(&cluster, &WORK, &program).await;
@@ -53,7 +70,7 @@ pub(crate) fn built_in_go() -> Result<PathBuf, String> {
     static BUILT: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let build = || {
         let built = profile_folder().join("go");
-        run(Command::new(root().join("examples/go/build")).arg(&built))?;
+        run(Command::new(root().join("examples/go/build")).arg(&built)).map_err(go::needed)?;
         Ok(built.join("bin"))
     };
     BUILT.get_or_init(build).clone()
@@ -65,9 +82,7 @@ async fn the_rust_examples_survive_a_leader_kill() {
         let built = ["publish", "work", "receive", "dead_letters"].map(program::example);
         Ok(built[0].with_file_name(""))
     };
-    let Some(programs) = prepared("the examples in rust", build).await else {
-        return;
-    };
+    let programs = prepared("the examples in rust", build).await;
     let cluster = Cluster::start().await;
     let program = |name: &str| AsyncCommand::new(programs.join(name));
     survive(&cluster, &RUST_RECEIVE, &program).await;
@@ -344,19 +359,16 @@ impl Example {
     }
 }
 
-/// Makes what a program in another language needs. None where this machine cannot, which is a failure
-/// in CI.
+/// Makes what a test needs from outside, such as Python or Go.
+///
+/// # Panics
+/// Where this machine cannot: a test that does not run has not passed.
 pub(crate) async fn prepared<T: Send + 'static>(
     what: &str,
     prepare: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> Option<T> {
-    match tokio::task::spawn_blocking(prepare).await.unwrap() {
-        Ok(made) => Some(made),
-        Err(why) => {
-            skipped(what, &why);
-            None
-        }
-    }
+) -> T {
+    let made = tokio::task::spawn_blocking(prepare).await.unwrap();
+    made.unwrap_or_else(|why| panic!("{what} cannot run: {why}"))
 }
 
 /// Runs a command to its end; what it said on an error.

@@ -35,14 +35,12 @@ const HUGE_BYTES: usize = 5_000_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ordinary_use_costs_no_message() {
-    let python = prepared("workers in python", python::prepare).await;
     let cluster = Cluster::builder().config(LIMITS).start().await;
     cluster.has_newest_version().await;
     let client = connect(&cluster).await;
     // All at once: what takes time is that leases end.
     tokio::join!(
         a_look_is_no_delivery(&cluster, &client),
-        slow_workers_finish(&cluster, &client, python.as_deref()),
         who_hangs_keeps_nothing_from_others(&cluster, &client),
         who_crashes_takes_one_message_along(&cluster, &client),
         large_messages_come_in_several_answers(&cluster, &client),
@@ -90,15 +88,19 @@ async fn a_look_is_no_delivery(cluster: &Cluster, client: &Client) {
     assert_eq!(left.len(), SCREENFUL);
 }
 
-async fn slow_workers_finish(cluster: &Cluster, client: &Client, python: Option<&Path>) {
-    let Some(python) = python else {
-        return;
-    };
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
+async fn slow_workers_in_python_finish() {
+    let python = &prepared("workers in python", python::prepare).await;
+    let cluster = &Cluster::builder().config(LIMITS).start().await;
+    cluster.has_newest_version().await;
+    let client = &connect(cluster).await;
     tokio::join!(
         a_slow_worker_finishes(cluster, client, python, ("slow", 10, 10)),
         // These wait at their node, longer than a lease, until the worker reads on.
         a_slow_worker_finishes(cluster, client, python, ("slow and large", 20, LARGE_BYTES)),
     );
+    agreed(cluster).await;
 }
 
 /// It holds all messages from the start, and needs longer than a lease for them.

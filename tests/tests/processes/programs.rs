@@ -38,10 +38,9 @@ const FILM_MS: usize = 16_000;
 const CONVERT_ASYNC: &str = "convert_async";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn programs_in_python_go_on_without_frozen_and_dead_nodes() {
-    let Some(python) = prepared("the programs in python", python::prepare).await else {
-        return;
-    };
+    let python = prepared("the programs in python", python::prepare).await;
     // They leave a frozen node after 3 to 5 s, and then do a whole round, or two.
     let program = |name: &str| match name {
         CONVERT_ASYNC => python::helper(&python, name),
@@ -51,10 +50,9 @@ async fn programs_in_python_go_on_without_frozen_and_dead_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Go"]
 async fn programs_in_go_go_on_without_frozen_and_dead_nodes() {
-    let Some(programs) = prepared("the programs in go", built_in_go).await else {
-        return;
-    };
+    let programs = prepared("the programs in go", built_in_go).await;
     // Calls of this release of gRPC leave a frozen node after 10 s, and its connection after 13 s.
     let program = |name: &str| AsyncCommand::new(programs.join(name));
     survive(secs(60), ["convert"; 2], program).await;

@@ -12,16 +12,15 @@ use ticketrail_tests::cluster::{Cluster, secs, until};
 use tokio::process::Command as AsyncCommand;
 use tokio::time::timeout;
 
-pub(crate) use self::environment::{environment, generate, generated, prepare};
+pub(crate) use self::environment::{environment, generate, generated, prepare, with_frameworks};
 use crate::examples::{prepared, root};
 
 const MESSAGES: u64 = 600;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn a_python_client_survives_a_leader_kill() {
-    let Some(python) = prepared("the python client", prepare).await else {
-        return;
-    };
+    let python = prepared("the python client", prepare).await;
     let cluster = Cluster::start().await;
     cluster.queue("from-python").create().await;
     // The client starts on the node that will die.

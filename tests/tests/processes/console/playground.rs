@@ -123,9 +123,7 @@ async fn the_playground_shows_what_a_control_does(browser: &Browser, client: &Cl
 
 /// What is shown to be copied runs, for each type of exchange and for the stream.
 async fn its_code_does_the_same(browser: &Browser, dev: &Dev) {
-    let Some(python) = prepared("the playground's code", python::prepare).await else {
-        return;
-    };
+    let python = prepared("the playground's code", python::prepare).await;
     let folder = TempDir::new().unwrap();
     let client = Client::connect([dev.endpoints()]).await.unwrap();
     let run = |program: &str| {

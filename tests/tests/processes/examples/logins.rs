@@ -11,6 +11,7 @@ use crate::docs::dev::Dev;
 use crate::python;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python and Go"]
 async fn the_examples_log_in_by_a_token_and_by_a_certificate() {
     let (python, go, rust) = tokio::join!(
         prepared("the login in python", python::prepare),
@@ -51,7 +52,7 @@ async fn the_examples_log_in_by_a_token_and_by_a_certificate() {
         ("TICKETRAIL_KEY", "shipping.key"),
     ];
 
-    let languages: [(&str, Option<PathBuf>, Publisher); 3] = [
+    let languages: [(&str, PathBuf, Publisher); 3] = [
         ("python", python, |python| {
             python::example(python, "publish")
         }),
@@ -59,7 +60,6 @@ async fn the_examples_log_in_by_a_token_and_by_a_certificate() {
         ("rust", rust, |program| Command::new(program)),
     ];
     for (language, built, publisher) in languages {
-        let Some(built) = built else { continue };
         let publish = |queue: &str, login: &[(&str, &str)]| {
             let mut command = in_cluster(publisher(&built));
             command.args([queue, "1"]).envs(login.iter().copied());

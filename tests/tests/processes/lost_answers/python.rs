@@ -11,13 +11,9 @@ use crate::examples::{Example, prepared};
 use crate::python;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn what_the_package_repeats_is_done_once() {
-    if prepared("lost answers in python", python::prepare)
-        .await
-        .is_none()
-    {
-        return;
-    }
+    prepared("lost answers in python", python::prepare).await;
     let cluster = one_node().await;
     let scene = async |queue| Scene::new(&cluster, queue).await;
     tokio::join!(

@@ -22,10 +22,9 @@ for number in range(200):
 "#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn python_goes_to_another_node_where_one_is_full() {
-    let Some(python) = prepared("a client in python", python::prepare).await else {
-        return;
-    };
+    let python = prepared("a client in python", python::prepare).await;
     let limit = format!("limits.connections_max = {CONNECTIONS}");
     let watched = Watched::start_with(Cluster::builder().config(&limit)).await;
     let cluster = &watched.cluster;

@@ -10,13 +10,9 @@ use crate::examples::{Example, prepared};
 use crate::python;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn only_a_handler_that_ran_to_its_end_acknowledges() {
-    if prepared("odd ends in python", python::prepare)
-        .await
-        .is_none()
-    {
-        return;
-    }
+    prepared("odd ends in python", python::prepare).await;
     let cluster = one_node().await;
     for way in ["function", "session"] {
         by_what_they_raise_and_return(&cluster, way).await;

@@ -12,7 +12,6 @@ use ticketrail_tests::cluster::{Cluster, ports, secs, until, users};
 use tokio::process::Command as AsyncCommand;
 
 use crate::examples::{Example, prepared, root, run};
-use crate::say_skipped;
 
 /// What makes a command the first process of a namespace of its own.
 const UNSHARE: [&str; 4] = ["--map-root-user", "--pid", "--fork", "--kill-child"];
@@ -20,14 +19,11 @@ const UNSHARE: [&str; 4] = ["--map-root-user", "--pid", "--fork", "--kill-child"
 const WAYS: [&str; 3] = ["threads", "tasks", "function"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python and user namespaces"]
 async fn a_worker_that_is_process_1_stops_at_sigterm() {
-    const TEST: &str = "a worker as process 1";
-    if let Err(why) = run(Command::new("unshare").args(UNSHARE).arg("true")) {
-        return say_skipped(TEST, &why);
-    }
-    let Some(python) = prepared(TEST, super::prepare).await else {
-        return;
-    };
+    run(Command::new("unshare").args(UNSHARE).arg("true"))
+        .expect("this test needs `unshare`, and the right to make user and PID namespaces");
+    let python = prepared("a worker as process 1", super::prepare).await;
     let cluster = Cluster::builder().nodes(1).start().await;
     join_all(WAYS.map(async |way| {
         it_finishes_what_it_began(&python, &cluster, way).await;

@@ -10,7 +10,9 @@ use ticketrail_tests::cluster::program::profile_folder;
 
 use crate::examples::{root, run};
 
-/// The Python that all tests share: it has the package, today's gRPC, the tools, and what the examples need.
+const TOOLS: &str = "tests/python/requirements.txt";
+
+/// The Python that all tests share: it has the package, and the pinned gRPC and tools of `tests/python/requirements.txt`.
 pub(crate) fn prepare() -> Result<PathBuf, String> {
     static PYTHON: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let prepare = || {
@@ -21,13 +23,28 @@ pub(crate) fn prepare() -> Result<PathBuf, String> {
     PYTHON.get_or_init(prepare).clone()
 }
 
+/// The same, with mypy and with FastAPI and Jupyter for the examples. What these depend on is not pinned, so it is not for the gate.
+pub(crate) fn with_frameworks() -> Result<PathBuf, String> {
+    static PYTHON: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    let prepare = || {
+        let requirements = [
+            read(TOOLS),
+            read("examples/python/requirements.txt"),
+            pinned(".ci/lint-requirements.txt", "mypy"),
+        ];
+        let python = with_requirements("python-frameworks", "python3", &requirements.join("\n"))?;
+        install_wheel(&python)?;
+        Ok(python)
+    };
+    PYTHON.get_or_init(prepare).clone()
+}
+
 /// A Python with the package, pytest, and the oldest releases that the package asks for.
 pub(super) fn oldest() -> Result<PathBuf, String> {
     static PYTHON: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let prepare = || {
-        let tools = read("tests/python/requirements.txt");
-        let pytest = tools.lines().find(|line| line.starts_with("pytest=="));
-        let requirements = format!("{}\n{}\n", lower_bounds().join("\n"), pytest.unwrap());
+        let pytest = pinned(TOOLS, "pytest");
+        let requirements = format!("{}\n{pytest}\n", lower_bounds().join("\n"));
         let python = with_requirements("python-oldest", oldest_interpreter()?, &requirements)?;
         install_wheel(&python)?;
         Ok(python)
@@ -46,7 +63,7 @@ pub(super) fn lower_bounds() -> Vec<String> {
     bounds.collect()
 }
 
-/// A folder for `PYTHONPATH` with stubs of today's `grpcio-tools`. They hide the installed package.
+/// A folder for `PYTHONPATH` with stubs of the pinned `grpcio-tools`. They hide the installed package.
 pub(crate) fn generated(python: &Path) -> &'static Path {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
     FOLDER.get_or_init(|| {
@@ -71,14 +88,16 @@ pub(crate) fn generate(python: &Path, protos: &Path, folder: &Path) {
 }
 
 /// The Python of an environment with what a file of the sources lists.
-pub(crate) fn environment(name: &str, requirements: &str) -> Result<PathBuf, String> {
-    with_requirements(name, "python3", &read(requirements))
+pub(crate) fn environment(name: &str, requirements: &str) -> PathBuf {
+    let python = with_requirements(name, "python3", &read(requirements));
+    python.unwrap_or_else(|why| panic!("{requirements} cannot be installed: {why}"))
 }
 
 /// Makes an empty environment in a folder; says where its Python is.
 pub(super) fn create(interpreter: &str, folder: &Path) -> Result<PathBuf, String> {
     let mut venv = Command::new(interpreter);
-    run(venv.args(["-m", "venv", "--clear"]).arg(folder))?;
+    run(venv.args(["-m", "venv", "--clear"]).arg(folder))
+        .map_err(|why| format!("{why}\ninstall Python 3.11 with venv: python3 and python3-venv"))?;
     Ok(folder.join("bin/python"))
 }
 
@@ -95,7 +114,6 @@ pub(super) fn wheel() -> Result<PathBuf, String> {
         let built = TempDir::new_in(profile_folder()).unwrap();
         let mut build = pip(&with_tools()?, "wheel");
         build.args(["--no-deps", "--no-build-isolation", "--wheel-dir"]);
-        // It needs nothing more of the machine, so a failure is no reason to skip a test.
         run(build.arg(built.path()).arg(root().join("clients/python"))).unwrap();
         let file = fs::read_dir(built.path()).unwrap().next().unwrap().unwrap();
         let wheel = profile_folder().join("python").join(file.file_name());
@@ -107,11 +125,7 @@ pub(super) fn wheel() -> Result<PathBuf, String> {
 
 fn with_tools() -> Result<PathBuf, String> {
     static PYTHON: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    let lists = [
-        "tests/python/requirements.txt",
-        "examples/python/requirements.txt",
-    ];
-    let prepare = || with_requirements("python", "python3", &lists.map(read).join("\n"));
+    let prepare = || with_requirements("python", "python3", &read(TOOLS));
     PYTHON.get_or_init(prepare).clone()
 }
 
@@ -153,6 +167,13 @@ fn install_wheel(python: &Path) -> Result<(), String> {
         fs::copy(wheel, installed).unwrap();
     }
     Ok(())
+}
+
+/// The line `name==version` of a list of requirements.
+fn pinned(list: &str, name: &str) -> String {
+    let (list, start) = (read(list), format!("{name}=="));
+    let line = list.lines().find(|line| line.starts_with(&start));
+    line.unwrap().to_owned()
 }
 
 fn read(source: &str) -> String {

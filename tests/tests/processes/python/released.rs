@@ -3,16 +3,15 @@
 //! They were written against a folder `ticketrail` that lay beside them. Here that folder is left out.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::Command;
 
-use futures::future::join_all;
 use tempfile::TempDir;
-use ticketrail_tests::cluster::{Cluster, secs, until};
 use ticketrail_tests::release::Release;
 use tokio::process::Command as AsyncCommand;
 
-use crate::examples::{Example, prepared, root, run};
+use crate::examples::runner::{Programs, Runner};
+use crate::examples::{prepared, root, run};
 
 const RELEASE: Release = Release::ALL[1];
 
@@ -30,22 +29,21 @@ const PATTERNS: [(&str, usize, &str); 9] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python, and the history of the repository"]
 async fn programs_of_the_release_run_unchanged_on_the_package() {
-    let (Some(python), Some(folder)) = (
-        prepared("old programs in python", super::prepare).await,
-        prepared("the examples of the release", examples_from_git).await,
-    ) else {
-        return;
-    };
-    let cluster = Cluster::builder().nodes(1).start().await;
-    cluster.has_newest_version().await;
-    let old = Old {
-        python,
-        folder,
-        cluster,
-    };
-    tokio::join!(old.patterns(), old.consumers(), old.shop_of_the_fixtures());
-    tokio::join!(old.questions(), old.letters());
+    let python = prepared("old programs in python", super::prepare).await;
+    let examples = prepared("the examples of the release", examples_from_git).await;
+    let runner = Runner::new(Programs::Python {
+        python: python.clone(),
+        folder: examples.path().to_owned(),
+    });
+    let runner = runner.await;
+    tokio::join!(
+        runner.with_arguments(),
+        shop_of_the_fixtures(&runner, &python),
+        patterns(&runner),
+        an_exception_makes_a_dead_letter(&runner),
+    );
 }
 
 fn examples_from_git() -> Result<TempDir, String> {
@@ -61,108 +59,36 @@ fn examples_from_git() -> Result<TempDir, String> {
     Ok(folder)
 }
 
-struct Old {
-    python: PathBuf,
-    folder: TempDir,
-    cluster: Cluster,
+async fn patterns(runner: &Runner) {
+    for (name, count, last) in PATTERNS {
+        let lines = runner.pattern(name).await;
+        let is_as_shown = lines.len() == count && lines[count - 1].starts_with(last);
+        assert!(is_as_shown, "{name}: {lines:?}");
+    }
 }
 
-impl Old {
-    fn command(&self, arguments: &[&str]) -> AsyncCommand {
-        let mut command = AsyncCommand::new(&self.python);
-        command
-            .args(arguments)
-            .env("TICKETRAIL_NODES", self.cluster.endpoints())
-            .current_dir(self.folder.path());
-        command
-    }
+/// `workers` fails at a message of `publish`, which does not begin with a number.
+async fn an_exception_makes_a_dead_letter(runner: &Runner) {
+    let cluster = &runner.cluster;
+    cluster.queue("failed").create().await;
+    let texts = cluster.queue("texts").max_deliveries(1);
+    texts.dead_letters_to("failed").create().await;
+    runner.run("publish", &["texts", "1"]).await;
+    let mut workers = runner.start("workers", &["texts", "1"]);
+    let dead = cluster.stats_when("failed", "a dead letter", |stats| stats.ready == 1);
+    dead.await;
+    workers.interrupt().await;
+    workers.succeeded().await;
+    let said = runner.run("letters", &["failed"]).await;
+    assert_eq!(said[0], "1 max_deliveries from texts");
+}
 
-    fn start(&self, arguments: &[&str]) -> Example {
-        Example::start(self.command(arguments), false)
+/// It checks its own answers.
+async fn shop_of_the_fixtures(runner: &Runner, python: &Path) {
+    for part in ["fill", "show", "finish"] {
+        let mut shop = AsyncCommand::new(python);
+        shop.arg(RELEASE.fixture("shop.py")).arg(part);
+        runner.start_command(shop).succeeded().await;
     }
-
-    /// Runs a program to its end; what it printed.
-    async fn run(&self, arguments: &[&str]) -> Vec<String> {
-        let mut program = self.start(arguments);
-        program.succeeded().await;
-        program.lines("")
-    }
-
-    /// Each has a namespace, since they use the same names with other settings.
-    async fn patterns(&self) {
-        for (name, count, last) in PATTERNS {
-            self.cluster.ok(&["namespace", "create", name]).await;
-            let mut command = self.command(&[&format!("{name}.py")]);
-            command.env("TICKETRAIL_NAMESPACE", name);
-            let mut program = Example::start(command, false);
-            program.succeeded().await;
-            let lines = program.lines("");
-            let is_as_shown = lines.len() == count && lines[count - 1].starts_with(last);
-            assert!(is_as_shown, "{name}: {lines:?}");
-        }
-    }
-
-    /// Two orders for each program that takes messages.
-    async fn consumers(&self) {
-        let consumers: [(&str, &[&str], &str); 5] = [
-            ("workers", &["2"], "done ben"),
-            ("convert", &[], "converted ben"),
-            ("batches", &["rows.db"], "2 rows"),
-            ("work", &[], "acknowledged 2 ben"),
-            ("consume", &[], "worked on 2 ben"),
-        ];
-        join_all(consumers.map(async |(queue, more, line)| {
-            self.cluster.queue(queue).create().await;
-            let list = format!("{queue}.txt");
-            fs::write(self.folder.path().join(&list), "1 ann\n2 ben\n").unwrap();
-            let sent = self.run(&["shop.py", &list, queue]).await;
-            assert_eq!(sent, ["sent 2 orders"]);
-            let file = format!("{queue}.py");
-            let program = self.start(&[&[file.as_str(), queue], more].concat());
-            until(line, secs(60), async || {
-                let (said, stats) = (program.said(""), self.cluster.stats(queue).await);
-                let is_done = said.contains(line) && stats.acknowledged == 2;
-                is_done.then_some(()).ok_or((said, program.errors()))
-            })
-            .await;
-        }))
-        .await;
-    }
-
-    async fn questions(&self) {
-        self.cluster.queue("questions").create().await;
-        let mut answer = self.start(&["answer.py", "questions"]);
-        let mut answers = self.run(&["ask.py", "questions", "2"]).await;
-        answers.sort();
-        assert_eq!(answers, ["1 * 7 = 7", "2 * 7 = 14"]);
-        answer.interrupt().await;
-        answer.succeeded().await;
-    }
-
-    /// `workers` fails at a message of `publish`, which does not begin with a number.
-    async fn letters(&self) {
-        let cluster = &self.cluster;
-        cluster.queue("dead").create().await;
-        let mail = cluster.queue("mail").max_deliveries(1);
-        mail.dead_letters_to("dead").create().await;
-        let published = self.run(&["publish.py", "mail", "1"]).await;
-        assert_eq!(published, ["confirmed message 1"]);
-        let mut workers = self.start(&["workers.py", "mail", "1"]);
-        let dead = cluster.stats_when("dead", "a dead letter", |stats| stats.ready == 1);
-        dead.await;
-        workers.interrupt().await;
-        workers.succeeded().await;
-        let said = self.run(&["letters.py", "dead"]).await;
-        assert_eq!(said[0], "1 max_deliveries from mail");
-        assert_eq!(cluster.stats("mail").await.ready, 1);
-    }
-
-    /// It checks its own answers.
-    async fn shop_of_the_fixtures(&self) {
-        let shop = RELEASE.fixture("shop.py");
-        for part in ["fill", "show", "finish"] {
-            self.run(&[shop.to_str().unwrap(), part]).await;
-        }
-        assert_eq!(self.cluster.stats("chores").await.acknowledged, 2);
-    }
+    assert_eq!(runner.cluster.stats("chores").await.acknowledged, 2);
 }

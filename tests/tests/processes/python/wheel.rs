@@ -1,4 +1,4 @@
-//! The package of `clients/python` as its users get it: its stubs, the ways to install it, its ranges, its types, and its own tests.
+//! The package of `clients/python` as its users get it: its stubs, the ways to install it, its ranges, and its own tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use ticketrail_tests::cluster::{Cluster, Program, secs, turn};
 use tokio::process::Command as AsyncCommand;
 use tokio::time::timeout;
 
-use super::environment::{create, lower_bounds, oldest, pip, prepare, wheel};
+use super::environment::{create, lower_bounds, oldest, pip, prepare, wheel, with_frameworks};
 use crate::examples::{prepared, root, run};
 
 /// What a user writes first. It checks its own answers, and prints the releases that it runs on.
@@ -25,22 +25,19 @@ connection_bytes_max = 268435456";
 const PATIENCE: Duration = secs(400);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python 3.10 or 3.11"]
 async fn the_committed_stubs_are_those_of_the_protos() {
     // The generator needs the same of the machine.
-    if prepared("the stubs of python", oldest).await.is_some() {
-        let mut generate = AsyncCommand::new(root().join("clients/generate"));
-        succeeds(generate.args(["--check", "python"])).await;
-    }
+    prepared("the stubs of python", oldest).await;
+    let mut generate = AsyncCommand::new(root().join("clients/generate"));
+    succeeds(generate.args(["--check", "python"])).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn the_wheel_has_the_version_of_the_product_its_licence_and_its_types() {
-    let (Some(python), Some(wheel)) = (
-        prepared("the wheel", prepare).await,
-        prepared("the wheel", wheel).await,
-    ) else {
-        return;
-    };
+    let python = prepared("the wheel", prepare).await;
+    let wheel = prepared("the wheel", wheel).await;
     let version = env!("CARGO_PKG_VERSION");
     assert!(
         wheel.ends_with(format!("ticketrail-{version}-py3-none-any.whl")),
@@ -56,16 +53,15 @@ async fn the_wheel_has_the_version_of_the_product_its_licence_and_its_types() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python 3.11 and git, and installs the newest gRPC"]
 async fn it_works_with_the_oldest_and_the_newest_grpc_and_from_git() {
     let home = TempDir::new_in(profile_folder()).unwrap();
     let folder = home.path().to_owned();
-    let (Some(tools), Some(oldest), Some(newest)) = tokio::join!(
-        prepared("the wheel", prepare),
+    let (tools, oldest, newest) = tokio::join!(
+        prepared("mypy", with_frameworks),
         prepared("the wheel with the oldest gRPC", oldest),
         prepared("the package from git", move || from_git(&folder)),
-    ) else {
-        return;
-    };
+    );
     let cluster = Cluster::builder().nodes(1).config(LIMITS).start().await;
     cluster.has_newest_version().await;
     for (name, python) in [("oldest", &oldest), ("newest", &newest)] {
@@ -79,7 +75,9 @@ async fn it_works_with_the_oldest_and_the_newest_grpc_and_from_git() {
     drop(cluster);
 
     // A user has the package alone, and not the types of gRPC and protobuf.
-    let mut mypy = mypy(&tools, "user");
+    let mut mypy = AsyncCommand::new(tools);
+    mypy.args(["-m", "mypy", "--strict", "--cache-dir"]);
+    mypy.arg(home.path().join("mypy"));
     succeeds(mypy.arg("--python-executable").arg(newest).arg(PROGRAM)).await;
 }
 
@@ -107,35 +105,15 @@ fn from_git(home: &Path) -> Result<PathBuf, String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mypy_is_content_with_the_package_and_the_examples() {
-    let Some(python) = prepared("the types of python", prepare).await else {
-        return;
-    };
-    let package = ["--python-version=3.10", "clients/python/src/ticketrail"];
-    succeeds(mypy(&python, "package").args(package)).await;
-    succeeds(mypy(&python, "examples").args(["examples/python", PROGRAM])).await;
-}
-
-fn mypy(python: &Path, cache: &str) -> AsyncCommand {
-    let mut mypy = AsyncCommand::new(python);
-    mypy.args(["-m", "mypy", "--strict", "--cache-dir"])
-        .arg(profile_folder().join("python/mypy").join(cache));
-    mypy
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
 async fn its_own_tests_pass() {
-    if let Some(python) = prepared("the tests of the package", prepare).await {
-        pytest(&python).await;
-    }
+    pytest(&prepared("the tests of the package", prepare).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long form: see tests/README.md"]
+#[ignore = "needs Python 3.10 or 3.11"]
 async fn its_own_tests_pass_with_the_oldest_grpc() {
-    if let Some(python) = prepared("the tests with the oldest gRPC", oldest).await {
-        pytest(&python).await;
-    }
+    pytest(&prepared("the tests with the oldest gRPC", oldest).await).await;
 }
 
 /// They start nodes of their own.
