@@ -62,7 +62,8 @@ async fn it_works_with_the_oldest_and_the_newest_grpc_and_from_git() {
         prepared("the wheel with the oldest gRPC", oldest),
         prepared("the package from git", move || from_git(&folder)),
     );
-    let cluster = Cluster::builder().nodes(1).config(LIMITS).start().await;
+    let builder = Cluster::builder().nodes(1).default_segments();
+    let cluster = builder.config(LIMITS).start().await;
     cluster.has_newest_version().await;
     for (name, python) in [("oldest", &oldest), ("newest", &newest)] {
         let mut program = AsyncCommand::new(python);
