@@ -15,7 +15,7 @@ pub struct Release {
 
 impl Release {
     /// All of them, the oldest first.
-    pub const ALL: [Self; 2] = [
+    pub const ALL: [Self; 3] = [
         Self {
             name: "0.1.0",
             state_version: 1,
@@ -24,9 +24,23 @@ impl Release {
             name: "0.2.0",
             state_version: 2,
         },
+        Self {
+            name: "0.3.0",
+            state_version: 3,
+        },
     ];
     /// The last of them.
     pub const NEWEST: Self = Self::ALL[Self::ALL.len() - 1];
+
+    /// The release with this name.
+    ///
+    /// # Panics
+    /// When there is none.
+    #[must_use]
+    pub fn named(name: &str) -> Self {
+        let found = Self::ALL.into_iter().find(|release| release.name == name);
+        found.unwrap_or_else(|| panic!("there is no release {name}"))
+    }
 
     /// Where a fixture of this release is.
     #[must_use]
@@ -41,7 +55,7 @@ impl Release {
         std::env::var_os("TICKETRAIL_WRITE_FIXTURES").is_some() && !self.fixture(name).exists()
     }
 
-    /// Where `tests/released.sh` has put its program. It is not built here: that takes minutes, and the place of today's.
+    /// Where `tests/released.sh` has put its program. It is not built here: that takes minutes.
     #[must_use]
     pub fn program(self) -> Option<&'static Path> {
         static FOUND: OnceLock<Vec<(Release, PathBuf)>> = OnceLock::new();

@@ -2,7 +2,7 @@
 //!
 //! `tests/fixtures/RELEASE/decisions.gz` holds entries, and the digest that the release had after each. The digest covers answers and events.
 //! `rows` beside it has a checksum of the rows that each episode left on its way, and `limits` the constants that the release decided by.
-//! `TICKETRAIL_WRITE_FIXTURES=1` makes them for the newest release where they are missing: before anything else changes in the core.
+//! `tests/make-fixtures.sh` lets these tests make them for the newest release, while the core is still that of the release.
 
 use std::fs;
 use std::process::Command as Process;
@@ -179,13 +179,16 @@ fn the_limits_of_the_core_are_those_of_the_release() {
     if release.wants_fixture("limits") {
         fs::write(release.fixture("limits"), now.join("\n") + "\n").unwrap();
     }
-    let released = fs::read_to_string(release.fixture("limits")).unwrap();
-    // Names may change; the fixture of a release does not.
-    for line in released.replace("ROUTE_STEPS_", "ROUTE_HOPS_").lines() {
-        assert!(
-            now.contains(&line),
-            "release {} has `{line}`: {ADVICE}",
-            release.name
-        );
+    // Release 0.1.0 left no list.
+    for release in &Release::ALL[1..] {
+        let released = fs::read_to_string(release.fixture("limits")).unwrap();
+        // Names may change; the fixture of a release does not.
+        for line in released.replace("ROUTE_STEPS_", "ROUTE_HOPS_").lines() {
+            assert!(
+                now.contains(&line),
+                "release {} has `{line}`: {ADVICE}",
+                release.name
+            );
+        }
     }
 }

@@ -160,7 +160,8 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
         "{wrong:#?}: add a field of `QueueChanges` to `OVERLOOKED` in tests/tests/model/versions.rs. \
          Every new field also needs a newer version in crates/broker/src/needed_version"
     );
-    let new = &today.parts("Command") - known.last().unwrap();
+    // Nodes of 0.2.0 may be in a cluster, too, so all that came since must have been looked at.
+    let new = &today.parts("Command") - &known[1];
     let fields = today.0.values().flat_map(BTreeMap::values);
     let overlooked = fields.filter(|field| OVERLOOKED.contains(&&*field.name));
     // The wrapper of a change is never looked into. The values of an enum must be drawn elsewhere.
@@ -186,11 +187,7 @@ fn a_stored_message_has_no_part_that_the_newest_release_lacks() {
             .any(|part| part.ends_with(".text")),
         "void"
     );
-    let mut new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
-    // A node that overlooks it delivers a corrected letter as release 0.2.0 did, and no replica decides by it.
-    new.retain(|part| {
-        *part != "StoredMessage.correction" && !part.starts_with("StoredCorrection.")
-    });
+    let new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
     assert!(
         new.is_empty(),
         "hold back messages with {new:?} in `Broker::understood` and `OnBehalf::publish`, then except it here"

@@ -114,7 +114,7 @@ pub(crate) fn given_back(mut messages: Vec<PeekedMessage>) -> Vec<PeekedMessage>
 }
 
 /// A restore counts each lease as a failed delivery.
-fn with_leases_failed(mut messages: Vec<PeekedMessage>) -> Vec<PeekedMessage> {
+pub(crate) fn with_leases_failed(mut messages: Vec<PeekedMessage>) -> Vec<PeekedMessage> {
     for message in &mut messages {
         if message.state() == MessageState::InFlight {
             message.failures = Some(Failures {

@@ -1,7 +1,12 @@
 //! What each release stored opens whole: a data folder whose node was killed, a backup, and the folder of a node whose cluster has a
 //! member that is away.
 //!
-//! `TICKETRAIL_WRITE_FIXTURES=1` makes the fixtures, by the program of that release, where there are none.
+//! No test here needs the program of a release, or depends on today's date. `tests/make-fixtures.sh` makes the fixtures: it runs these
+//! tests with `TICKETRAIL_WRITE_FIXTURES=1`, and they let the program of the release write what is missing.
+
+mod closed;
+pub(crate) mod logins;
+pub(crate) mod work;
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +14,7 @@ use std::process::Command;
 
 use prost::Message;
 use tempfile::TempDir;
-use ticketrail_core::STATE_VERSION;
+use ticketrail_core::version::{FAILURES, LASTING_NAMES, STATE_VERSION, USERS};
 use ticketrail_proto::v1::{
     PeekResponse, PeekedMessage, RemoveNodeRequest, SettleItem, SettleKind, SettleOutcome,
     SettleRequest,
@@ -21,13 +26,40 @@ use ticketrail_tests::cluster::program::profile_folder;
 use ticketrail_tests::cluster::{Cluster, Producer, Program, secs, until};
 use ticketrail_tests::release::Release;
 
-use crate::backup::{every_state, given_back, order, there};
+use crate::backup::{every_state, given_back, order, there, with_leases_failed};
 use crate::upgrade::features::ask_for_each;
 use crate::upgrade::old_program::OldProgram;
 
 const QUEUES: [&str; 2] = ["orders", "dead"];
 /// Messages that the producer `till` has stored, in batches of ten.
 const STORED: u64 = 210;
+
+/// When the data is opened, by the clock of the node.
+#[derive(Clone, Copy, Debug)]
+enum Day {
+    Today,
+    InTwentyYears,
+}
+
+impl Day {
+    /// A node that is not started yet.
+    async fn node(self) -> Cluster {
+        let builder = Cluster::builder().nodes(1);
+        match self {
+            Self::Today => builder.prepared().await,
+            Self::InTwentyYears => {
+                let cluster = builder.program(Program::Faulty).prepared().await;
+                let offset = secs(20 * 365 * 86_400).as_millis();
+                cluster.set_fault(1, "wall-clock-offset-ms", offset);
+                cluster
+            }
+        }
+    }
+}
+
+fn folder() -> TempDir {
+    TempDir::new_in(profile_folder()).unwrap()
+}
 
 fn run(command: &mut Command) {
     let status = command.status().unwrap();
@@ -54,7 +86,8 @@ pub(crate) fn unpack(archive: &Path, folder: &Path) {
 }
 
 /// A node of the release with messages in every state, some of them behind its last checkpoint.
-async fn make(release: Release, program: Option<&OldProgram>) {
+async fn make(release: Release) {
+    let program = OldProgram::of(release).await;
     let builder = Cluster::builder()
         .nodes(1)
         .program(Program::Released(release));
@@ -93,7 +126,7 @@ async fn make(release: Release, program: Option<&OldProgram>) {
     };
     fs::write(release.fixture("held"), request.encode_to_vec()).unwrap();
 
-    let home = TempDir::new_in(profile_folder()).unwrap();
+    let home = folder();
     let backup = home.path().join("backup");
     let mut command = Command::new(Program::Released(release).path());
     command.args(["--endpoints", cluster.address(1), "backup", "--to"]);
@@ -118,9 +151,42 @@ fn stored(release: Release, queue: &str) -> Vec<PeekedMessage> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_each_release_stored_opens_whole() {
     for release in Release::ALL {
-        println!("release {}", release.name);
-        opens_whole(release).await;
+        if release.wants_fixture("data.tar.gz") {
+            make(release).await;
+        }
+        if release.state_version >= USERS && release.wants_fixture("closed-data.tar.gz") {
+            closed::make(release).await;
+        }
+        all_opens_whole(release, Day::Today).await;
         producer_goes_on(release).await;
+    }
+}
+
+/// Otherwise a fixture would make the test above fail some day.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_of_each_release_opens_in_twenty_years() {
+    for release in Release::ALL {
+        all_opens_whole(release, Day::InTwentyYears).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
+async fn the_python_program_of_each_release_goes_on_with_its_data() {
+    for release in Release::ALL {
+        // Release 0.1.0 had no package.
+        if let Some(program) = OldProgram::of(release).await {
+            println!("release {}", release.name);
+            opens_whole(release, Day::Today, Some(&program)).await;
+        }
+    }
+}
+
+async fn all_opens_whole(release: Release, day: Day) {
+    println!("release {}, {day:?}", release.name);
+    opens_whole(release, day, None).await;
+    if release.state_version >= USERS {
+        closed::opens_whole(release, day).await;
     }
 }
 
@@ -137,12 +203,8 @@ async fn producer_goes_on(release: Release) {
     assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
 }
 
-async fn opens_whole(release: Release) {
-    let program = OldProgram::of(release).await;
-    if release.wants_fixture("data.tar.gz") {
-        make(release, program.as_ref()).await;
-    }
-    let mut cluster = Cluster::builder().nodes(1).prepared().await;
+async fn opens_whole(release: Release, day: Day, program: Option<&OldProgram>) {
+    let mut cluster = day.node().await;
     unpack(&release.fixture("data.tar.gz"), &cluster.data_dir(1));
     cluster.goes_on(1);
     cluster.restart(1).await;
@@ -153,7 +215,7 @@ async fn opens_whole(release: Release) {
             "{queue}"
         );
     }
-    if release.state_version > 1 {
+    if release.state_version >= LASTING_NAMES {
         // Named producers are kept, however old the data is.
         assert_eq!(Producer::open(&cluster, "till").await.next, STORED + 1);
     }
@@ -165,21 +227,24 @@ async fn opens_whole(release: Release) {
     for queue in QUEUES {
         conserved(queue, &cluster.stats(queue).await);
     }
-    shop_goes_on(&cluster, release, program.as_ref()).await;
+    shop_goes_on(&cluster, release, program).await;
 
     cluster.kill(1);
-    let home = TempDir::new_in(profile_folder()).unwrap();
+    let home = folder();
     unpack(&release.fixture("backup.tar.gz"), home.path());
     cluster.restore(home.path()).await;
     for queue in QUEUES {
-        let stored = given_back(stored(release, queue));
+        let stored = given_back(match release.state_version >= FAILURES {
+            true => with_leases_failed(stored(release, queue)),
+            false => stored(release, queue),
+        });
         assert_eq!(
             there(&cluster, queue).await,
             stored,
             "{queue} of the backup"
         );
     }
-    shop_goes_on(&cluster, release, program.as_ref()).await;
+    shop_goes_on(&cluster, release, program).await;
 }
 
 /// The old program sees what it saw with its own release, and finishes its work.
@@ -197,7 +262,7 @@ async fn make_waiting(release: Release) {
         .nodes(1)
         .program(Program::Released(release));
     let cluster = builder.start().await;
-    let home = TempDir::new_in(profile_folder()).unwrap();
+    let home = folder();
     let mut learner = tokio::process::Command::new(Program::Released(release).path());
     learner.args([
         "serve",

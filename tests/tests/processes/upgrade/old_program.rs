@@ -9,7 +9,6 @@ use ticketrail_tests::cluster::program::profile_folder;
 use ticketrail_tests::cluster::{Cluster, secs};
 use ticketrail_tests::release::Release;
 
-use crate::examples::prepared;
 use crate::python;
 use crate::released_data::unpack;
 
@@ -17,24 +16,35 @@ use crate::released_data::unpack;
 pub(crate) struct OldProgram {
     python: PathBuf,
     source: PathBuf,
-    home: TempDir,
+    /// The folder that has the package.
+    packages: PathBuf,
+    _home: TempDir,
 }
 
 impl OldProgram {
-    /// None where the release has no such program, or this machine no Python.
+    /// None where the release has no such program.
+    ///
+    /// # Panics
+    /// When this machine has no Python.
     pub(crate) async fn of(release: Release) -> Option<Self> {
         let source = Some(release.fixture("shop.py")).filter(|source| source.exists())?;
-        let python = prepared("the old program in Python", python::prepare).await?;
+        let python = tokio::task::spawn_blocking(python::prepare).await.unwrap();
+        let python = python.unwrap_or_else(|why| panic!("this needs python3 with venv: {why}"));
         let home = TempDir::new_in(profile_folder()).unwrap();
         unpack(&release.fixture("python.tar.gz"), home.path());
-        let package = home.path().join("examples/python");
-        python::generate(&python, &home.path().join("proto"), &package);
-        // Without it, Python takes today's stubs from the installed wheel.
-        fs::write(package.join("ticketrail/v1/__init__.py"), "").unwrap();
+        let mut packages = home.path().join("clients/python/src");
+        if !packages.exists() {
+            // That of release 0.2.0 lay among the examples, and had no stubs.
+            packages = home.path().join("examples/python");
+            python::generate(&python, &home.path().join("proto"), &packages);
+            // Without it, Python takes today's stubs from the installed wheel.
+            fs::write(packages.join("ticketrail/v1/__init__.py"), "").unwrap();
+        }
         Some(Self {
             python,
             source,
-            home,
+            packages,
+            _home: home,
         })
     }
 
@@ -59,7 +69,7 @@ impl OldProgram {
     async fn output(&self, cluster: &Cluster, part: &str) -> Output {
         let mut command = tokio::process::Command::new(&self.python);
         command.arg(&self.source).arg(part).kill_on_drop(true);
-        command.env("PYTHONPATH", self.home.path().join("examples/python"));
+        command.env("PYTHONPATH", &self.packages);
         command.env("TICKETRAIL_NODES", cluster.endpoints());
         tokio::time::timeout(secs(90), command.output())
             .await
