@@ -30,7 +30,7 @@ impl Program {
     /// Where the program is; builds it first, once per process.
     ///
     /// # Panics
-    /// When it does not build.
+    /// When it does not build, or `tests/released.sh` has not built that of a release.
     #[must_use]
     pub fn path(self) -> &'static Path {
         static PRODUCT: OnceLock<PathBuf> = OnceLock::new();
@@ -43,7 +43,12 @@ impl Program {
             Self::Faulty => {
                 FAULTY.get_or_init(|| build("--bin", "faulty-node").join("faulty-node"))
             }
-            Self::Released(release) => release.program().expect("`tests/released.sh` has built it"),
+            Self::Released(release) => release.program().unwrap_or_else(|| {
+                let name = release.name;
+                panic!(
+                    "this needs the program of release {name}: run `tests/released.sh {name}` first"
+                )
+            }),
         }
     }
 

@@ -1,10 +1,11 @@
 //! A cluster of a release is upgraded node by node while it works; nobody who uses it notices. On the way it gets TLS, and loses it
-//! again: see `tls/rollout.rs`. In the end it is closed: see [`closing`].
+//! again: see `tls/rollout.rs`. In the end it is closed: see [`closing`]. The cluster of [`secure`] has both from its start.
 
 mod closing;
 pub(crate) mod features;
 mod letters;
 pub(crate) mod old_program;
+mod secure;
 
 use std::time::Duration;
 
@@ -14,13 +15,14 @@ use ticketrail_tests::cluster::checks::{agreed, all_acknowledged};
 use ticketrail_tests::cluster::consumer::{receive, settle};
 use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{batch, item, publish};
-use ticketrail_tests::cluster::{Cluster, NodeId, Program, secs, until, within};
+use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, secs, until, within};
 use ticketrail_tests::release::Release;
 
 use self::old_program::OldProgram;
+use crate::number;
 use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
 use crate::tls::rollout::{OldPrograms, Rollout};
-use crate::{number, skipped};
+use crate::tls::said;
 
 /// A queue whose leases outlast the upgrade.
 const SLOW_QUEUE: &str = "slow work";
@@ -33,6 +35,39 @@ pub(crate) async fn change_program(cluster: &Cluster, id: NodeId, program: Progr
     assert!(status.success(), "node {id} ended with {status}");
     cluster.set_program(id, program);
     cluster.restart(id).await;
+}
+
+/// Runs a verb that must say all of this. It is repeated only after an election, which leaves gaps in what the nodes tell.
+pub(crate) async fn says_all(cluster: &Cluster, arguments: &[&str], all: &[&str]) {
+    let mut term = agreed_term(cluster).await;
+    until(&arguments.join(" "), READY_WITHIN, async || {
+        let said = said(cluster.ticketrail(arguments).await);
+        let has_all = |text: &String| all.iter().all(|words| text.contains(words));
+        if said.as_ref().is_ok_and(has_all) {
+            return Ok(());
+        }
+        let before = std::mem::replace(&mut term, agreed_term(cluster).await);
+        assert_ne!(term, before, "no election, and {said:?} lacks {all:?}");
+        Err(said)
+    })
+    .await;
+}
+
+/// The Raft term, as soon as all nodes follow one leader.
+async fn agreed_term(cluster: &Cluster) -> u64 {
+    until("one leader for all", READY_WITHIN, async || {
+        let mut seen = Vec::new();
+        for id in cluster.running() {
+            let view = cluster.view(id).await.ok();
+            seen.push(view.map(|view| (view.leader_node_id, view.term)));
+        }
+        seen.dedup();
+        match seen[..] {
+            [Some((1.., term))] => Ok(term),
+            _ => Err(seen),
+        }
+    })
+    .await
 }
 
 async fn state_version(cluster: &Cluster, id: NodeId) -> u32 {
@@ -65,29 +100,33 @@ async fn is_refused(cluster: &Cluster, id: NodeId, release: Release, because: &[
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python, and the program of the newest release: tests/released.sh"]
 async fn a_cluster_of_the_newest_release_is_upgraded_while_it_works() {
     upgrade_from(Release::NEWEST).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long form: the program of each release takes minutes to build"]
-async fn a_cluster_of_each_older_release_is_upgraded_straight_to_this_one() {
-    for release in Release::ALL
-        .into_iter()
-        .filter(|one| *one != Release::NEWEST)
-    {
-        upgrade_from(release).await;
+#[ignore = "needs the program of that release: tests/released.sh 0.1.0"]
+async fn a_cluster_of_release_0_1_0_is_upgraded_straight_to_this_one() {
+    upgrade_from(Release::named("0.1.0")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python, and the program of that release: tests/released.sh 0.2.0"]
+async fn a_cluster_of_release_0_2_0_is_upgraded_straight_to_this_one() {
+    upgrade_from(Release::named("0.2.0")).await;
+}
+
+#[test]
+fn each_older_release_has_a_test_of_its_upgrade() {
+    for release in Release::ALL {
+        let call = format!("upgrade_from(Release::named({:?}))", release.name);
+        let has_test = release == Release::NEWEST || include_str!("upgrade.rs").contains(&call);
+        assert!(has_test, "add a test with `{call}`, and run it in .ci/full");
     }
 }
 
 async fn upgrade_from(release: Release) {
-    if release.program().is_none() {
-        let why = format!(
-            "run `tests/released.sh {}` first, which builds that release",
-            release.name
-        );
-        return skipped("the upgrade of a cluster", &why);
-    }
     let old_program = OldProgram::of(release).await;
     let rate = number("TICKETRAIL_ROLLING_RATE", 1_000);
     let builder = Cluster::builder()
@@ -108,7 +147,7 @@ async fn upgrade_from(release: Release) {
         letters::no_old_node_takes_two_for_one(&cluster).await;
     }
 
-    let rollout = Rollout::prepare(&cluster).await;
+    let rollout = Rollout::prepare(&cluster, release).await;
     let mut load = Load::start(&cluster, rate).await;
     load.flows(&cluster, "before").await;
     let ids = cluster.ids();
@@ -139,13 +178,9 @@ async fn upgrade_from(release: Release) {
                 let version = release.state_version;
                 format!("waits for node {id}: its program knows version {version}")
             };
-            // A node that stalls, or an election, leaves a gap in one look.
-            until("the status to name the old nodes", secs(30), async || {
-                let said = cluster.ok(&["cluster", "status"]).await;
-                let names_all = waits_for.iter().all(|id| said.contains(&line(id)));
-                names_all.then_some(()).ok_or(said)
-            })
-            .await;
+            let lines: Vec<String> = waits_for.iter().map(line).collect();
+            let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
+            says_all(&cluster, &["cluster", "status"], &lines).await;
         }
     }
     for id in cluster.ids() {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use ticketrail_client::ClientOptions;
+use ticketrail_core::version::TLS_POLICY;
 use ticketrail_proto::v1::{NodeTls, TlsPolicy};
 use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, until};
 use ticketrail_tests::release::Release;
@@ -10,28 +11,33 @@ use tokio::process::Command;
 
 use super::{assert_says, said};
 use crate::rolling::load::Load;
-use crate::upgrade::change_program;
 use crate::upgrade::old_program::OldProgram;
+use crate::upgrade::{change_program, says_all};
 
 /// The files of `ticketrail certificate create`.
 pub(crate) struct Rollout {
     folder: PathBuf,
 }
 
-/// Programs that know nothing of TLS: the command line of a release, and its program in Python if it has one.
+/// Programs that connect in plain: the command line of a release, and its program in Python if it has one.
 pub(crate) struct OldPrograms<'a> {
     pub(crate) release: Release,
     pub(crate) python: Option<&'a OldProgram>,
 }
 
 impl Rollout {
-    /// Makes a CA, and a certificate for each member.
-    pub(crate) async fn prepare(cluster: &Cluster) -> Self {
-        let folder = cluster.folder().join("certificates");
-        ok(
-            cluster,
-            &["certificate", "create", "--to", folder.to_str().unwrap()],
-        )
+    /// Makes a CA, and a certificate for each member: with the program of the release, if that can.
+    pub(crate) async fn prepare(cluster: &Cluster, release: Release) -> Self {
+        let program = match release.state_version >= TLS_POLICY {
+            true => Program::Released(release),
+            false => Program::Product,
+        };
+        let (folder, nodes) = (cluster.folder().join("certificates"), cluster.endpoints());
+        let to = folder.to_str().unwrap();
+        let create = ["--endpoints", &nodes, "certificate", "create", "--to", to];
+        until("certificates", READY_WITHIN, async || {
+            run(program, &create).await
+        })
         .await;
         Self { folder }
     }
@@ -92,13 +98,7 @@ impl Rollout {
 
         old.work(cluster).await;
         let listed = old.names();
-        // A node that stalls is missing in one look, and so are its clients.
-        until("the old programs to be listed", READY_WITHIN, async || {
-            let said = ok(cluster, &["cluster", "tls"]).await;
-            let names_all = listed.iter().all(|name| said.contains(name));
-            names_all.then_some(()).ok_or(said)
-        })
-        .await;
+        says_all(cluster, &["cluster", "tls"], &listed).await;
         assert_says(
             &cluster.refused(&["cluster", "tls", "require"]).await,
             &listed,
@@ -184,12 +184,10 @@ async fn all_follow(cluster: &Cluster, policy: TlsPolicy) {
     }
 }
 
-/// Runs a verb until it succeeds, since it may meet an election; what it said.
+/// Runs a verb that must succeed unless it meets an election; what it said.
 async fn ok(cluster: &Cluster, arguments: &[&str]) -> String {
-    until(&arguments.join(" "), READY_WITHIN, async || {
-        said(cluster.ticketrail(arguments).await)
-    })
-    .await
+    let verb = async || said(cluster.ticketrail(arguments).await);
+    cluster.unless_elected(&arguments.join(" "), verb).await
 }
 
 async fn run(program: Program, arguments: &[&str]) -> Result<String, String> {

@@ -105,7 +105,7 @@ async fn all_know(cluster: &Cluster, is_so: impl Fn(&[String]) -> bool) {
     }
 }
 
-/// The programs of the release, which know nothing of logins.
+/// The programs of the release, which have no login.
 struct Unchanged<'a> {
     cluster: &'a Cluster,
     old: &'a OldPrograms<'a>,

@@ -481,6 +481,27 @@ impl Asking {
                     dead_letter: exchange
                 }),
             ),
+            (
+                3,
+                "deduplication_window",
+                with!(QueueSettings {
+                    deduplication_window: hour
+                }),
+            ),
+            (
+                3,
+                "deduplication",
+                with!(QueueSettings {
+                    deduplication: DeduplicationMode::UntilDone
+                }),
+            ),
+            (
+                3,
+                "on_key_failure",
+                with!(QueueSettings {
+                    on_key_failure: KeyFailurePolicy::Hold
+                }),
+            ),
         ];
         // A setting that is not listed above is new in the next release.
         let is_released = |name: &str| {
