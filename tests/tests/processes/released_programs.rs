@@ -88,8 +88,11 @@ fn the_readme_of_0_2_0_compiles_and_gets_the_features_of_tokio() {
     let tree = String::from_utf8(tree.stdout).unwrap();
     let tokio = tree.lines().find(|line| line.starts_with("tokio v"));
     let tokio = tokio.unwrap();
-    let has_all = tokio.split([' ', ',']).any(|feature| feature == "full");
-    assert!(has_all, "{tokio}");
+    let modules = "fs io-std io-util macros net process rt rt-multi-thread signal sync time";
+    for wanted in modules.split(' ') {
+        let is_on = tokio.split([' ', ',']).any(|feature| feature == wanted);
+        assert!(is_on, "`{wanted}` is missing in {tokio}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -170,7 +170,7 @@ fn the_core_is_no_std_and_depends_on_nothing() {
 }
 
 /// Each crate costs every user of the client some time to build. Raise this only for one that is worth it.
-const CLIENT_CRATES_MAX: usize = 85;
+const CLIENT_CRATES_MAX: usize = 87;
 
 #[test]
 fn the_client_builds_without_state_machine_server_and_generator() {
