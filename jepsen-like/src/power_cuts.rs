@@ -91,7 +91,8 @@ struct Published {
 pub async fn run(runs: u32, seed: u64) -> Report {
     println!("power cuts: {runs} runs, seed {seed}");
     let mut dice = StdRng::seed_from_u64(seed);
-    let cluster = Arc::new(Cluster::builder().program(Program::Faulty).start().await);
+    let builder = Cluster::builder().program(Program::Faulty);
+    let cluster = Arc::new(builder.default_elections().default_segments().start().await);
     // What is left to its lease comes back as often as it takes.
     let queue = cluster.queue(QUEUE).lease(LEASE).max_deliveries(0);
     queue.create().await;

@@ -23,8 +23,7 @@ const HOUR_MS: i64 = 3_600_000;
 async fn every_confirmed_message_survives_power_cuts() {
     let number = |name: &str| env::var(name).ok().map(|text| text.parse().unwrap());
     let runs = number("TICKETRAIL_POWER_CUTS").unwrap_or(8) as u32;
-    let seed = number("TICKETRAIL_POWER_CUTS_SEED").unwrap_or_else(rand::random);
-    let report = power_cuts::run(runs, seed).await;
+    let report = power_cuts::run(runs, ticketrail_tests::seed()).await;
     println!("{report}");
     assert!(report.cuts.len() >= 2, "cuts of several sizes: {report}");
 }

@@ -5,9 +5,10 @@
 //! at [`sim`] for the simulation of a whole cluster.
 
 pub mod cluster;
+pub mod pages;
 pub mod release;
 mod seed;
 pub mod sim;
 
-pub use seed::fresh_seed;
+pub use seed::seed;
 pub use ticketrail_model as model;

@@ -1,22 +1,19 @@
-//! A seed that no run had before. Fixed seeds show that what held still holds; only new ones find something new.
+//! The seed of the random tests. `.ci/run` derives it from the commit, and `.ci/full` draws a new one.
 
 use std::env;
-use std::sync::OnceLock;
 
-const VARIABLE: &str = "TICKETRAIL_FRESH_SEED";
+const VARIABLE: &str = "TICKETRAIL_TEST_SEED";
+/// Fixed, so that `cargo test` does not fail by chance. It is far from the seeds that tests name themselves.
+const DEFAULT: u64 = 1_000_000;
 
-/// A random number below 2^40, the same for all tests of this process, or that of `TICKETRAIL_FRESH_SEED`. It is printed, so a
-/// test that fails shows how to repeat it.
+/// The number in `TICKETRAIL_TEST_SEED`, or a fixed one. It is printed, so a test that fails shows how to repeat it.
 ///
 /// # Panics
 /// When the variable is no number.
 #[must_use]
-pub fn fresh_seed() -> u64 {
-    static SEED: OnceLock<u64> = OnceLock::new();
-    let seed = *SEED.get_or_init(|| match env::var(VARIABLE) {
-        Ok(given) => given.parse().expect("TICKETRAIL_FRESH_SEED is a number"),
-        Err(_) => rand::random::<u64>() >> 24,
-    });
-    println!("the seeds of this run are new; to repeat them: {VARIABLE}={seed}");
+pub fn seed() -> u64 {
+    let parse = |given: String| given.parse().expect("TICKETRAIL_TEST_SEED is a number");
+    let seed = env::var(VARIABLE).map_or(DEFAULT, parse);
+    println!("to repeat this run: {VARIABLE}={seed}");
     seed
 }

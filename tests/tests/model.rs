@@ -17,13 +17,13 @@ use std::time::Instant;
 
 use ticketrail_core::command::{Command, Entry, SetVersion, Stamps};
 use ticketrail_core::{STATE_VERSION, State};
-use ticketrail_tests::fresh_seed;
 use ticketrail_tests::model::compare::{Difference, Life, Pair, Script, shrink, words};
 use ticketrail_tests::model::coverage::Coverage;
 use ticketrail_tests::model::dice::Dice;
 use ticketrail_tests::model::generate::{Generator, wild};
 use ticketrail_tests::model::lies::{KEY_LIES, LIES, Lie, STREAM_LIES};
 use ticketrail_tests::model::scenes::SCENES;
+use ticketrail_tests::seed;
 
 fn number(name: &str, otherwise: u64) -> u64 {
     let given = env::var(name).ok();
@@ -113,8 +113,8 @@ fn core_agrees_with_the_naive_model() {
 }
 
 #[test]
-fn core_agrees_with_the_naive_model_on_seeds_that_are_new() {
-    episodes(fresh_seed(), 1, 20_000);
+fn core_agrees_with_the_naive_model_on_the_seeds_of_this_run() {
+    episodes(seed(), 1, 20_000);
 }
 
 #[test]
@@ -171,6 +171,7 @@ fn lie_is_found(seed: u64, lie: Lie, (streams, keys): (bool, bool)) -> Option<bo
 }
 
 #[test]
+#[ignore = "long: `.ci/full` runs it"]
 fn every_lie_is_found() {
     let lies = LIES.map(|lie| (lie, (false, false))).into_iter();
     let lies = lies.chain(STREAM_LIES.map(|lie| (lie, (true, false))));

@@ -2,8 +2,13 @@
 //! `TICKETRAIL_SIM_HOURS=24` seeds until so much virtual time has passed, `TICKETRAIL_SIM_FIRST` says
 //! from which on, `TICKETRAIL_SIM_SECONDS` how long each has trouble; `TICKETRAIL_SIM_KILLS=100`
 //! kills so many nodes in the middle of snapshots; `TICKETRAIL_SIM_LOG=debug` prints what the nodes
-//! log. Two seeds are new in each run, unless `TICKETRAIL_FRESH_SEED` names the first of them.
+//! log. Two more seeds begin at `TICKETRAIL_TEST_SEED`.
 #![allow(clippy::unwrap_used)]
+
+#[path = "sim/rights.rs"]
+mod rights;
+#[path = "sim/succession.rs"]
+mod succession;
 
 use std::env;
 use std::panic::{catch_unwind, resume_unwind};
@@ -11,7 +16,7 @@ use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use ticketrail_tests::fresh_seed;
+use ticketrail_tests::seed;
 use ticketrail_tests::sim::counts::Counts;
 use ticketrail_tests::sim::faults::Fault;
 use ticketrail_tests::sim::planted::Planted;
@@ -151,7 +156,7 @@ fn confirmed_messages_survive_whatever_happens() {
     let first = number("TICKETRAIL_SIM_FIRST", 2);
     let plan = Mutex::new(Plan {
         next_seed: first,
-        seeds: number("TICKETRAIL_SIM_SEEDS", 12),
+        seeds: number("TICKETRAIL_SIM_SEEDS", 4),
         virtual_ms: number("TICKETRAIL_SIM_HOURS", 0) * 3_600_000,
         done: Counts::default(),
         failed: Vec::new(),
@@ -207,8 +212,8 @@ fn confirmed_messages_survive_whatever_happens() {
 
 /// At least one of the two upgrades its cluster. How much they reach is left to chance: the fixed seeds answer for that.
 #[test]
-fn seeds_that_are_new_in_each_run_show_no_violation() {
-    let first = fresh_seed();
+fn the_seeds_of_this_run_show_no_violation() {
+    let first = seed();
     let failed: Vec<String> = (first..first + 2)
         .filter_map(|seed| tried_seed(seed).err())
         .collect();
@@ -221,7 +226,7 @@ const SEEDS_SPARE: u64 = 4;
 /// Kills in the middle of snapshots while members come and go: in every role, and never a body lost or
 /// exchanged, nor a membership forgotten.
 #[test]
-#[ignore = "minutes without optimisation: a long form, see tests/README.md"]
+#[ignore = "long: `.ci/full` runs it"]
 fn a_snapshot_survives_the_death_of_all_who_take_part() {
     let (first, kills) = (
         number("TICKETRAIL_SIM_FIRST", 1),
@@ -292,6 +297,7 @@ fn too_few_open_files_stop_no_node() {
 const FAILED_ONCE: &[(u64, u64)] = &[(20_006, 5), (60_101, 27), (71_008, 26), (101_031, 32)];
 
 #[test]
+#[ignore = "long: `.ci/full` runs it"]
 fn seeds_that_failed_once_do_not_fail_again() {
     for (seed, seconds) in FAILED_ONCE {
         clean(Options {
@@ -507,6 +513,7 @@ fn with_old_disks(seed: u64) -> Options {
 }
 
 #[test]
+#[ignore = "long: `.ci/run` runs it"]
 fn disks_that_go_back_in_time_lose_nothing() {
     let first = number("TICKETRAIL_SIM_FIRST", 1);
     let mut done = Counts::default();

@@ -478,6 +478,7 @@ fn every_crash_point_keeps_what_was_acknowledged() {
 }
 
 #[test]
+#[ignore = "long: `.ci/run` runs it"]
 fn every_flipped_byte_is_noticed_or_lies_outside_live_data() {
     let (disk, checkpoint, promised) = run_until(ROUNDS_TO_FLIP, None);
     disk.kill();

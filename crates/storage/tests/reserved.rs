@@ -51,13 +51,14 @@ fn can_reserve(disk: &OsDisk) -> bool {
 }
 
 #[test]
+#[ignore = "needs ext4 or XFS"]
 fn zeros_are_written_ahead_of_small_batches_only_and_over_no_entry() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let disk = OsDisk::new(folder.path()).unwrap();
-    if !can_reserve(&disk) {
-        eprintln!("skipped: this file system is neither ext4 nor XFS");
-        return;
-    }
+    assert!(
+        can_reserve(&disk),
+        "the target folder is on neither ext4 nor XFS"
+    );
     let (log, writer, _) = Log::open(Arc::new(disk.clone()), config()).unwrap();
     let writer = thread::spawn(move || writer.run());
     let mut written = Vec::new();

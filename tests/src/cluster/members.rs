@@ -76,7 +76,7 @@ impl Cluster {
             folder: self.folder().join(format!("node-{id}")),
             disk: None,
             program: Mutex::new(program),
-            environment: Mutex::default(),
+            environment: Mutex::new(self.shared_environment.clone()),
             process: Mutex::default(),
         }
     }

@@ -10,6 +10,7 @@
 //! Start reading at [`Cluster`]; then [`program`] (what is started) and [`committed`] (what counts).
 
 mod clients;
+mod elections;
 mod exchanges;
 mod jobs;
 mod login;
@@ -50,7 +51,7 @@ pub use program::Program;
 pub use proxy::{Behaviour, Link};
 pub use small_disk::{FileSystem, SmallDisk};
 pub use spec::QueueSpec;
-pub use start::{Builder, Turn, turn};
+pub use start::{Builder, ELECTION_TIMEOUT_MS, SEGMENT_BYTES, Turn, test_environment, turn};
 pub use tap::{Heard, Tap};
 pub use traffic::Traffic;
 pub use wait::{duration, from_proto, millis, secs, until};
@@ -80,6 +81,8 @@ pub struct Cluster {
     client_links: BTreeMap<NodeId, Link>,
     trusted: Mutex<Option<tls::Trusted>>,
     token_file: Mutex<Option<PathBuf>>,
+    /// The variables of each node, also of one that is added later.
+    shared_environment: BTreeMap<String, String>,
     _turn: Option<start::Turn>,
 }
 

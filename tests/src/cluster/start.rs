@@ -12,8 +12,29 @@ use super::mesh::Mesh;
 use super::program::{self, Program};
 use super::{Cluster, FileSystem, Link, Node, NodeId, SmallDisk, ports};
 
-/// Clusters of one test program that run at the same time: this many fit two cores.
-const CLUSTERS_MAX: u32 = 2;
+/// Clusters of one test program that run at the same time: this many fit two cores, since they mostly wait.
+const CLUSTERS_MAX: u32 = 4;
+
+/// The election timeout of the tests' nodes: a busy machine holds no leader up for so long.
+pub const ELECTION_TIMEOUT_MS: u64 = 1_500;
+/// The size of their log segments. A node fills two at its start, and one must hold the largest batch of the default settings.
+pub const SEGMENT_BYTES: u64 = 8 << 20;
+
+/// Both are passed in variables, which the programs of older releases ignore.
+const ELECTION_TIMEOUT_VARIABLE: &str = "TICKETRAIL_ELECTION_TIMEOUT_MS";
+const SEGMENT_VARIABLE: &str = "TICKETRAIL_TEST_SEGMENT_BYTES";
+
+/// The variables that give a node these two values.
+#[must_use]
+pub fn test_environment() -> BTreeMap<String, String> {
+    let variables = [
+        (ELECTION_TIMEOUT_VARIABLE, ELECTION_TIMEOUT_MS),
+        (SEGMENT_VARIABLE, SEGMENT_BYTES),
+    ];
+    variables
+        .map(|(name, value)| (name.to_owned(), value.to_string()))
+        .into()
+}
 
 /// A place among the clusters that run now.
 pub type Turn = OwnedSemaphorePermit;
@@ -28,6 +49,7 @@ pub struct Builder {
     client_links: bool,
     more: String,
     disk: Option<(u64, FileSystem)>,
+    shared_environment: BTreeMap<String, String>,
     environment: BTreeMap<(NodeId, String), String>,
 }
 
@@ -42,6 +64,7 @@ impl Default for Builder {
             client_links: false,
             more: String::new(),
             disk: None,
+            shared_environment: test_environment(),
             environment,
         }
     }
@@ -69,6 +92,20 @@ impl Builder {
         self
     }
 
+    /// With the product's election timeout, for tests of failover. A busy machine may then cause elections.
+    #[must_use]
+    pub fn default_elections(mut self) -> Self {
+        self.shared_environment.remove(ELECTION_TIMEOUT_VARIABLE);
+        self
+    }
+
+    /// With the product's log segments, for tests of large messages or of disk space.
+    #[must_use]
+    pub fn default_segments(mut self) -> Self {
+        self.shared_environment.remove(SEGMENT_VARIABLE);
+        self
+    }
+
     /// With a proxy on each link between the nodes, for [`Cluster::link`].
     #[must_use]
     pub fn links(mut self) -> Self {
@@ -88,7 +125,7 @@ impl Builder {
     #[must_use]
     pub fn small_disks(mut self, bytes: u64, kind: FileSystem) -> Self {
         self.disk = Some((bytes, kind));
-        self
+        self.default_segments()
     }
 
     /// More top-level lines for the configuration file of each node.
@@ -142,7 +179,7 @@ impl Builder {
                 folder: place,
                 disk,
                 program: Mutex::new(self.program),
-                environment: Mutex::default(),
+                environment: Mutex::new(self.shared_environment.clone()),
                 process: Mutex::default(),
             };
             (id, node)
@@ -177,6 +214,7 @@ impl Builder {
             client_links,
             trusted: Mutex::default(),
             token_file: Mutex::default(),
+            shared_environment: self.shared_environment,
             _turn: Some(turn),
         };
         for ((id, name), value) in self.environment {

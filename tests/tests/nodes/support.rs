@@ -40,6 +40,10 @@ pub(crate) use self::users::{User, allow, allow_in, authorized};
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a node that stops waits for its clients: a stop that does is never over in time.
 const STOP: Duration = Duration::from_secs(600);
+/// A busy machine holds no leader up for so long.
+const ELECTION_TIMEOUT_MS: u64 = 1_500;
+/// The size of the log's segments: a node fills two at its start.
+pub(crate) const SEGMENT_BYTES: u64 = 8 << 20;
 
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
@@ -172,6 +176,7 @@ impl Cluster {
             peer_listen: Some(node.peer_address.clone()),
             data_dir: Some(self.folder_of(place)),
             bootstrap: self.bootstrap.clone(),
+            election_timeout_ms: Some(ELECTION_TIMEOUT_MS),
             limits: self.limits.clone(),
             tracing: self.tracing.clone(),
             tls: node.tls.clone(),
@@ -200,7 +205,10 @@ impl Cluster {
     }
 
     fn run(&mut self, place: usize, bound: Listeners) {
-        let config = self.config(place).validate().unwrap();
+        let mut config = self.config(place).validate().unwrap();
+        // Larger batches than the default may not fit a small segment.
+        let fits = 2 * config.limits.batch_bytes_max as u64 <= SEGMENT_BYTES;
+        config.test_segment_bytes = fits.then_some(SEGMENT_BYTES);
         let (stop, stopped) = oneshot::channel::<()>();
         let running = run_on(config, bound, async {
             let _ = stopped.await;

@@ -66,7 +66,12 @@ enum Away {
 
 async fn comes_back(way: Away) {
     let keep_little = "[snapshots]\nevery_bytes = 4194304\nlog_bytes_kept = 1048576\n";
-    let cluster = Cluster::builder().alone().config(keep_little).start().await;
+    let cluster = Cluster::builder()
+        .default_segments()
+        .alone()
+        .config(keep_little)
+        .start()
+        .await;
     cluster.queue(BACKLOG).create().await;
     cluster.queue(QUEUE).create().await;
     let mut producer = Producer::open(&cluster, "away").await;

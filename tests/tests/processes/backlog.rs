@@ -75,70 +75,56 @@ impl Shape {
     }
 }
 
-/// Whether only the long form was asked for a shape that the short one leaves out.
-fn is_long_form() -> bool {
-    let asked = number("TICKETRAIL_BACKLOG_MESSAGES", 0) > 0;
-    if !asked {
-        println!("skipped: set TICKETRAIL_BACKLOG_MESSAGES to run it");
-    }
-    asked
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backlog_of_small_messages() {
     Bench::run(Shape::of("100 B", 1.0, 100)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes"]
 async fn backlog_of_1_kib_messages() {
-    if is_long_form() {
-        Bench::run(Shape::of("1 KiB", 0.1, 1_024)).await;
-    }
+    Bench::run(Shape::of("1 KiB", 0.1, 1_024)).await;
 }
 
 /// A log of 4 GiB where ten million are asked for.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes"]
 async fn backlog_of_a_long_log() {
-    if is_long_form() {
-        Bench::run(Shape {
-            nodes: 1,
-            ..Shape::of("long log, 4 KiB", 0.1, 4_096)
-        })
-        .await;
-    }
+    Bench::run(Shape {
+        nodes: 1,
+        ..Shape::of("long log, 4 KiB", 0.1, 4_096)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes"]
 async fn backlog_of_many_queues() {
-    if is_long_form() {
-        let shape = Shape::of("queues of 10", 0.1, 100);
-        let queues = shape.messages as usize / 10;
-        Bench::run(Shape { queues, ..shape }).await;
-    }
+    let shape = Shape::of("queues of 10", 0.1, 100);
+    let queues = shape.messages as usize / 10;
+    Bench::run(Shape { queues, ..shape }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes"]
 async fn backlog_of_single_messages_in_mixed_queues() {
-    if is_long_form() {
-        let shape = Shape::of("one by one, 7 queues", 0.1, 100);
-        Bench::run(Shape {
-            queues: 7,
-            batch: 1,
-            ..shape
-        })
-        .await;
-    }
+    let shape = Shape::of("one by one, 7 queues", 0.1, 100);
+    Bench::run(Shape {
+        queues: 7,
+        batch: 1,
+        ..shape
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes"]
 async fn backlog_of_which_every_second_was_acked() {
-    if is_long_form() {
-        Bench::run(Shape {
-            fate: Some(Fate::AckEverySecond),
-            ..Shape::of("every second acked", 0.1, 100)
-        })
-        .await;
-    }
+    Bench::run(Shape {
+        fate: Some(Fate::AckEverySecond),
+        ..Shape::of("every second acked", 0.1, 100)
+    })
+    .await;
 }
 
 /// One phase of a run.

@@ -17,11 +17,9 @@ use tokio::time::timeout;
 
 use crate::observability::http;
 use crate::rolling::load::{Load, QUEUE};
-use crate::{say_skipped, skipped};
 use engine::Images;
 use project::Project;
 
-const TEST: &str = "containers";
 /// Of the messages that outlive the leader.
 const KEPT: &str = "kept";
 const MESSAGES: usize = 3_000;
@@ -31,14 +29,11 @@ const MISSED: usize = 500;
 const RATE: usize = 400;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Docker and compose"]
 async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
-    if let Err(why) = engine::answers().await {
-        return say_skipped(TEST, &format!("no Docker engine answers here: {why}"));
-    }
-    let (compose, base) = match (engine::compose().await, engine::base().await) {
-        (Ok(compose), Ok(base)) => (compose, base),
-        (Err(why), _) | (_, Err(why)) => return skipped(TEST, &why),
-    };
+    engine::answers().await.expect("a Docker engine");
+    let compose = engine::compose().await.expect("compose");
+    let base = engine::base().await.expect("a base image");
     // Building the images, too, would disturb a test that measures.
     let _alone = turn(true).await;
     let name = format!("ticketrail-test-{:08x}", rand::random::<u32>());

@@ -8,9 +8,6 @@
 //! for what varies would stand in the pages, where readers want to see what really comes.
 
 pub(crate) mod dev;
-mod facts;
-mod links;
-mod mentions;
 mod page;
 mod session;
 pub(crate) mod shape;
@@ -20,6 +17,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use futures::future::join_all;
+use ticketrail_tests::pages::{name, pages, root};
 
 use self::page::{Block, blocks};
 use self::session::Session;
@@ -32,9 +30,19 @@ const RUN_MIN: usize = 25;
 const ONE_PAGE: &str = "TICKETRAIL_PAGE";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python"]
+async fn every_block_of_the_readme_does_what_it_says() {
+    run_blocks(Some("README.md")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python and Go"]
 async fn every_block_of_the_pages_does_what_they_say() {
-    let wanted = std::env::var(ONE_PAGE).ok();
-    let pages: Vec<_> = chosen(wanted.as_deref())
+    run_blocks(std::env::var(ONE_PAGE).ok().as_deref()).await;
+}
+
+async fn run_blocks(wanted: Option<&str>) {
+    let pages: Vec<_> = chosen(wanted)
         .unwrap_or_else(|why| panic!("{why}"))
         .into_iter()
         .map(|page| (blocks_of(&page), page))
@@ -111,38 +119,4 @@ fn skipped_blocks((blocks, page): &(Vec<Block>, PathBuf)) -> Vec<String> {
         Some(format!("{}:{}: {why}", name(page), block.line))
     });
     skipped.collect()
-}
-
-/// Every page of the project.
-fn pages() -> Vec<PathBuf> {
-    let mut pages = Vec::new();
-    let mut folders = vec![root()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap() {
-            let entry = entry.unwrap();
-            let (path, name) = (
-                entry.path(),
-                entry.file_name().to_string_lossy().into_owned(),
-            );
-            // A link leads to a page that is found where it lies.
-            if entry.file_type().unwrap().is_dir() && name != "target" && !name.starts_with('.') {
-                folders.push(path);
-            } else if name.ends_with(".md") {
-                pages.push(path);
-            }
-        }
-    }
-    pages.sort();
-    pages
-}
-
-fn root() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    root.canonicalize().unwrap()
-}
-
-/// As people call it.
-fn name(page: &Path) -> String {
-    let name = page.strip_prefix(root()).unwrap_or(page);
-    name.display().to_string()
 }

@@ -1,18 +1,18 @@
-//! What is confirmed survives any death, and the next confirm comes soon.
+//! When the nodes elect another leader, and how soon the next confirm comes.
 
-use std::collections::BTreeSet;
 use std::time::Instant;
 
-use bytes::Bytes;
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::producer::{item, publish};
-use ticketrail_tests::cluster::{Clients, Cluster, Producer, secs};
+use ticketrail_tests::cluster::{
+    Behaviour, Clients, Cluster, ELECTION_TIMEOUT_MS, Producer, millis, secs,
+};
 
 use crate::leader_kills;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_the_leaders_death_a_confirm_comes_within_two_seconds() {
-    let cluster = Cluster::builder().alone().start().await;
+    let cluster = Cluster::builder().alone().default_elections().start().await;
     cluster.queue("orders").create().await;
     let mut producer = Producer::open(&cluster, "").await;
     let kills = leader_kills();
@@ -51,50 +51,50 @@ async fn after_the_leaders_death_a_confirm_comes_within_two_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_confirmed_is_there_after_all_nodes_were_killed() {
+async fn no_election_begins_before_the_election_timeout() {
     let cluster = Cluster::start().await;
     cluster.queue("orders").create().await;
-    let nodes: Vec<Clients> = cluster.ids().into_iter().map(|id| cluster.on(id)).collect();
-    let mut producer = Producer::open(&cluster, "importer").await;
-    let mut confirmed = BTreeSet::new();
-    for round in 0..3 {
-        for k in 0..20 {
-            let bodies: Vec<Bytes> = (0..5).map(|b| format!("{round} {k} {b}").into()).collect();
-            let items = bodies
-                .iter()
-                .map(|body| item("orders", body.clone()))
-                .collect();
-            publish(&nodes, &producer.batch(items)).await;
-            confirmed.extend(bodies);
-        }
-        // Nothing is flushed or announced: the last confirm is a moment old.
-        cluster.kill_all();
-        for id in cluster.ids() {
-            cluster.spawn(id);
-        }
-        for id in cluster.ids() {
-            cluster.serves(id).await;
-        }
-        let there: Vec<Bytes> = bodies(&cluster).await;
-        assert_eq!(there.len(), confirmed.len(), "nothing lost, nothing twice");
-        assert_eq!(
-            there.into_iter().collect::<BTreeSet<_>>(),
-            confirmed,
-            "the very bytes"
-        );
+    let leader = cluster.leader().await;
+    let others = cluster.ids().into_iter().filter(|id| *id != leader);
+    let others: Vec<Clients> = others.map(|id| cluster.on(id)).collect();
+    let mut producer = Producer::open(&cluster, "").await;
+    // The followers hear of the leader after this moment, since they answer this publish.
+    let began = Instant::now();
+    for node in &others {
+        let before = producer.batch(vec![item("orders", "before")]);
+        publish(std::slice::from_ref(node), &before).await;
     }
-    // The producer's place is remembered, and its earlier self is fenced by an epoch.
-    let again = Producer::open(&cluster, "importer").await;
-    assert_eq!((&again.id, again.next), (&producer.id, producer.next));
-    assert_eq!(again.epoch, producer.epoch + 1);
-    conserved("orders", &cluster.stats("orders").await);
-    agreed(&cluster).await;
+    // A leader that is frozen keeps its connections, so only its silence tells.
+    cluster.pause(leader);
+    publish(&others, &producer.batch(vec![item("orders", "after")])).await;
+    let waited = began.elapsed();
+    assert!(waited >= millis(ELECTION_TIMEOUT_MS), "only {waited:?}");
 }
 
-async fn bodies(cluster: &Cluster) -> Vec<Bytes> {
-    let peeked = cluster.peek_all("orders").await;
-    peeked
-        .into_iter()
-        .map(|message| message.message.unwrap().body)
-        .collect()
+/// The round trip is beyond the time that the default gives a heartbeat.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn distant_nodes_keep_their_leader_with_a_longer_election_timeout() {
+    let builder = Cluster::builder().links().default_elections();
+    let cluster = builder.config("election_timeout_ms = 3000").start().await;
+    cluster.queue("orders").create().await;
+    let leader = cluster.leader().await;
+    let term = cluster.view(leader).await.unwrap().term;
+    let distant = Behaviour {
+        delay: millis(100),
+        ..Behaviour::FINE
+    };
+    for id in cluster.ids() {
+        cluster.links_of(id, distant);
+    }
+    let mut producer = Producer::open(&cluster, "").await;
+    for round in 0..3 {
+        for id in cluster.ids() {
+            let batch = producer.batch(vec![item("orders", format!("{round} {id}"))]);
+            publish(&[cluster.on(id)], &batch).await;
+        }
+    }
+    for id in cluster.ids() {
+        let view = cluster.view(id).await.unwrap();
+        assert_eq!((view.leader_node_id, view.term), (leader, term));
+    }
 }

@@ -11,9 +11,7 @@ use ticketrail_proto::v1::{DeleteQueueRequest, SettleKind, SettleOutcome};
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::consumer::{body, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item, publish};
-use ticketrail_tests::cluster::{
-    Cluster, FileSystem, Producer, Refused, SmallDisk, secs, until, within,
-};
+use ticketrail_tests::cluster::{Cluster, FileSystem, Producer, Refused, secs, until, within};
 use tonic::Code;
 
 /// Two log segments, sled and the snapshot files take half of it.
@@ -31,10 +29,9 @@ struct Sets {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_full_disk_refuses_publishes_and_nothing_else() {
-    let Some(cluster) = on_small_disks(FileSystem::Ext4).await else {
-        return;
-    };
+    let cluster = on_small_disks(FileSystem::Ext4).await;
     let leader = cluster.leader().await;
     let follower = cluster.follower().await;
     let full = [
@@ -47,23 +44,18 @@ async fn a_full_disk_refuses_publishes_and_nothing_else() {
 
 /// Where each write takes new space, unless the file system is asked to leave that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_full_disk_that_copies_on_write_stops_no_node() {
-    let Some(cluster) = on_small_disks(FileSystem::Btrfs).await else {
-        return;
-    };
+    let cluster = on_small_disks(FileSystem::Btrfs).await;
     goes_on_with_full(&cluster, &[("all", cluster.ids())]).await;
 }
 
-async fn on_small_disks(kind: FileSystem) -> Option<Cluster> {
-    if let Err(why) = SmallDisk::is_possible(kind) {
-        println!("skipped: no small {kind:?} can be mounted here: {why}");
-        return None;
-    }
+async fn on_small_disks(kind: FileSystem) -> Cluster {
     let floor = format!("[limits]\ndisk_free_bytes_min = {FLOOR_BYTES}\n");
     let builder = Cluster::builder().small_disks(DISK_BYTES, kind);
     let cluster = builder.config(&floor).start().await;
     cluster.queue("orders").create().await;
-    Some(cluster)
+    cluster
 }
 
 async fn goes_on_with_full(cluster: &Cluster, nodes: &[(&str, Vec<u64>)]) {

@@ -15,7 +15,7 @@ use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::users::clients;
 use ticketrail_tests::cluster::{Cluster, CommittedLog, Producer, secs, until};
-use ticketrail_tests::fresh_seed;
+use ticketrail_tests::seed;
 
 use self::order::Order;
 use self::workers::Workers;
@@ -77,7 +77,7 @@ async fn each_key_keeps_its_order_while_workers_fail_hang_and_crash_and_leaders_
 
 /// The key of each offset. A key often has several messages in a row.
 fn draw_keys(count: usize) -> Vec<usize> {
-    let mut dice = StdRng::seed_from_u64(fresh_seed());
+    let mut dice = StdRng::seed_from_u64(seed());
     let mut keys = Vec::new();
     for round in 0.. {
         if keys.len() >= count * MESSAGES_PER_KEY {

@@ -10,7 +10,6 @@ use ticketrail_tls::{CLUSTER_NAME, NODE_NAME};
 
 use crate::examples::run;
 use crate::python::environment;
-use crate::skipped;
 
 /// The first version in which all that is used is stable, and the newest whose schemas are there.
 const VERSIONS: [&str; 2] = ["1.31", "1.35"];
@@ -18,11 +17,9 @@ const LOAD: &str =
     "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(open(sys.argv[1])))))";
 
 #[test]
+#[ignore = "needs Python"]
 fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
-    let python = match environment("kubernetes", "tests/python/kubernetes.txt") {
-        Ok(python) => python,
-        Err(why) => return skipped("Kubernetes resources", &why),
-    };
+    let python = environment("kubernetes", "tests/python/kubernetes.txt");
     let file = shipped();
     for version in VERSIONS {
         fits(&python, version, &file).unwrap();

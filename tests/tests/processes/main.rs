@@ -1,6 +1,6 @@
 //! The product as it is shipped: three processes, real files, real sockets, real kills.
 //!
-//! Each file is one promise. Everything here runs in `cargo test` in a small size; the long forms:
+//! Each file is one promise. `.ci/suites.toml` says which of them the gate runs, in a small size. Variables give the long forms:
 //!
 //! | variable | default | long form | what |
 //! | --- | --- | --- | --- |
@@ -10,12 +10,12 @@
 //! | `TICKETRAIL_TRANSFORM_ORDERS` | `2000` | `100000` | orders of `transactions::pipeline` |
 //! | `TICKETRAIL_OFF_SECONDS` | `0` | `360` | how long all nodes are really off in `transactions::outage`; their clocks skip the rest of six minutes |
 //! | `TICKETRAIL_AWAY_MIB` | `96` | `2048` | what a node misses in `away` |
-//! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000 of one shape | `10000000` (all shapes, with their bounds; release) | `backlog` |
+//! | `TICKETRAIL_BACKLOG_MESSAGES` | 40,000; five of the six shapes with `--ignored` | `10000000` (all shapes, with their bounds; release) | `backlog` |
 //! | `TICKETRAIL_BACKLOG_NODES` | `3` | `1` | nodes of `backlog` |
 //! | `TICKETRAIL_COLD_MIB`, `TICKETRAIL_COLD_ROUNDS` | does not run | `3072`, `21` or `11` (`--ignored`; release) | what `backlog::cold` and the replay of `streams::figures` read from the disk |
 //! | `TICKETRAIL_BACKLOG_MIB_PER_SECOND` | the nodes' default | `32` | the pace of that replay |
 //! | `TICKETRAIL_OWN_CORE`, `TICKETRAIL_LIVE_PER_SECOND` | `0`, `1000` | `1`, `100` | its node has a core of its own; the traffic beside it |
-//! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | does not run | `1000000`, `21` (release) | the messages that `search::long_form` reads from the disk |
+//! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | does not run | `1000000`, `21` (`--ignored`; release) | the messages that `search::long_form` reads from the disk |
 //! | `TICKETRAIL_STREAM_MIB` | `72` | `3072` (release) | the stream beside which a node joins in `streams::joining` |
 //! | `TICKETRAIL_KEPT_MESSAGES` | does not run | `1000000` (`--ignored`; release) | the messages whose memory `streams::figures` measures |
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
@@ -26,11 +26,11 @@
 //! | `TICKETRAIL_ROLLING_RESTARTS` | `1` | `5` | rounds of `rolling` |
 //! | `TICKETRAIL_ROLLING_RATE` | `1000` | `10000` (release) | messages per second of `rolling` |
 //! | `TICKETRAIL_TLS_CLIENTS` | `300` | `10000` (release; prints the time) | clients that connect again at once in `tls::crowd` |
-//! | `TICKETRAIL_OVERLOAD_SECONDS` | does not run | `300` (1,000 stuck consumers, 10,000 idle connections) | `overload` |
+//! | `TICKETRAIL_OVERLOAD_SECONDS` | `20` (`--ignored`; release) | `300` (1,000 stuck consumers, 10,000 idle connections) | `overload` |
 //! | `TICKETRAIL_SOAK_SECONDS` | 10, with short leases | `600` (a queue with default settings) | `soak` of `ordinary_use` |
 //! | `TICKETRAIL_SHOP_AWAY_SECONDS`, `TICKETRAIL_SHOP_ORDERS` | `2`, `60` | `120`, `3510` | the outage and the orders of `handlers::shop` |
-//! | `TICKETRAIL_POWER_CUTS` | `15` | `200` | runs of the test `faults` in package `ticketrail-jepsen-like` |
-//! | `TICKETRAIL_POWER_CUTS_SEED` | random, printed | a number | where the dice of `power_cuts` begin |
+//! | `TICKETRAIL_POWER_CUTS` | `8` | `200` | runs of the test `faults` in package `ticketrail-jepsen-like` |
+//! | `TICKETRAIL_TEST_SEED` | fixed, printed | a number | the seed of `keys`, `transactions` and `power_cuts` |
 //! | `TICKETRAIL_KEEP_DATA` | | `1` | keeps the nodes' folders and prints where they are |
 //! | `TICKETRAIL_BIN` | | path | tests this program instead of building one |
 #![allow(clippy::unwrap_used, missing_docs)]
@@ -68,6 +68,7 @@ mod python;
 mod real_input;
 mod redrive;
 mod released_data;
+mod released_programs;
 mod search;
 mod set_up_wrongly;
 mod settings;
@@ -80,7 +81,7 @@ mod transactions;
 mod users;
 mod well;
 
-/// The files with a test that runs `alone`. Such a test waits for the one beside it to end, and meanwhile nothing else begins. Tests
+/// The files with a test that runs `alone`. Such a test waits for those beside it to end, and meanwhile nothing else begins. Tests
 /// begin in the order of their names, so these come last and together, and no long test keeps them waiting.
 #[path = "."]
 mod without_neighbours {
@@ -99,23 +100,8 @@ mod without_neighbours {
 }
 
 use std::env;
-use std::io::{self, Write as _};
 
 use without_neighbours::{backlog, backup, rolling, upgrade};
-
-/// Says that a test is skipped, on the standard error itself, which the test harness does not keep to itself.
-///
-/// # Panics
-/// In CI: there it must not be skipped.
-fn skipped(what: &str, why: &str) {
-    assert!(env::var_os("CI").is_none(), "{what} cannot run: {why}");
-    say_skipped(what, why);
-}
-
-/// The same for what the machine of CI need not have either.
-fn say_skipped(what: &str, why: &str) {
-    let _ = writeln!(io::stderr().lock(), "SKIPPED: {what}: {why}");
-}
 
 /// A number from the environment.
 fn number(name: &str, otherwise: usize) -> usize {

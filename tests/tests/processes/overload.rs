@@ -62,15 +62,14 @@ struct Form {
 }
 
 impl Form {
-    /// None where it is not asked for: what is measured needs a quiet machine and an optimised build.
-    fn of_environment() -> Option<Self> {
-        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", 0) as u64;
-        (seconds > 0).then_some(Self {
+    fn of_environment() -> Self {
+        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", 20) as u64;
+        Self {
             seconds,
-            // The shortest runs are for trying the test itself.
+            // The larger numbers need a `ulimit -n` of 20,000.
             stuck: if seconds < 60 { 100 } else { 1_000 },
             idle: if seconds < 60 { 300 } else { 10_000 },
-        })
+        }
     }
 }
 
@@ -105,11 +104,9 @@ impl Counts {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes and a quiet machine"]
 async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
-    let Some(form) = Form::of_environment() else {
-        println!("skipped: set TICKETRAIL_OVERLOAD_SECONDS to run it");
-        return;
-    };
+    let form = Form::of_environment();
     let limits = format!(
         "[limits]\nmemory_bytes_max = {MEMORY_BYTES_MAX}\nbody_bytes_max = 65536\n\
          batch_bytes_max = 262144\npublish_bytes_max = 5767168\n"

@@ -4,12 +4,8 @@ use std::process::Command;
 
 use ticketrail_tests::cluster::Program;
 
-use crate::say_skipped;
-
-/// The script ends so where a machine cannot do it.
-const CANNOT: i32 = 77;
-
 #[test]
+#[ignore = "needs Docker"]
 fn the_package_serves_on_a_clean_root() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("ticketrail");
@@ -20,9 +16,6 @@ fn the_package_serves_on_a_clean_root() {
     let output = Command::new(script).arg(program).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said).into_owned();
-    match output.status.code() {
-        Some(0) => println!("{said}"),
-        Some(CANNOT) => say_skipped("the package", said.trim()),
-        code => panic!("{code:?}: {said}"),
-    }
+    assert!(output.status.success(), "{}: {said}", output.status);
+    println!("{said}");
 }

@@ -88,11 +88,9 @@ mod long_form {
     const OTHERS: &str = "bench e2e --rate 5000 -p 1 -c 1 --duration 2s --warmup 300ms";
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs release nodes and a quiet machine"]
     async fn a_search_on_the_disk_does_not_hold_up_other_messages() {
-        let messages = number("TICKETRAIL_SEARCH_MESSAGES", 0) as u64;
-        if messages == 0 {
-            return println!("skipped: set TICKETRAIL_SEARCH_MESSAGES to run it");
-        }
+        let messages = number("TICKETRAIL_SEARCH_MESSAGES", 1_000_000) as u64;
         let cluster = Cluster::builder().alone().start().await;
         let fill = format!("bench publish -n {messages} --keep --queue-prefix old");
         bench(&cluster, &fill).await;

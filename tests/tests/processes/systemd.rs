@@ -8,7 +8,6 @@ use std::process::Command;
 use ticketrail_tests::cluster::Program;
 
 use crate::examples::run;
-use crate::skipped;
 
 /// The most that `systemd-analyze security` may find open, of 100.
 const EXPOSURE_MAX: &str = "15";
@@ -16,10 +15,9 @@ const EXPOSURE_MAX: &str = "15";
 const INSTALLED: &str = "/usr/local/bin/ticketrail";
 
 #[test]
+#[ignore = "needs systemd-analyze"]
 fn the_service_passes_systemds_own_check() {
-    if let Err(why) = run(Command::new("systemd-analyze").arg("--version")) {
-        return skipped("the systemd service", &why);
-    }
+    run(Command::new("systemd-analyze").arg("--version")).expect("`systemd-analyze` is installed");
     let folder = tempfile::tempdir().unwrap();
     let shipped = fs::read_to_string(deploy("ticketrail.service")).unwrap();
     assert!(shipped.contains(INSTALLED));
@@ -71,10 +69,9 @@ fn wrong_settings_are_not_tried_again(folder: &Path, unit: &str) {
 
 /// As needrestart reads its settings, which are Perl.
 #[test]
+#[ignore = "needs Perl"]
 fn needrestart_leaves_the_node_running_and_no_other_service() {
-    if let Err(why) = run(Command::new("perl").arg("-v")) {
-        return skipped("the settings for needrestart", &why);
-    }
+    run(Command::new("perl").arg("-v")).expect("`perl` is installed");
     let script = r#"
         our %nrconf = (override_rc => {qr(^dbus) => 0});
         eval do { local $/; <> }; die $@ if $@;

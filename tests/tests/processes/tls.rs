@@ -22,6 +22,7 @@ use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
 const RATE: usize = 400;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs openssl"]
 async fn a_secure_cluster_keeps_others_out_and_renews_its_certificates_under_load() {
     let began = Instant::now();
     let mut site = Site::init().await;

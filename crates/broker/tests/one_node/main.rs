@@ -121,7 +121,12 @@ impl Node {
     /// The same, by a program that says to know this version of the state machine.
     async fn start_knowing(state_version: u32) -> Self {
         let folder = TempDir::new().unwrap();
-        let (folders, storage, _) = Folders::open(folder.path(), CLUSTER, NODE.0).unwrap();
+        // A node fills two segments at its start.
+        let log = ticketrail_storage::LogConfig {
+            segment_bytes: 8 << 20,
+            ..ticketrail_storage::LogConfig::new(CLUSTER, NODE.0)
+        };
+        let (folders, storage, _) = Folders::open_with(folder.path(), log).unwrap();
         let random = AtomicU64::new(1);
         let config = BrokerConfig {
             node: NODE,

@@ -1,6 +1,6 @@
 //! Whoever chooses one message gets that one, a correction changes nothing else, and only the cluster's clock counts.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -11,10 +11,9 @@ use ticketrail_client::{Bytes, Client, HeaderValue, Message, MessageFilter, Publ
 use crate::dev::{Dev, PROGRAM, base_port};
 use crate::queues::says;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn what_is_chosen_is_what_is_worked_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::with_nodes(folder.path(), base_port(), 1);
+/// A node whose exchange `events` reaches two services, which share their dead-letter queue.
+async fn two_services(folder: &Path) -> (Dev, Client) {
+    let dev = Dev::with_nodes(folder, base_port(), 1);
     let client = Client::connect([&dev.endpoints]).await.unwrap();
     says(&dev, "queue create failed");
     says(&dev, "exchange create events --type fanout");
@@ -25,12 +24,18 @@ async fn what_is_chosen_is_what_is_worked_on() {
         );
         says(&dev, &format!("binding create events {service}"));
     }
+    (dev, client)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_chosen_is_what_is_worked_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let (dev, client) = two_services(folder.path()).await;
     an_id_of_two_letters_is_not_enough_to_change_one(&dev, &client).await;
     who_takes_both_is_told_of_each(&dev, &client).await;
     a_correction_changes_nothing_else(&dev, &client).await;
     an_offset_of_a_queue_that_is_gone_names_nothing(&dev, &client).await;
     a_cancel_names_each_queue_with_a_copy(&dev);
-    a_wrong_clock_here_changes_nothing(&dev, &client).await;
 }
 
 const SERVICES: [&str; 2] = ["billing", "shipping"];
@@ -205,22 +210,20 @@ fn a_cancel_names_each_queue_with_a_copy(dev: &Dev) {
 }
 
 /// The library of Debian's `libfaketime`.
-fn libfaketime() -> Option<PathBuf> {
+fn libfaketime() -> PathBuf {
     let arch = std::env::consts::ARCH;
     let path = PathBuf::from(format!(
         "/usr/lib/{arch}-linux-gnu/faketime/libfaketimeMT.so.1"
     ));
-    assert!(
-        path.exists() || std::env::var_os("CI").is_none(),
-        "install libfaketime"
-    );
-    path.exists().then_some(path)
+    assert!(path.exists(), "install libfaketime");
+    path
 }
 
-async fn a_wrong_clock_here_changes_nothing(dev: &Dev, client: &Client) {
-    let Some(library) = libfaketime() else {
-        return println!("skipped: clients with a wrong clock need the package libfaketime");
-    };
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime"]
+async fn a_wrong_clock_here_changes_nothing() {
+    let (library, folder) = (libfaketime(), tempfile::tempdir().unwrap());
+    let (dev, client) = &two_services(folder.path()).await;
     failed_in_both(dev, client, Message::new("x")).await;
     for off in ["+8d", "-8d"] {
         let run = |line: &str| {

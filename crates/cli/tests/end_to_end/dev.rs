@@ -47,6 +47,9 @@ impl Dev {
             .arg(data_dir)
             .args(["--nodes", &nodes.to_string()])
             .args(options)
+            // A busy machine then causes no elections, and a node fills less of the disk at its start.
+            .env("TICKETRAIL_ELECTION_TIMEOUT_MS", "1500")
+            .env("TICKETRAIL_TEST_SEGMENT_BYTES", (8 << 20).to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

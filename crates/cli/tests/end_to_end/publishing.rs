@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::dev::{Dev, PROGRAM, base_port};
 
 #[test]
+#[ignore = "long: `.ci/full` runs it"]
 fn real_input_is_published_whole() {
     let folder = tempfile::tempdir().unwrap();
     let dev = Dev::start(folder.path(), base_port());

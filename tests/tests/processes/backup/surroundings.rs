@@ -9,7 +9,6 @@ use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::{Cluster, FileSystem, SmallDisk, secs, until, within};
 
 use super::{folder, refuses};
-use crate::say_skipped;
 
 fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap();
@@ -103,12 +102,10 @@ async fn messages_whose_time_has_ended_since_the_backup_are_told_of_and_can_be_k
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_backup_or_restore_that_meets_a_full_disk_leaves_nothing() {
     let home = folder();
-    let disk = match SmallDisk::mount(home.path(), 16 << 20, FileSystem::Ext4) {
-        Ok(disk) => disk,
-        Err(why) => return say_skipped("a backup on a full disk", &why),
-    };
+    let disk = SmallDisk::mount(home.path(), 16 << 20, FileSystem::Ext4).unwrap();
     let top = home.path().join("data");
     let (small, large) = (
         top.display().to_string(),

@@ -11,7 +11,6 @@ use tokio::task::JoinSet;
 
 use super::messages::filled;
 use super::{Copier, says};
-use crate::say_skipped;
 
 pub(super) async fn all(copiers: [&Copier; 2], cluster: &Cluster) {
     join_all(copiers.map(|copier| ipv6_and_names(copier, cluster))).await;
@@ -52,10 +51,8 @@ impl Balancer {
 }
 
 async fn ipv6_and_names(copier: &Copier, cluster: &Cluster) {
-    let v6 = match Balancer::open("::1", cluster.address(1)).await {
-        Ok(balancer) => balancer,
-        Err(why) => return say_skipped("programs over IPv6", &why.to_string()),
-    };
+    let v6 = Balancer::open("::1", cluster.address(1)).await;
+    let v6 = v6.expect("IPv6 on loopback");
     let v4 = Balancer::open("127.0.0.1", cluster.address(1)).await;
     let v4 = v4.unwrap();
     // It takes connections, and says nothing.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use ticketrail_tests::cluster::{Program, ports};
+use ticketrail_tests::cluster::{Program, ports, test_environment};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
@@ -38,6 +38,7 @@ impl Dev {
             .args(["dev", "--base-port", &base_port.to_string()])
             .args(more)
             .env_remove(super::ONE_PAGE)
+            .envs(test_environment())
             .current_dir(folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

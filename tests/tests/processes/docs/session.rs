@@ -31,9 +31,6 @@ pub(super) struct Session {
     dev: Dev,
     folder: TempDir,
     network: String,
-    /// Where this machine has none, the blocks that need it are not run.
-    has_python: bool,
-    has_go: bool,
     /// What the last block of Python or Go printed.
     said: Vec<String>,
     files: usize,
@@ -42,8 +39,9 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) async fn start(mut blocks: impl Iterator<Item = &Block> + Clone) -> Self {
-        let needs_go = blocks.clone().any(|block| block.language == "go");
-        let has_go = needs_go && prepared("the blocks of go", built_in_go).await.is_some();
+        if blocks.clone().any(|block| block.language == "go") {
+            prepared("the blocks of go", built_in_go).await;
+        }
         let is_secure = blocks.clone().any(|block| block.notes.secure);
         let turn = turn(false).await;
         let folder = TempDir::new().unwrap();
@@ -52,7 +50,7 @@ impl Session {
             run(Command::new("cp").arg("-r").arg(from).arg(folder.path())).unwrap();
         }
         let python = match blocks.any(needs_python) {
-            true => prepared("the blocks of python in the pages", python::prepare).await,
+            true => Some(prepared("the blocks of python", python::with_frameworks).await),
             false => None,
         };
         let programs = folder.path().join("programs");
@@ -81,8 +79,6 @@ impl Session {
             dev,
             folder,
             network: format!("127.{}.{}.", network[0], network[1]),
-            has_python: python.is_some(),
-            has_go,
             said: Vec::new(),
             files: 0,
             _turn: turn,
@@ -91,12 +87,6 @@ impl Session {
 
     /// Does what a block says; what is wrong with it on an error.
     pub(super) async fn run(&mut self, block: &Block) -> Result<(), String> {
-        if !self.has_python && needs_python(block)
-            || !self.has_go && block.language == "go"
-            || !self.has_python && !self.has_go && block.notes.said
-        {
-            return Ok(());
-        }
         for before in &block.notes.before {
             match before {
                 Before::Press(keys) => self.dev.press(keys).await,

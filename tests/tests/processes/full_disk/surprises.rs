@@ -9,11 +9,6 @@ use super::{FLOOR_BYTES, Sets, acknowledge_some, everything_is_there, fill};
 
 const DISK_BYTES: u64 = 700 << 20;
 
-fn is_possible(kind: FileSystem) -> bool {
-    let skipped = |why: &String| println!("skipped: no small {kind:?} can be mounted here: {why}");
-    SmallDisk::is_possible(kind).inspect_err(skipped).is_ok()
-}
-
 fn run(cluster: &Cluster, script: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-ec", script]).current_dir(cluster.data_dir(1));
@@ -21,19 +16,18 @@ fn run(cluster: &Cluster, script: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_snapshot_on_btrfs_takes_no_space_from_the_log() {
     shared_by(FileSystem::Btrfs, "btrfs -q subvolume snapshot .").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_copy_on_xfs_takes_no_space_from_the_log() {
     shared_by(FileSystem::Xfs, "cp -r --reflink=always log").await;
 }
 
 async fn shared_by(kind: FileSystem, copy: &str) {
-    if !is_possible(kind) {
-        return;
-    }
     let floor = format!("[limits]\ndisk_free_bytes_min = {FLOOR_BYTES}\n");
     let builder = Cluster::builder().nodes(1).small_disks(DISK_BYTES, kind);
     let (cluster, mut sets) = (builder.config(&floor).start().await, Sets::default());
@@ -72,10 +66,8 @@ async fn shared_by(kind: FileSystem, copy: &str) {
 
 /// The rows lie on a disk of their own here, so the node sees space when it begins and finds none when it writes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root, to mount a file system"]
 async fn a_disk_that_was_full_during_a_checkpoint_is_no_broken_one() {
-    if !is_possible(FileSystem::Ext4) {
-        return;
-    }
     let place = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(place.path(), 16 << 20, FileSystem::Ext4).unwrap();
     let (cluster, mut sets) = (

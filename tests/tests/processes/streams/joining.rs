@@ -18,7 +18,11 @@ const MESSAGES_PER_MIB: u64 = (1 << 20) / BODY_BYTES as u64;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_joins_beside_a_large_stream_and_steady_traffic() {
     let keep_little = "[snapshots]\nevery_bytes = 4194304\nlog_bytes_kept = 1048576\n";
-    let mut cluster = Cluster::builder().config(keep_little).start().await;
+    let mut cluster = Cluster::builder()
+        .default_segments()
+        .config(keep_little)
+        .start()
+        .await;
     cluster.has_newest_version().await;
     cluster.queue(STREAM).stream().create().await;
     let mut writer = Writer::open(&cluster).await;

@@ -22,7 +22,6 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::assert_says;
 use super::site::{CA_FILE, Site};
-use crate::skipped;
 
 /// The opening of a pipeline for entries, which a node repeats if it serves it.
 const OPENING: &[u8; 8] = b"TRLANE1\x01";
@@ -126,9 +125,8 @@ async fn a_certificate_is_demanded(address: &str) {
         address,
     ]);
     openssl.stdin(Stdio::null()).kill_on_drop(true);
-    let Ok(output) = timeout(READY_WITHIN, openssl.output()).await.unwrap() else {
-        return skipped("a handshake without a certificate", "`openssl` is missing");
-    };
+    let output = timeout(READY_WITHIN, openssl.output()).await.unwrap();
+    let output = output.expect("`openssl` is installed");
     assert_says(
         &String::from_utf8_lossy(&output.stderr),
         &["certificate required"],

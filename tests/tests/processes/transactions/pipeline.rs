@@ -18,7 +18,7 @@ use ticketrail_tests::cluster::users::{self, clients, take_all};
 use ticketrail_tests::cluster::{
     Cluster, Producer, Refused, duration, invites_retry, millis, secs, until, within,
 };
-use ticketrail_tests::fresh_seed;
+use ticketrail_tests::seed;
 use tokio::runtime::{self, Runtime};
 use tokio::time::sleep;
 use tonic::Code;
@@ -184,7 +184,7 @@ impl Drop for Program {
 
 /// Runs two programs for each stage, for ever. Until all is calm, it kills one now and then, and starts it again.
 async fn kill_workers(cluster: &Cluster, is_calm: &Cell<bool>, kills: &Cell<u64>) {
-    let mut dice = StdRng::seed_from_u64(fresh_seed());
+    let mut dice = StdRng::seed_from_u64(seed());
     let start = |nth: usize| Program::start(cluster, STAGES[nth % STAGES.len()]);
     let mut programs: Vec<Program> = (0..2 * STAGES.len()).map(start).collect();
     loop {

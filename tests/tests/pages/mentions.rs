@@ -5,8 +5,9 @@
 use std::fs;
 use std::path::Path;
 
+use ticketrail_tests::pages::{name, root};
+
 use super::links::prose;
-use super::{name, root};
 
 const PAGES: [&str; 4] = [
     "ARCHITECTURE.md",
@@ -116,10 +117,10 @@ fn the_files_and_functions_that_contributors_read_of_exist() {
 fn a_wrong_file_or_function_is_noticed() {
     let tree = Tree::read();
     for (word, exists) in [
-        ("docs/mentions.rs", Some(true)),
+        ("pages/mentions.rs", Some(true)),
         ("tests/tests/", Some(true)),
         ("Tree::has", Some(true)),
-        ("ocs/mentions.rs", Some(false)),
+        ("ages/mentions.rs", Some(false)),
         ("crates/mentions.rs", Some(false)),
         ("no_such_file.rs", Some(false)),
         ("Tree::no_such_function", Some(false)),

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use ticketrail_proto::error::Reason;
 
-use super::root;
+use ticketrail_tests::pages::root;
 
 const ERRORS: &str = "docs/errors.md";
 const GUARANTEES: &str = "docs/guarantees.md";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use super::{name, pages, root};
+use ticketrail_tests::pages::{name, pages, root};
 
 /// The text of a page without its blocks of code, in which brackets mean other things.
 pub(super) fn prose(text: &str) -> String {
