@@ -1,0 +1,79 @@
+"""Tests of the runner's rules: `python3 -m unittest discover .ci/runner`."""
+
+import unittest
+
+import libtest
+from libtest import Result
+from suites import Suite, Test, assign
+
+RUN = """\
+     Running tests/processes/main.rs (target/debug/deps/processes-0123abcd)
+running 4 tests
+test b::quick ... ok
+test c::left_out ... ignored, needs Docker
+test d::broken ... FAILED
+test a::slow ... ok
+failures:
+---- d::broken stdout ----
+thread 'd::broken' panicked at tests/tests/processes/d.rs:1:1:
+test of something ... ok
+"""
+
+
+def failure(target, *panics):
+    return Result(Test(target, "t"), "FAILED", 0, "".join(f"thread 't' panicked at {panic}\n" for panic in panics))
+
+
+class Results(unittest.TestCase):
+    def test_each_test_gets_its_outcome_and_its_own_time(self):
+        clock = iter([0, 1, 1, 5, 9])
+        results = libtest.results(RUN.splitlines(), 2, lambda: next(clock))
+        found = {result.test.name: (result.outcome, result.seconds) for result in results}
+        expected = {
+            "a::slow": ("ok", 9),
+            "b::quick": ("ok", 1),
+            "c::left_out": ("ignored", 0),
+            "d::broken": ("FAILED", 4),
+        }
+        self.assertEqual(found, expected)
+        self.assertIn("processes/d.rs", results[2].output)
+
+
+class Repeating(unittest.TestCase):
+    SLOW = "tests/src/cluster/wait.rs:24:17:\nwaited 30s for node 2 to serve; last seen: nothing"
+    OTHER = "tests/tests/processes/dedup.rs:9:5:\nassertion `left == right` failed"
+
+    def test_a_test_that_counts_messages_is_repeated_only_for_a_slow_node(self):
+        self.assertTrue(failure("processes", self.SLOW).may_be_repeated(counts_messages=True))
+        never_consumed = "tests/src/cluster/wait.rs:24:17:\nwaited 30s for all messages; last seen: 99"
+        for panics in [[self.OTHER], [self.OTHER, self.SLOW], [never_consumed], []]:
+            self.assertFalse(failure("processes", *panics).may_be_repeated(counts_messages=True), panics)
+
+    def test_another_test_is_repeated_unless_a_check_of_messages_failed(self):
+        self.assertTrue(failure("processes", self.OTHER).may_be_repeated(counts_messages=False))
+        lost = failure("processes", "tests/src/cluster/checks.rs:30:5:\nnot conserved")
+        self.assertFalse(lost.may_be_repeated(counts_messages=False))
+
+    def test_the_simulator_and_the_model_are_never_repeated(self):
+        for target in ["sim", "model"]:
+            self.assertFalse(failure(target, self.SLOW).may_be_repeated(counts_messages=False))
+
+
+class Assigning(unittest.TestCase):
+    KILL, STORY, SEEDS = Test("processes", "kill"), Test("processes", "console::story"), Test("sim", "seeds")
+
+    def test_the_longest_prefix_wins(self):
+        suites = [
+            Suite("gate", "rest", "", tests=["processes "]),
+            Suite("full", "long", "", tests=["processes console::"], again=["sim "]),
+        ]
+        assigned = assign(suites, [self.KILL, self.STORY, self.SEEDS], in_cargo_test={self.SEEDS})
+        self.assertEqual(assigned, {"rest": [self.KILL], "long": [self.STORY, self.SEEDS]})
+
+    def test_a_test_that_nothing_runs_is_an_error(self):
+        with self.assertRaisesRegex(ValueError, "nothing runs `sim seeds`"):
+            assign([], [self.SEEDS], in_cargo_test=set())
+
+    def test_a_prefix_without_a_test_is_an_error(self):
+        with self.assertRaisesRegex(ValueError, "`processes gone` selects no test"):
+            assign([Suite("gate", "rest", "", tests=["processes ", "processes gone"])], [self.KILL], set())
