@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
 use super::NodeId;
@@ -100,9 +100,14 @@ async fn connection(
     ways: &Ways,
     processes: &Processes,
 ) {
+    let Ok(own) = stream.local_addr() else {
+        return;
+    };
     for _ in 0..LOOKS {
         let known = processes.lock().expect("not poisoned").clone();
-        if let Some(from) = owner(client.port(), &known) {
+        // With many sockets on the machine this is slow, and would hold up the other links.
+        let look = move || owner(client.port(), own.port(), &known);
+        if let Ok(Some(from)) = spawn_blocking(look).await {
             let way = ways.get(&(from, to)).expect("all pairs are known");
             return serve(stream, target, way.subscribe()).await;
         }
@@ -110,19 +115,12 @@ async fn connection(
     }
 }
 
-/// The node whose process has a connection from this local port.
-fn owner(port: u16, processes: &BTreeMap<NodeId, u32>) -> Option<NodeId> {
+/// The node whose process has a connection between these ports of loopback.
+fn owner(from: u16, to: u16, processes: &BTreeMap<NodeId, u32>) -> Option<NodeId> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let local = format!(":{port:04X}");
-    let inode = table.lines().find_map(|line| {
-        let columns: Vec<&str> = line.split_whitespace().collect();
-        let is_it = columns
-            .get(1)
-            .is_some_and(|address| address.ends_with(&local));
-        is_it
-            .then(|| columns.get(9).map(|inode| format!("socket:[{inode}]")))
-            .flatten()
-    })?;
+    // State 01 is "established": closed connections from the same port stay in the table for a minute.
+    let (_, rest) = table.split_once(&format!(":{from:04X} 0100007F:{to:04X} 01 "))?;
+    let inode = format!("socket:[{}]", rest.split_whitespace().nth(5)?);
     let owns = |pid: u32| {
         let files = fs::read_dir(format!("/proc/{pid}/fd"))
             .into_iter()

@@ -147,7 +147,8 @@ async fn an_idle_node_that_hears_its_leader_and_cannot_reach_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_gets_heartbeats_and_misses_one_entry() {
-    let watched = Watched::start(Cluster::builder().links()).await;
+    // Heartbeats must be frequent, to get through between two connections that break.
+    let watched = Watched::start(Cluster::builder().links().default_elections()).await;
     watched.links_to_victim(Behaviour {
         small_only: true,
         ..Behaviour::FINE
