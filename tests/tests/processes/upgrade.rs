@@ -39,35 +39,15 @@ pub(crate) async fn change_program(cluster: &Cluster, id: NodeId, program: Progr
 
 /// Runs a verb that must say all of this. It is repeated only after an election, which leaves gaps in what the nodes tell.
 pub(crate) async fn says_all(cluster: &Cluster, arguments: &[&str], all: &[&str]) {
-    let mut term = agreed_term(cluster).await;
-    until(&arguments.join(" "), READY_WITHIN, async || {
+    let says = async || {
         let said = said(cluster.ticketrail(arguments).await);
         let has_all = |text: &String| all.iter().all(|words| text.contains(words));
-        if said.as_ref().is_ok_and(has_all) {
-            return Ok(());
+        match said.as_ref().is_ok_and(has_all) {
+            true => Ok(()),
+            false => Err(format!("{said:?} lacks {all:?}")),
         }
-        let before = std::mem::replace(&mut term, agreed_term(cluster).await);
-        assert_ne!(term, before, "no election, and {said:?} lacks {all:?}");
-        Err(said)
-    })
-    .await;
-}
-
-/// The Raft term, as soon as all nodes follow one leader.
-async fn agreed_term(cluster: &Cluster) -> u64 {
-    until("one leader for all", READY_WITHIN, async || {
-        let mut seen = Vec::new();
-        for id in cluster.running() {
-            let view = cluster.view(id).await.ok();
-            seen.push(view.map(|view| (view.leader_node_id, view.term)));
-        }
-        seen.dedup();
-        match seen[..] {
-            [Some((1.., term))] => Ok(term),
-            _ => Err(seen),
-        }
-    })
-    .await
+    };
+    cluster.unless_elected(&arguments.join(" "), says).await;
 }
 
 async fn state_version(cluster: &Cluster, id: NodeId) -> u32 {
