@@ -74,7 +74,7 @@ class Run:
                 self.ignored.append(f"{suite.name}, {len(tests)} tests: this machine lacks {need}")
                 return
         env = dict(suite.env)
-        if suite.release_nodes:
+        if suite.release_nodes and "TICKETRAIL_BIN" not in os.environ:
             env["TICKETRAIL_BIN"] = str(
                 Path(os.environ.get("CARGO_TARGET_DIR", "target"), "release/ticketrail").resolve()
             )
@@ -166,7 +166,7 @@ def run_tier(run: Run, chosen: list[Suite], suites: list[Suite], is_whole_gate: 
         run.require("rest of the installation", installing)
         beside = {suite.name: start("\n".join(suite.commands)) for suite in chosen if suite.in_background}
         run.require("build of the other tests", Command(f"{README_COMMAND} --no-run {OTHER_TARGETS}"))
-        if any(suite.release_nodes for suite in chosen):
+        if any(suite.release_nodes for suite in chosen) and "TICKETRAIL_BIN" not in os.environ:
             run.require("release build", Command("cargo build --release --locked"))
         tests = find_tests(suites)
         # The nodes of the tests wait for their own syncs, not for what the builds left to be written.
