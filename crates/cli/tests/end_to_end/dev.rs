@@ -167,3 +167,11 @@ pub(crate) fn base_port() -> u16 {
     let found = bases.find(|base| all_free(*base));
     found.expect("three free ports below the ephemeral ones")
 }
+
+/// Sends a signal such as `-TERM`, with the shell's own `kill`: small systems have no such program.
+pub(crate) fn signal(name: &str, pid: &str) {
+    let kill = Command::new("sh")
+        .args(["-c", &format!("kill {name} {pid}")])
+        .status();
+    assert!(kill.unwrap().success(), "kill {name} {pid}");
+}

@@ -1,7 +1,7 @@
 //! Labels, from the command line and the library; and that `bench` and the demo touch nothing of others for its name.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
@@ -210,7 +210,7 @@ async fn bench_leaves_a_queue_that_took_the_name_of_its_own(dev: &Dev, client: &
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
     let pid = bench.id().to_string();
-    let signal = |name: &str| Command::new("kill").args([name, &pid]).status().unwrap();
+    let signal = |name: &str| crate::dev::signal(name, &pid);
     // It must not end before the other queue is there.
     signal("-STOP");
     client.delete_queue(&name).await.unwrap();

@@ -213,13 +213,7 @@ fn a_signal_leaves_word_how_to_go_on(dev: &Dev) {
         assert!(Instant::now() < deadline, "what is typed is not stored");
     }
     let id = publishing.id().to_string();
-    assert!(
-        Command::new("kill")
-            .args(["-INT", &id])
-            .status()
-            .unwrap()
-            .success()
-    );
+    crate::dev::signal("-INT", &id);
     let output = publishing.wait_with_output().unwrap();
     // Shells say 130.
     assert_eq!(output.status.signal(), Some(2));

@@ -2,7 +2,6 @@
 //! everything still there.
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 
@@ -206,13 +205,7 @@ fn before_and_after_a_stop(mut dev: Dev, folder: &Path, port: u16) {
     drop(dev.stdin.take());
     dev.ok(&["cluster", "status"]);
     let own = dev.process.id().to_string();
-    assert!(
-        Command::new("kill")
-            .args(["-TERM", &own])
-            .status()
-            .unwrap()
-            .success()
-    );
+    crate::dev::signal("-TERM", &own);
     assert!(dev.process.wait().unwrap().success());
     assert!(
         pids.iter()
