@@ -50,6 +50,7 @@ class Command:
         if self._kept:
             self._kept.seek(0)
             print(self._kept.read(), end="")
+            self._kept.truncate(0)
         return code == 0
 
     def kill(self) -> None:

@@ -13,6 +13,8 @@ from suites import Test
 TARGET = re.compile(r"^\s+(?:Running .*/deps/(\w+)-[0-9a-f]+\)|(Doc-tests \w+))$")
 BEGINNING = re.compile(r"^running \d+ tests?$")
 RESULT = re.compile(r"^test (.+?)(?: - should panic| - compile)? \.\.\. (ok|FAILED|ignored)")
+END = re.compile(r"^test result: \w+\. \d+ passed; (\d+) failed")
+CRASH = re.compile(r"process didn't exit successfully|could not execute process|could not compile")
 FAILURE = re.compile(r"^---- (.+) stdout ----$")
 
 # A failure in these files of the harness is about messages, whatever the test.
@@ -35,7 +37,7 @@ class Result:
         if self.test.target not in ("processes", "faults", "end_to_end", "kill") or MESSAGE_CHECKS.search(self.output):
             return False
         panics = self.output.split("panicked at")[1:]
-        return not counts_messages or (bool(panics) and all(SLOW_NODE.search(panic) for panic in panics))
+        return bool(panics) and (not counts_messages or all(SLOW_NODE.search(panic) for panic in panics))
 
 
 def threads(env: Mapping[str, str]) -> int:
@@ -53,6 +55,13 @@ def listed(lines: Iterable[str]) -> set[Test]:
         elif line.endswith(": test"):
             tests.add(Test(target, line.removesuffix(": test")))
     return tests
+
+
+def only_tests_failed(lines: list[str], failures: int) -> bool:
+    """Whether so many failed tests are all that went wrong: no test program crashed, hung or failed to start."""
+    ends = [int(end[1]) for line in lines if (end := END.match(line))]
+    beginnings = [line for line in lines if BEGINNING.match(line)]
+    return len(ends) == len(beginnings) and sum(ends) == failures > 0 and not any(map(CRASH.search, lines))
 
 
 def results(lines: Iterable[str], at_once: int, clock: Callable[[], float] = time.monotonic) -> list[Result]:

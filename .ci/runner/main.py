@@ -57,10 +57,11 @@ class Run:
     def test(self, line: str, env: Mapping[str, str], counts_messages: bool) -> None:
         """Runs a `cargo test`. A failed test gets one more run, alone, where that can hide no lost message."""
         command = Command(line, env)
-        results = libtest.results(command.lines(), libtest.threads(env))
+        lines, kept = itertools.tee(command.lines())
+        results = libtest.results(lines, libtest.threads(env))
         self.results += results
         failures = [result for result in results if result.outcome == "FAILED"]
-        if not command.wait() and not failures:
+        if not command.wait() and not libtest.only_tests_failed(list(kept), len(failures)):
             self.failed.append(line[:100])
         for failure in failures:
             if failure.may_be_repeated(counts_messages) and Command(cargo_test([failure.test]), env).wait():
@@ -131,12 +132,13 @@ def find_tests(suites: list[Suite]) -> dict[str, list[Test]]:
 
 def install(suites: list[Suite]) -> str:
     """The command that installs the Debian packages of these suites, if any is missing."""
-    packages = " ".join(sorted({package for suite in suites for package in suite.packages}))
+    # The harness sends signals with the `kill` of procps.
+    packages = " ".join(sorted({"procps", *(package for suite in suites for package in suite.packages)}))
     apt = "DEBIAN_FRONTEND=noninteractive apt-get -qq"
-    return (
-        f"[ -z '{packages}' ] || dpkg -s {packages} >/dev/null 2>&1 || "
-        f"{{ {apt} update && {apt} install -y --no-install-recommends {packages}; }}"
-    )
+    return f"""
+        states=$(dpkg-query --show --showformat='${{db:Status-Status}}\\n' {packages} 2>&1 | sort -u) || true
+        [ "$states" = installed ] || {{ {apt} update && {apt} install -y --no-install-recommends {packages}; }}
+    """
 
 
 def seed(tier: str) -> int:
@@ -157,7 +159,9 @@ def run_tier(run: Run, chosen: list[Suite], suites: list[Suite], is_whole_gate: 
             background.callback(command.kill)
             return command
 
-        installing = start(install(chosen))
+        # It is never killed, since that could leave dpkg broken.
+        installing = Command(install(chosen), in_background=True)
+        background.callback(installing.wait)
         if is_whole_gate:
             run.require(
                 "format", Command("cargo fmt --all --check && cargo fmt --manifest-path bench/Cargo.toml --check")
@@ -206,6 +210,8 @@ def main() -> int:
     try:
         chosen = [of_tier[name] for name in asked.suite or of_tier]
         run_tier(run, chosen, suites, is_whole_gate=tier == "gate" and not asked.suite)
+        if asked.suite:
+            run.failed, run.ignored = run.failed + run.ignored, []
     except Stop as stage:
         run.failed.append(str(stage))
     except KeyboardInterrupt:

@@ -38,6 +38,13 @@ class Results(unittest.TestCase):
         self.assertEqual(found, expected)
         self.assertIn("processes/d.rs", results[2].output)
 
+    def test_a_crash_is_not_hidden_by_a_failed_test(self):
+        failed = ["running 2 tests", "test result: FAILED. 1 passed; 1 failed; 0 ignored"]
+        self.assertTrue(libtest.only_tests_failed(failed, 1))
+        self.assertFalse(libtest.only_tests_failed(failed, 0))
+        self.assertFalse(libtest.only_tests_failed([*failed, "running 3 tests"], 1))
+        self.assertFalse(libtest.only_tests_failed([*failed, "  process didn't exit successfully: (signal: 6)"], 1))
+
 
 class Repeating(unittest.TestCase):
     SLOW = "tests/src/cluster/wait.rs:24:17:\nwaited 30s for node 2 to serve; last seen: nothing"
