@@ -15,7 +15,7 @@ use ticketrail_tests::cluster::checks::{agreed, all_acknowledged};
 use ticketrail_tests::cluster::consumer::{receive, settle};
 use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{batch, item, publish};
-use ticketrail_tests::cluster::{Cluster, NodeId, Program, READY_WITHIN, secs, until, within};
+use ticketrail_tests::cluster::{Cluster, NodeId, Program, secs, until, within};
 use ticketrail_tests::release::Release;
 
 use self::old_program::OldProgram;
