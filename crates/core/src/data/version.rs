@@ -92,3 +92,12 @@ pub const TLS_POLICY: u32 = RELEASE_0_3_0;
 
 /// A cluster has users and an audit log. Sessions and producers belong to users, and namespaces have quotas.
 pub const USERS: u32 = RELEASE_0_3_0;
+
+/// A new password ends the sessions of the old one, and no limit refuses the replacement of a secret.
+pub const CREDENTIAL_CHANGES: u32 = RELEASE_0_4_0;
+
+/// Permissions may name rights that are a part of `operate` or `admin`.
+pub const NARROW_RIGHTS: u32 = RELEASE_0_4_0;
+
+/// Reply queues, and updates that change nothing, leave no entry in the audit log.
+pub const QUIET_AUDIT: u32 = RELEASE_0_4_0;
