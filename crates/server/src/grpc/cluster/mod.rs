@@ -187,6 +187,7 @@ impl Cluster {
             why_not_well: words(self.0.health().unwell),
             tls: self.0.tls_report(),
             openness: Some(self.0.openness()),
+            ..Default::default()
         }
     }
 
