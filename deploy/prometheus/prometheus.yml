@@ -22,5 +22,7 @@ scrape_configs:
     #
     # Write `https://` above, and give these two settings to the job and to each of its `http_sd_configs`, and `scheme: https` to the job:
     #
-    #     authorization: {credentials_file: ticketrail.token}
+    #     authorization: {type: Bearer, credentials_file: ticketrail.token}
     #     tls_config: {ca_file: ticketrail-ca.pem, server_name: ticketrail}
+    #
+    # Keep `type`: Prometheus before 2.48 has no default for it in `http_sd_configs`, and would find no node.

@@ -20,6 +20,7 @@ use ticketrail_tests::cluster::{Builder, Cluster, ports, secs, until, within};
 use self::certificates::{DAY, Files};
 use self::http::Answer;
 use self::prometheus::Prometheus;
+use crate::docs::dev::Dev;
 
 /// Messages that the workload publishes, acknowledges, and rejects to `orders.dead`.
 const PUBLISHED: u64 = 12;
@@ -123,6 +124,16 @@ async fn a_real_prometheus_reads_rules_and_dashboard() {
     prometheus
         .fires("TicketrailClusterDown", "severity", "critical")
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs prometheus"]
+async fn a_real_prometheus_finds_the_nodes_of_a_closed_cluster() {
+    prometheus::require();
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::start(folder.path(), &["--secure"]).await;
+    let prometheus = Prometheus::start_secured(&dev, folder).await;
+    prometheus.reaches("count(up == 1)", 3.0).await;
 }
 
 /// A cluster that has done something of everything, and the files of its certificates.

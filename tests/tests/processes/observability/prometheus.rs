@@ -6,9 +6,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use ticketrail_tests::cluster::{ports, secs, until};
+use ticketrail_tests::cluster::{Program, ports, secs, until};
 
 use super::http;
+use crate::docs::dev::Dev;
 use crate::examples::run;
 
 /// A running Prometheus that looks every second.
@@ -33,8 +34,51 @@ pub(super) fn require() {
 
 impl Prometheus {
     pub(super) async fn start(targets: impl Iterator<Item = &String>) -> Self {
-        let folder = tempfile::tempdir().unwrap();
         let config = fs::read_to_string(deploy("prometheus/prometheus.yml")).unwrap();
+        Self::start_in(tempfile::tempdir().unwrap(), config, targets).await
+    }
+
+    /// Does what the shipped file's comment says for a closed cluster. `dev` was started in `folder`.
+    pub(super) async fn start_secured(dev: &Dev, folder: TempDir) -> Self {
+        let shipped = fs::read_to_string(deploy("prometheus/prometheus.yml")).unwrap();
+        let mut settings = Vec::new();
+        for line in shipped
+            .lines()
+            .filter_map(|line| line.strip_prefix("    #     "))
+        {
+            let Some(arguments) = line.strip_prefix("ticketrail ") else {
+                settings.push(line);
+                continue;
+            };
+            run(Command::new(Program::Product.path())
+                .args(arguments.split(' ').map(|word| word.trim_matches('\'')))
+                .envs(dev.exports())
+                .current_dir(folder.path()))
+            .unwrap();
+        }
+        let (_, ca) = dev
+            .exports()
+            .find(|(name, _)| *name == "TICKETRAIL_CA")
+            .unwrap();
+        fs::copy(
+            folder.path().join(ca),
+            folder.path().join("ticketrail-ca.pem"),
+        )
+        .unwrap();
+        let discovery = format!("{{{}, url: \"https://", settings.join(", "));
+        let config = shipped.replace("{url: \"http://", &discovery);
+        let config = format!(
+            "{config}    scheme: https\n    {}\n",
+            settings.join("\n    ")
+        );
+        Self::start_in(folder, config, dev.metrics_addresses().iter()).await
+    }
+
+    async fn start_in(
+        folder: TempDir,
+        config: String,
+        targets: impl Iterator<Item = &String>,
+    ) -> Self {
         // The shipped file, with this cluster's nodes and a faster pace.
         let shipped = (1..).map(|number| format!("10.0.0.{number}:7600"));
         let config = shipped
