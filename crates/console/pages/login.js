@@ -18,6 +18,8 @@ function forms() {
   const token = h("input", { type: "password", autocomplete: "off", placeholder: "trk1_…" });
   const submit = (/** @type {string} */ words, /** @type {string | null} */ kind) => h("p", {}, h("button", { type: "submit", class: kind }, words));
   return [
+    // The console sees only the connection from the proxy.
+    !isSecureContext && h("p", { class: "bad" }, "The connection to the proxy is not encrypted, so others could read your password. Let the proxy serve HTTPS."),
     form(() => logIn({ user: user.value, password: password.value }), field("User", user), field("Password", password), submit("Log in with the password", "primary")),
     h("h2", {}, "Or with a token"),
     form(() => logIn({ token: token.value }), field("Token", token), submit("Log in with the token", null)),

@@ -47,7 +47,8 @@ export function get(path, query = {}) {
  * @returns {Promise<any>}
  */
 export function post(path, body) {
-  const headers = { "content-type": "application/json" };
+  // No page of another origin can send the second one. Behind a proxy the console knows its own pages by it.
+  const headers = { "content-type": "application/json", "ticketrail-page": "1" };
   return ask(`/api/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
 }
 
@@ -95,6 +96,10 @@ export async function read(response) {
   try {
     told = JSON.parse(text);
   } catch {
+    // The console answers no call with a page.
+    if (response.headers.get("content-type")?.startsWith("text/html")) {
+      throw new Refused({ message: `a proxy answered in place of the console: ${response.status} ${response.statusText}`, reason: "NO_CONSOLE" });
+    }
     told = { message: text.trim() || response.statusText };
   }
   if (!response.ok) throw new Refused(told);

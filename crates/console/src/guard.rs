@@ -10,37 +10,45 @@
 //! A request with a login needs no token, and in a closed cluster none does: there `login` lets nobody in without one.
 //!
 //! HTTP and HTTPS share a port. Whoever is on the network can forge a plain page, so by HTTPS such a page counts as another site's.
+//!
+//! A proxy may replace `Host`, and then `Origin` cannot be compared with it: see [`Guard::refusal_of_origin`].
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::{
-    ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST,
-    LOCATION, ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
+    ACCEPT, AsHeaderName, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, LOCATION,
+    ORIGIN, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
+use crate::credentials::{CookieSuffix, SECURE_PREFIX, bearer, cookies};
 use crate::door::Arrival;
-use crate::login::Logins;
+use crate::login::{self, Logins};
 use crate::{api, pages};
 
 /// Nothing from elsewhere, nothing inline: text that somebody made of markup stays text even where we forget to make it so.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       worker-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Begins the name of the cookie that HTTPS sets. With one name for both, a browser would not let a plain page set it afterwards.
-pub(crate) const SECURE_PREFIX: &str = "__Host-";
+/// Begins the name of the token's cookie.
+const COOKIE_PREFIX: &str = "ticketrail-";
+/// Says whose page asks. No page can set it, and browsers send it only by HTTPS and to loopback.
+const FETCH_SITE: &str = "sec-fetch-site";
+/// Our pages send it with each change. A browser lets the page of another origin send it only if we agree.
+const OWN_PAGE: &str = "ticketrail-page";
+const OTHER_SITE: &str = "another site's page asked for this";
 
 /// See the top of the file.
 pub(crate) struct Guard {
     /// None where only this machine reaches the console, and it lends no login.
     token: Option<String>,
-    /// What the browser keeps it under. Cookies know no ports, and there may be two consoles on one host.
-    cookie: String,
+    suffix: CookieSuffix,
 }
 
 /// What [`check`] needs.
@@ -59,8 +67,10 @@ pub(crate) struct HasToken(pub(crate) bool);
 #[derive(Clone, Copy, Default)]
 struct Circumstances {
     is_encrypted: bool,
-    /// A login stands in for the token.
-    is_excused: bool,
+    /// It is in a session, or has a user's token.
+    has_login: bool,
+    /// Nobody gets anything without a login.
+    is_closed: bool,
 }
 
 /// What becomes of a request.
@@ -86,8 +96,8 @@ pub(crate) async fn check(
     let (guard, is_encrypted) = (&gate.guard, arrival.is_encrypted);
     let has_token = guard.has_token(request.headers());
     request.extensions_mut().insert(HasToken(has_token));
-    let has_login = !has_token && gate.logins.is_brought(request.headers(), arrival);
-    let is_excused = has_login || (!gate.lends_login && gate.logins.is_closed().await);
+    let has_login = gate.logins.is_brought(request.headers(), arrival);
+    let is_closed = !gate.lends_login && gate.logins.is_closed().await;
     let is_api = api::is_one(request.uri().path());
     let accepted = request.headers().get(ACCEPT).map(HeaderValue::as_bytes);
     let wants_page = accepted.is_some_and(|kinds| kinds.starts_with(b"text/html"));
@@ -98,12 +108,13 @@ pub(crate) async fn check(
         request.headers(),
         Circumstances {
             is_encrypted,
-            is_excused,
+            has_login,
+            is_closed,
         },
     );
     let mut response = match verdict {
         Verdict::Welcome => next.run(request).await,
-        Verdict::Enter(address) => guard.enter(&address, is_encrypted),
+        Verdict::Enter(address) => guard.enter(&address, request.headers(), is_encrypted),
         Verdict::Refused(code, message) if is_api => {
             let reason = "NOT_ALLOWED";
             (code, Json(json!({ "message": message, "reason": reason }))).into_response()
@@ -128,16 +139,15 @@ pub(crate) async fn check(
         HeaderName::from_static("cross-origin-resource-policy"),
         "same-origin",
     );
+    // Otherwise nginx holds back a stream of events until its buffer is full.
+    set(HeaderName::from_static("x-accel-buffering"), "no");
     set(CACHE_CONTROL, if is_api { "no-store" } else { "no-cache" });
     response
 }
 
 impl Guard {
-    pub(crate) fn new(token: Option<String>, port: u16) -> Self {
-        Self {
-            token,
-            cookie: format!("ticketrail-{port}"),
-        }
+    pub(crate) fn new(token: Option<String>, suffix: CookieSuffix) -> Self {
+        Self { token, suffix }
     }
 
     fn judge(
@@ -148,13 +158,15 @@ impl Guard {
         headers: &HeaderMap,
         came: Circumstances,
     ) -> Verdict {
-        let text = |name| text(headers, name);
-        let host = text(HOST);
+        let text = |name: HeaderName| text(headers, name);
+        // A site that lets its own name lead here has no login, and no certificate with which a proxy would serve it by HTTPS.
+        let is_any_name_safe =
+            came.has_login || (came.is_closed && headers.contains_key(FETCH_SITE));
         match &self.token {
-            None if !is_this_machine(host) => {
+            None if !is_this_machine(text(HOST)) && !is_any_name_safe => {
                 return Verdict::Refused(
                     StatusCode::MISDIRECTED_REQUEST,
-                    "the console answers only to localhost and 127.0.0.1: open it by one of these names, or let it listen on another address",
+                    "the console answers only to localhost and 127.0.0.1: open it by one of these names, let your proxy send one of them as `Host`, or let the console listen on another address",
                 );
             }
             Some(token) => {
@@ -163,7 +175,7 @@ impl Guard {
                 if is_given && !(is_known && api::is_one(path)) {
                     return Verdict::Enter(without_token(path, query));
                 }
-                if !is_known && !came.is_excused {
+                if !is_known && !came.has_login && !came.is_closed {
                     return Verdict::Refused(
                         StatusCode::UNAUTHORIZED,
                         "open the address that the console printed at its start: it has the token in it",
@@ -172,22 +184,15 @@ impl Guard {
             }
             None => {}
         }
-        let is_from_here = is_from_here(headers);
-        if method == Method::GET || method == Method::HEAD {
-            return match is_from_here || !api::is_one(path) {
-                true => Verdict::Welcome,
-                false => {
-                    Verdict::Refused(StatusCode::FORBIDDEN, "another site's page asked for this")
-                }
-            };
+        let only_reads = method == Method::GET || method == Method::HEAD;
+        if !is_from_here(headers) && (!only_reads || api::is_one(path)) {
+            return Verdict::Refused(StatusCode::FORBIDDEN, OTHER_SITE);
         }
-        let origin = text(ORIGIN);
-        // A plain request may come from a page of ours with `https`, through a proxy.
-        let is_own =
-            |(scheme, at): (&str, &str)| at == host && (scheme == "https" || !came.is_encrypted);
-        let is_ours = origin.is_empty() || origin.split_once("://").is_some_and(is_own);
-        if !is_from_here || !is_ours {
-            return Verdict::Refused(StatusCode::FORBIDDEN, "another site's page asked for this");
+        if only_reads {
+            return Verdict::Welcome;
+        }
+        if let Some(why) = self.refusal_of_origin(path, headers, came) {
+            return Verdict::Refused(StatusCode::FORBIDDEN, why);
         }
         if !text(CONTENT_TYPE).starts_with("application/json") {
             let message = "send it as `content-type: application/json`";
@@ -196,23 +201,50 @@ impl Guard {
         Verdict::Welcome
     }
 
+    /// Why the page that asks for a change may not, if it may not.
+    fn refusal_of_origin(
+        &self,
+        path: &str,
+        headers: &HeaderMap,
+        came: Circumstances,
+    ) -> Option<&'static str> {
+        let origin = text(headers, ORIGIN);
+        let Some((scheme, at)) = origin.split_once("://") else {
+            return (!origin.is_empty()).then_some(OTHER_SITE);
+        };
+        // A plain request may come from a page of ours with `https`, through a proxy.
+        if at == text(headers, HOST) && (scheme == "https" || !came.is_encrypted) {
+            return None;
+        }
+        if text(headers, FETCH_SITE) != "same-origin" && !headers.contains_key(OWN_PAGE) {
+            return Some(OTHER_SITE);
+        }
+        // The page came through the same proxy. But a proxy that answers to any name also serves a site that lets its name lead there
+        // (DNS rebinding). Such a site has no secret of ours, and no HTTPS.
+        let needs_secret = self.token.is_some()
+            || came.has_login
+            || came.is_closed
+            || login::PATHS.contains(&path);
+        let is_safe = needs_secret || scheme == "https" || is_this_machine(at) || is_address(at);
+        (!is_safe).then_some(
+            "behind a proxy without HTTPS the console cannot tell its pages from another site's: log in, or open it by https:// or by the proxy's IP address",
+        )
+    }
+
     /// Whether a request brings the token, as browsers do, or as scripts would; or needs none.
     fn has_token(&self, headers: &HeaderMap) -> bool {
         let Some(token) = &self.token else {
             return true;
         };
-        let cookies = text(headers, COOKIE).split(';').filter_map(|cookie| {
-            let (name, value) = cookie.trim().split_once('=')?;
-            let name = name.strip_prefix(SECURE_PREFIX).unwrap_or(name);
-            (name == self.cookie).then_some(value)
-        });
-        let bearer = text(headers, AUTHORIZATION).strip_prefix("Bearer ");
-        cookies.chain(bearer).any(|given| is_same(given, token))
+        let ours = cookies(headers).filter(|(name, _)| name.contains(COOKIE_PREFIX));
+        let mut given = ours.map(|(_, value)| value).chain(bearer(headers));
+        given.any(|given| is_same(given, token))
     }
 
-    fn enter(&self, address: &str, is_encrypted: bool) -> Response {
+    fn enter(&self, address: &str, headers: &HeaderMap, is_encrypted: bool) -> Response {
         let token = self.token.as_deref().unwrap_or_default();
-        let cookie = format!("{}={token}; Path=/; HttpOnly; SameSite=Strict", self.cookie);
+        let suffix = self.suffix.of(headers);
+        let cookie = format!("{COOKIE_PREFIX}{suffix}={token}; Path=/; HttpOnly; SameSite=Strict");
         let cookie = match is_encrypted {
             true => format!("{SECURE_PREFIX}{cookie}; Secure"),
             false => cookie,
@@ -229,11 +261,11 @@ impl Guard {
 
 /// Whether no other site has caused a request, as far as the browser tells.
 pub(crate) fn is_from_here(headers: &HeaderMap) -> bool {
-    let site = text(headers, HeaderName::from_static("sec-fetch-site"));
+    let site = text(headers, FETCH_SITE);
     matches!(site, "" | "none" | "same-origin")
 }
 
-fn text(headers: &HeaderMap, name: HeaderName) -> &str {
+fn text(headers: &HeaderMap, name: impl AsHeaderName) -> &str {
     let value = headers.get(name).and_then(|value| value.to_str().ok());
     value.unwrap_or_default()
 }
@@ -266,8 +298,14 @@ fn is_this_machine(host: &str) -> bool {
         Some(rest) => return rest.split_once(']').is_some_and(|(name, _)| name == "::1"),
         None => host.split_once(':').map_or(host, |(name, _)| name),
     };
-    let is_loopback = |ip: std::net::Ipv4Addr| ip.is_loopback();
+    let is_loopback = |ip: Ipv4Addr| ip.is_loopback();
     name.eq_ignore_ascii_case("localhost") || name.parse().is_ok_and(is_loopback)
+}
+
+/// Whether a host is an IP address, which no site can lead elsewhere.
+fn is_address(host: &str) -> bool {
+    let name = host.split_once(':').map_or(host, |(name, _)| name);
+    host.starts_with('[') || name.parse::<Ipv4Addr>().is_ok()
 }
 
 #[cfg(test)]
@@ -291,7 +329,7 @@ mod tests {
 
     #[test]
     fn only_this_machine_is_a_host_without_a_token() {
-        let guard = Guard::new(None, 7700);
+        let guard = Guard::new(None, CookieSuffix::new(7700));
         for (host, expected) in [
             ("127.0.0.1:7700", 200),
             ("localhost", 200),
@@ -312,7 +350,7 @@ mod tests {
 
     #[test]
     fn pages_of_others_change_and_read_nothing() {
-        let guard = Guard::new(None, 7700);
+        let guard = Guard::new(None, CookieSuffix::new(7700));
         let host = ("host", "localhost:7700");
         let json = ("content-type", "application/json");
         let post = |pairs: &[_]| code(&guard, Method::POST, "/api/publish", pairs);
@@ -336,7 +374,7 @@ mod tests {
 
     #[test]
     fn on_another_address_everybody_needs_the_token() {
-        let guard = Guard::new(Some("5f0c".to_owned()), 7700);
+        let guard = Guard::new(Some("5f0c".to_owned()), CookieSuffix::new(7700));
         let host = ("host", "broker.example:7700");
         let get = |pairs: &[_]| code(&guard, Method::GET, "/queues", pairs);
         assert_eq!(get(&[host]), 401);
@@ -356,7 +394,7 @@ mod tests {
         assert!(matches!(enter("token=5f0"), Verdict::Refused(..)));
         for elsewhere in ["//evil.example", "/\\evil.example"] {
             assert_eq!(
-                guard.enter(elsewhere, false).headers()[LOCATION],
+                guard.enter(elsewhere, &HeaderMap::new(), false).headers()[LOCATION],
                 "/evil.example"
             );
         }
@@ -364,7 +402,7 @@ mod tests {
 
     #[test]
     fn the_token_leaves_the_address_and_the_rest_stays() {
-        let guard = Guard::new(Some("5f0c".to_owned()), 7700);
+        let guard = Guard::new(Some("5f0c".to_owned()), CookieSuffix::new(7700));
         for cookie in ["", "ticketrail-7700=5f0c"] {
             let headers = headers(&[("host", "broker.example"), ("cookie", cookie)]);
             assert_eq!(

@@ -12,6 +12,7 @@
 
 mod api;
 mod cache;
+mod credentials;
 pub mod dead_end;
 mod door;
 mod guard;
@@ -40,6 +41,7 @@ use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
+use credentials::CookieSuffix;
 use door::{Arrival, Door};
 use guard::{Gate, Guard};
 use listener::Bounded;
@@ -189,17 +191,18 @@ impl Console {
     /// # Errors
     /// An endpoint of the client is none, or the listener broke.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), ServeError> {
-        let (playgrounds, port) = (Playgrounds::default(), self.listen.port());
+        let playgrounds = Playgrounds::default();
+        let suffix = CookieSuffix::new((self.listen, Vec::from_iter(self.client.endpoints())));
         let house = Arc::new(House {
             looks: Looks::default(),
             playgrounds: playgrounds.clone(),
             nodes: self.nodes,
             topology_file: self.topology_file,
         });
-        let (logins, requires_tls) = Logins::new(self.client, house, port)?;
+        let (logins, requires_tls) = Logins::new(self.client, house, suffix.clone())?;
         let logins = Arc::new(logins);
         let gate = Arc::new(Gate {
-            guard: Guard::new(self.token, port),
+            guard: Guard::new(self.token, suffix),
             logins: Arc::clone(&logins),
             lends_login: self.lends_login,
         });

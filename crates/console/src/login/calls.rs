@@ -20,7 +20,7 @@ use crate::api::users::permission;
 use crate::door::Arrival;
 use crate::guard::fresh_token;
 
-pub(super) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
+pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
 /// The longest name and password fit, also with each byte escaped.
 const BODY_BYTES_MAX: usize = 8 << 10;
 const NAME_BYTES_MAX: usize = 128;
@@ -40,6 +40,7 @@ async fn show(
     State(logins): State<Arc<Logins>>,
     ConnectInfo(arrival): ConnectInfo<Arrival>,
     Extension(visitor): Extension<Visitor>,
+    headers: HeaderMap,
 ) -> Response {
     let (state, shared) = match &visitor {
         Visitor::User(visit) => ("logged_in", Some(&visit.shared)),
@@ -56,7 +57,7 @@ async fn show(
         "takes_secrets": arrival.is_private(),
     });
     let is_over = matches!(visitor, Visitor::Former);
-    let removal = is_over.then(|| (SET_COOKIE, logins.cookie.remove(arrival)));
+    let removal = is_over.then(|| (SET_COOKIE, logins.cookie.remove(&headers, arrival)));
     (AppendHeaders(removal), Json(told)).into_response()
 }
 
@@ -96,7 +97,7 @@ async fn log_in(
     end_session(&logins, &headers, arrival);
     // The audit log has the console's address. This line has the browser's.
     tracing::info!(?user, %from, "a user logged in to the console");
-    let cookie = [(SET_COOKIE, logins.cookie.set(&id, arrival))];
+    let cookie = [(SET_COOKIE, logins.cookie.set(&id, &headers, arrival))];
     Ok((cookie, Json(json!({ "user": user }))).into_response())
 }
 
@@ -106,7 +107,7 @@ async fn log_out(
     headers: HeaderMap,
 ) -> Response {
     end_session(&logins, &headers, arrival);
-    let removal = [(SET_COOKIE, logins.cookie.remove(arrival))];
+    let removal = [(SET_COOKIE, logins.cookie.remove(&headers, arrival))];
     (removal, Json(json!({}))).into_response()
 }
 

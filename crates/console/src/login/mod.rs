@@ -17,7 +17,7 @@ use std::time::Duration;
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -27,13 +27,14 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cache::Cache;
+use crate::credentials::{CookieSuffix, bearer};
 use crate::door::Arrival;
 use crate::guard::HasToken;
 use crate::live::Live;
 use crate::redirect::RequiresTls;
 use crate::shared::House;
 use crate::{Shared, api, api::Refused};
-pub(crate) use calls::routes;
+pub(crate) use calls::{PATHS, routes};
 use cookie::Cookie;
 use pauses::Pauses;
 use sessions::{Key, Seat, Sessions, Visit};
@@ -73,7 +74,7 @@ impl Logins {
     pub(crate) fn new(
         client: Client,
         house: Arc<House>,
-        port: u16,
+        suffix: CookieSuffix,
     ) -> Result<(Self, RequiresTls), Error> {
         let own_ended = CancellationToken::new();
         let standing = Standing::of_own(&client, own_ended.clone());
@@ -89,7 +90,7 @@ impl Logins {
         let logins = Self {
             own: Arc::new(own),
             own_ended,
-            cookie: Cookie::new(port),
+            cookie: Cookie(suffix),
             sessions: Mutex::default(),
             pauses: Mutex::default(),
             turns: Semaphore::new(TRIES_AT_ONCE_MAX),
@@ -119,8 +120,7 @@ impl Logins {
     }
 
     fn key(&self, headers: &HeaderMap, arrival: Arrival) -> Option<Key> {
-        let given = headers.get(AUTHORIZATION).and_then(|one| one.to_str().ok());
-        match given.and_then(|given| given.strip_prefix("Bearer ")) {
+        match bearer(headers) {
             Some(token) if token.starts_with(TOKEN_PREFIX) => Some(Key::Token(token.to_owned())),
             _ => Some(Key::Cookie(self.cookie.id(headers, arrival)?.to_owned())),
         }
@@ -239,7 +239,7 @@ pub(crate) async fn admit(
     request.extensions_mut().insert(visitor.clone());
     let path = request.uri().path();
     // The pages themselves contain nothing of the cluster.
-    let is_for_all = !api::is_one(path) || calls::PATHS.contains(&path);
+    let is_for_all = !api::is_one(path) || PATHS.contains(&path);
     let (shared, visit) = match visitor {
         _ if is_for_all => return next.run(request).await,
         Visitor::User(visit) => (Arc::clone(&visit.shared), Some(visit)),

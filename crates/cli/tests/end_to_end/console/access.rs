@@ -9,6 +9,7 @@ use super::{Shop, has};
 
 pub(super) async fn all(shop: &Shop) {
     other_pages_change_and_read_nothing(shop).await;
+    behind_a_proxy_only_its_own_pages_change_something(shop);
     each_answer_tells_the_browser_what_is_allowed(shop);
     where_others_reach_it_only_its_own_token_lets_in(shop).await;
     nodes_are_stopped_only_where_somebody_can(shop).await;
@@ -45,6 +46,36 @@ async fn other_pages_change_and_read_nothing(shop: &Shop) {
         assert_eq!(read.code, 403, "{path}");
     }
     assert_eq!(shop.ready("orders").await, before);
+}
+
+/// As nginx does by default, the proxy has replaced `Host`.
+fn behind_a_proxy_only_its_own_pages_change_something(shop: &Shop) {
+    let orders = json!({ "namespace": "shop", "queue": "orders" }).to_string();
+    for (origin, proof, code) in [
+        ("https://mq.example", "sec-fetch-site: same-origin", 200),
+        ("http://localhost:8080", "sec-fetch-site: same-origin", 200),
+        ("http://192.0.2.1:8080", "ticketrail-page: 1", 200),
+        ("http://192.0.2.1:8080", "accept: */*", 403),
+        ("https://wiki.example", "sec-fetch-site: same-site", 403),
+        (
+            "https://wiki.example",
+            "x-forwarded-host: wiki.example",
+            403,
+        ),
+        ("null", "ticketrail-page: 1", 403),
+        // Any site can let its name lead to the proxy.
+        ("http://192.0.2.1.example", "ticketrail-page: 1", 403),
+    ] {
+        let headers = [HOST, JSON, &format!("origin: {origin}"), proof];
+        let answer = shop
+            .console
+            .ask("POST /api/queue/resume", &headers, &orders);
+        assert_eq!(answer.code, code, "{origin}, {proof}");
+    }
+    let by_name = ["host: mq.example", "sec-fetch-site: same-origin"];
+    assert_eq!(shop.console.ask("GET /", &by_name, "").code, 421);
+    let events = shop.console.get("live", &json!({}));
+    assert_eq!(events.header("x-accel-buffering"), "no");
 }
 
 fn each_answer_tells_the_browser_what_is_allowed(shop: &Shop) {
@@ -98,6 +129,7 @@ async fn where_others_reach_it_only_its_own_token_lets_in(shop: &Shop) {
     }
     assert_eq!(one.post("queue/purge", &json!({})).code, 401);
     assert_eq!(with(&format!("authorization: Bearer {}", one.token)), 200);
+    assert_eq!(with(&format!("authorization: bearer  {}", one.token)), 200);
 
     let [own, others] = [&one, &other].map(|console| {
         let entered = enter(console, &console.token);
@@ -127,6 +159,10 @@ async fn where_others_reach_it_only_its_own_token_lets_in(shop: &Shop) {
     // A browser brings the cookies of both, also when another page asks.
     let both = format!("cookie: {others}; {own}");
     assert_eq!(with(&both), 200);
+    assert_eq!(
+        with(&format!("cookie: a=b\r\ncookie: city=Zürich; {own}")),
+        200
+    );
     assert_eq!(with(&format!("cookie: {others}")), 401);
     let headers = [HOST, JSON, &both, "origin: http://localhost:3000"];
     assert_eq!(one.ask("POST /api/queue/purge", &headers, "{}").code, 403);

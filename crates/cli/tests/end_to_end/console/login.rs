@@ -92,7 +92,47 @@ async fn on_loopback_a_console_lends_its_login_for_its_token(
     assert_eq!(Browser::new(&plain).get("users").code, 401);
     let elsewhere = ["host: console.example", JSON];
     assert_eq!(plain.ask("POST /api/login", &elsewhere, "{}").code, 421);
+    users_log_in_through_proxies_and_tunnels(cluster, &plain);
     tokio::join!(lending.stop(), plain.stop());
+}
+
+fn users_log_in_through_proxies_and_tunnels(cluster: &Cluster, console: &Served) {
+    let secret = json!({ "token": cluster.admin_token }).to_string();
+    let cookies = [
+        [HOST, "origin: http://mq.example", "ticketrail-page: 1"],
+        [
+            "host: mq.example",
+            "origin: https://mq.example:8443",
+            "sec-fetch-site: same-origin",
+        ],
+        [
+            "host: localhost:7491",
+            "origin: http://localhost:7491",
+            "accept: */*",
+        ],
+        [
+            "host: localhost:7492",
+            "origin: http://localhost:7492",
+            "accept: */*",
+        ],
+    ]
+    .map(|[host, origin, proof]| {
+        let answer = console.ask("POST /api/login", &[host, origin, proof, JSON], &secret);
+        assert_eq!(answer.code, 200, "{origin}");
+        let cookie = format!(
+            "cookie: {}",
+            answer.header("set-cookie").split(';').next().unwrap()
+        );
+        console
+            .ask("GET /api/users", &[host, &cookie], "")
+            .json(200);
+        cookie.split_once('=').unwrap().0.to_owned()
+    });
+    assert_ne!(cookies[2], cookies[3], "two tunnels share their cookies");
+    let token = format!("authorization: bearer {}", cluster.admin_token);
+    console
+        .ask("GET /api/users", &["host: mq.example", &token], "")
+        .json(200);
 }
 
 impl Cluster {
