@@ -105,6 +105,10 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     if let Some(certificates) = certificates {
         console = console.with_certificates(certificates.clone());
     }
+    if config.users.admin_socket {
+        let socket = format!("unix:{}", config.data_dir.join("admin.sock").display());
+        console = console.recording_with(vec![ClientOptions::new().connect_lazy(socket)?]);
+    }
     let (address, hint) = (console.address(), console.hint());
     tracing::info!(address, hint, "the console is there");
     let console = console.with_topology_file(&Format);

@@ -32,7 +32,7 @@ mod topology_file;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::middleware;
@@ -86,13 +86,14 @@ pub struct Console {
     nodes: Option<mpsc::Sender<NodeOrder>>,
     topology_file: Option<&'static dyn TopologyFile>,
     client: Client,
+    recorders: Vec<Client>,
 }
 
 impl Console {
     /// Begins to listen. The client says which cluster, and which namespace the pages begin with.
     ///
-    /// If the client has a login, a console on loopback acts as that user for whoever has its token. A console on another address never
-    /// uses that login.
+    /// If the client has a login, a console on loopback acts as that user for whoever has its token. A console on another address uses
+    /// that login only to record the charts.
     ///
     /// # Errors
     /// The address is taken, or none of this machine; or others reach it, and the client uses a node's admin socket.
@@ -101,6 +102,7 @@ impl Console {
         let listen = listener.local_addr()?;
         let is_local = listen.ip().is_loopback();
         let is_on_socket = client.endpoints().any(|one| one.starts_with("unix:"));
+        let recorders = vec![client.clone()];
         let client = match (is_local, is_on_socket) {
             (true, _) => client,
             (false, false) => client.with_login(None).map_err(io::Error::other)?,
@@ -120,6 +122,7 @@ impl Console {
             nodes: options.nodes,
             topology_file: None,
             client,
+            recorders,
             may_stay: || true,
         })
     }
@@ -128,6 +131,13 @@ impl Console {
     #[must_use]
     pub fn admitting_while(self, may_stay: fn() -> bool) -> Self {
         Self { may_stay, ..self }
+    }
+
+    /// Records the charts with these clients in place of its own, such as those of the nodes' admin sockets. No request is served with
+    /// them, and each user sees only the past of what that user may watch.
+    #[must_use]
+    pub fn recording_with(self, recorders: Vec<Client>) -> Self {
+        Self { recorders, ..self }
     }
 
     /// Lets the pages export and import topology files in this format. Without it they do neither.
@@ -195,11 +205,12 @@ impl Console {
         let suffix = CookieSuffix::new((self.listen, Vec::from_iter(self.client.endpoints())));
         let house = Arc::new(House {
             looks: Looks::default(),
+            record: Mutex::default(),
             playgrounds: playgrounds.clone(),
             nodes: self.nodes,
             topology_file: self.topology_file,
         });
-        let (logins, requires_tls) = Logins::new(self.client, house, suffix.clone())?;
+        let (logins, requires_tls) = Logins::new(self.client, Arc::clone(&house), suffix.clone())?;
         let logins = Arc::new(logins);
         let gate = Arc::new(Gate {
             guard: Guard::new(self.token, suffix),
@@ -231,6 +242,7 @@ impl Console {
             served = served => served.map_err(ServeError::from),
             () = stop => Ok(()),
             never = logins.keep_sweeping() => match never {},
+            never = live::keep_recording(&self.recorders, &house.record) => match never {},
         };
         // Streams end with the server; what the playgrounds made in the cluster does not.
         let farewell = tokio::time::timeout(FAREWELL_MAX, playgrounds.end());

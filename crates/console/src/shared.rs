@@ -1,6 +1,6 @@
 //! What the pages of one login share, and nobody else sees. Each request gets one from `login`, and has no other way to the cluster.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use axum::http::StatusCode;
 use ticketrail_client::proto::Right;
@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::api::{Answer, QueueName, Refused};
 use crate::cache::Cache;
-use crate::live::{Live, Looks};
+use crate::live::{History, Live, Looks};
 use crate::login::Standing;
 use crate::playground::Playgrounds;
 use crate::{NodeOrder, TopologyFile};
@@ -27,6 +27,8 @@ pub(crate) struct Shared {
 /// What the console has once, for all users.
 pub(crate) struct House {
     pub(crate) looks: Looks,
+    /// The past of all queues, also of those that a user may not watch.
+    pub(crate) record: Mutex<History>,
     pub(crate) playgrounds: Playgrounds,
     pub(crate) nodes: Option<mpsc::Sender<NodeOrder>>,
     pub(crate) topology_file: Option<&'static dyn TopologyFile>,

@@ -1,5 +1,6 @@
 //! The console beside the nodes of `dev`, whose pages can kill and start them.
 
+use ticketrail_client::Client;
 use ticketrail_console::{Console, NodeOrder, Options};
 use tokio::sync::mpsc;
 
@@ -20,7 +21,12 @@ pub(super) async fn start(plan: &Plan, orders: mpsc::Sender<NodeOrder>) -> Strin
     };
     match Console::bind(client, options).await {
         Ok(console) => {
-            let console = console.with_topology_file(&Format);
+            let sockets = plan.ids().map(|id| plan.node_dir(id).join("admin.sock"));
+            let recorders =
+                sockets.flat_map(|path| Client::connect_lazy(format!("unix:{}", path.display())));
+            let console = console
+                .recording_with(recorders.collect())
+                .with_topology_file(&Format);
             let address = console.address();
             tokio::spawn(async move {
                 if let Err(error) = console.serve(std::future::pending()).await {

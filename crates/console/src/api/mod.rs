@@ -105,7 +105,8 @@ struct HistoryOf {
 
 async fn history(Extension(shared): Extension<Arc<Shared>>, Query(of): Query<HistoryOf>) -> Answer {
     let span_ms = of.span_ms.unwrap_or(HISTORY_SPAN_MS);
-    Ok(Json(shared.live()?.history(of.id, span_ms)))
+    let (live, record) = (shared.live()?, &shared.house.record);
+    Ok(Json(live.history(record, of.id, span_ms).await))
 }
 
 async fn unknown() -> Refused {

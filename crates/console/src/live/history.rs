@@ -5,6 +5,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use serde_json::{Value, json};
+
 use super::look::{Look, NodeEvent};
 use super::row::Queue;
 
@@ -24,13 +26,15 @@ type Sample = (u64, u32, u32, f32, f32, u32);
 
 /// See the top of the file.
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub(crate) struct History {
     /// All queues together are number 0, which no queue has.
     samples: HashMap<u64, Series>,
     /// What had come to each queue, and was done, at its last sample: bursts between two of them count, too.
     counted: HashMap<u64, (u64, u64)>,
     counted_at: u64,
     events: VecDeque<NodeEvent>,
+    /// The time of its first look at the nodes.
+    began_at: Option<u64>,
     next_at: u64,
     is_sparse: bool,
 }
@@ -38,6 +42,7 @@ pub(super) struct History {
 /// The samples of one queue.
 #[derive(Debug, Default)]
 struct Series {
+    name_hash: u64,
     hour: VecDeque<Sample>,
     day: VecDeque<Sample>,
     /// The next coarse sample: the peaks of its fine ones, and the sums of their rates.
@@ -58,7 +63,12 @@ impl History {
         self.events.extend(look.events.iter().cloned());
         let surplus = self.events.len().saturating_sub(EVENTS_MAX);
         self.events.drain(..surplus);
-        if look.at < self.next_at || look.cluster.nodes.is_empty() {
+        if look.cluster.nodes.is_empty() {
+            return;
+        }
+        self.began_at.get_or_insert(look.at);
+        // After an error the queues are those of an earlier look, or none at all.
+        if look.at < self.next_at || look.cluster.error.is_some() {
             return;
         }
         let per_interval = match self.is_sparse {
@@ -80,13 +90,15 @@ impl History {
                 (sample.3, sample.4) = (rate(counts.0, *published), rate(counts.1, *acknowledged));
             }
             self.counted.insert(queue.id, counts);
-            all.1 = all.1.saturating_add(sample.1);
-            all.2 = all.2.saturating_add(sample.2);
-            // What comes to a group has come to its stream.
-            let came = if queue.group.is_some() { 0.0 } else { sample.3 };
-            (all.3, all.4) = (all.3 + came, all.4 + sample.4);
-            all.5 = all.5.max(sample.5);
-            let samples = before.remove(&queue.id).unwrap_or_default();
+            add(&mut all, sample, queue);
+            let name_hash = queue.name_hash();
+            let known = before
+                .remove(&queue.id)
+                .filter(|known| known.name_hash == name_hash);
+            let samples = Series {
+                name_hash,
+                ..known.unwrap_or_default()
+            };
             self.samples.insert(queue.id, samples.with(sample));
         }
         all.0 = look.at;
@@ -112,6 +124,62 @@ impl History {
         let before = all.partition_point(|sample| sample.0 <= begin);
         all.drain(..before.saturating_sub(1));
         all
+    }
+
+    /// The samples and events of a user, after what `record` has of the time before them. Of `record` it tells only what is in the
+    /// user's `look`.
+    pub(super) fn after(
+        &self,
+        record: &Self,
+        look: &Look,
+        incarnation: Option<u64>,
+        span_ms: u64,
+    ) -> Value {
+        let is_recorded = |queue: &&Queue| {
+            let series = record.samples.get(&queue.id);
+            series.is_some_and(|series| series.name_hash == queue.name_hash())
+        };
+        let mut watched = look.queues.iter().chain(&look.groups).filter(is_recorded);
+        let own = self.over(incarnation, span_ms);
+        let own_from = own.first().map_or(look.at, |first| first.0);
+        let mut samples = match incarnation {
+            _ if own_from.saturating_add(span_ms) <= look.at => Vec::new(),
+            None => record.sum_of(watched, span_ms),
+            Some(id) if watched.any(|queue| queue.id == id) => record.over(incarnation, span_ms),
+            Some(_) => Vec::new(),
+        };
+        samples.retain(|sample| sample.0 < own_from);
+        samples.extend(own);
+        let mut events = record.events();
+        events.retain(|event| self.began_at.is_some_and(|began| event.at < began));
+        events.extend(self.events());
+        json!({ "samples": samples, "events": events })
+    }
+
+    /// The last `span_ms` of these queues together. Their samples are of different times, so each is read at regular steps.
+    fn sum_of<'a>(&self, queues: impl Iterator<Item = &'a Queue>, span_ms: u64) -> Vec<Sample> {
+        let fine_ms = (self.next_at - self.counted_at).max(INTERVAL_MS) as usize;
+        let coarse = (HOUR_MS..=DAY_MS).step_by(fine_ms * FINE_PER_COARSE as usize);
+        let ages = (0..HOUR_MS).step_by(fine_ms).chain(coarse);
+        let times = ages
+            .take_while(|age| *age <= span_ms)
+            .filter_map(|age| self.counted_at.checked_sub(age));
+        let mut sums: Vec<Sample> = times.map(|at| (at, 0, 0, 0.0, 0.0, 0)).collect();
+        let mut known_from = u64::MAX;
+        for queue in queues {
+            let samples = self.over(Some(queue.id), span_ms);
+            let from = samples.first().map_or(u64::MAX, |first| first.0);
+            known_from = known_from.min(from);
+            for sum in sums.iter_mut().take_while(|sum| sum.0 >= from) {
+                // A sample covers the time before it.
+                if let Some(next) = samples.get(samples.partition_point(|one| one.0 < sum.0)) {
+                    add(sum, *next, queue);
+                }
+            }
+        }
+        sums.retain(|sum| sum.0 >= known_from);
+        sums.reverse();
+        sums
     }
 
     pub(super) fn events(&self) -> Vec<NodeEvent> {
@@ -140,6 +208,15 @@ impl Series {
         }
         self
     }
+}
+
+fn add(all: &mut Sample, sample: Sample, of: &Queue) {
+    all.1 = all.1.saturating_add(sample.1);
+    all.2 = all.2.saturating_add(sample.2);
+    // What comes to a group has come to its stream.
+    let came = if of.group.is_some() { 0.0 } else { sample.3 };
+    (all.3, all.4) = (all.3 + came, all.4 + sample.4);
+    all.5 = all.5.max(sample.5);
 }
 
 /// Adds a sample, and forgets what is older than `span_ms`. Where nothing changes, two of them say so.

@@ -39,7 +39,7 @@ pub(super) struct Cluster {
     pub(super) term: u64,
     pub(super) nodes: Vec<Node>,
     /// Why nothing is known now; what is shown is from before.
-    error: Option<String>,
+    pub(super) error: Option<String>,
     /// There are more queues than are looked at.
     more_queues: bool,
     /// The same for consumer groups.

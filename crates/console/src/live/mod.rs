@@ -5,6 +5,7 @@ mod history;
 mod look;
 mod looks;
 mod needs;
+mod record;
 mod row;
 mod rows;
 #[cfg(test)]
@@ -20,7 +21,7 @@ use axum::response::sse::Event;
 use futures::Stream;
 use futures::stream;
 use prost_types::Timestamp;
-use serde_json::{Value, json};
+use serde_json::Value;
 use ticketrail_client::overview::Watcher;
 use ticketrail_client::proto::Exchange;
 use ticketrail_client::{Client, Result};
@@ -29,14 +30,16 @@ use tokio::time::Instant;
 
 use crate::login::Standing;
 use crate::redirect::RequiresTls;
-use history::History;
+pub(crate) use history::History;
 use look::{Look, Table};
 pub(crate) use looks::Looks;
 pub(crate) use needs::{Aside, Kind};
+pub(crate) use record::keep_recording;
 
 /// Between two looks, and how much longer for each queue: looks shall cost the cluster next to nothing, however many queues there are.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_LATER_PER_QUEUE: Duration = Duration::from_micros(300);
+const FIRST_LOOK_MAX: Duration = Duration::from_secs(10);
 /// So many queues are looked at.
 const QUEUES_MAX: usize = 20_000;
 
@@ -114,8 +117,8 @@ impl Live {
     pub(crate) fn events(
         self: Arc<Self>,
     ) -> impl Stream<Item = std::result::Result<Event, Infallible>> + use<> {
-        let mut looks = self.looks.clone();
-        looks.mark_changed();
+        // It has seen only the empty value before the first look, which a page would take for a cluster without queues.
+        let looks = self.looks.clone();
         stream::unfold((self, looks, None), async |(live, mut looks, told)| {
             looks.changed().await.ok()?;
             let look = Arc::clone(&looks.borrow_and_update());
@@ -128,10 +131,23 @@ impl Live {
     }
 
     /// The last `span_ms` of a queue, or of all of them together, and what happened to the nodes.
-    pub(crate) fn history(&self, incarnation: Option<u64>, span_ms: u64) -> Value {
-        let history = lock(&self.history);
-        json!({ "samples": history.over(incarnation, span_ms), "events": history.events() })
+    /// `record` has the time before this look began.
+    pub(crate) async fn history(
+        &self,
+        record: &Mutex<History>,
+        incarnation: Option<u64>,
+        span_ms: u64,
+    ) -> Value {
+        let mut looks = self.looks.clone();
+        // Until the first look, it is not known what this user may watch. Without one the answer is empty.
+        let _ = tokio::time::timeout(FIRST_LOOK_MAX, looks.changed()).await;
+        let look = Arc::clone(&looks.borrow());
+        lock(&self.history).after(&lock(record), &look, incarnation, span_ms)
     }
+}
+
+fn pause_after(look: &Look) -> Duration {
+    LOOK_EVERY + LOOK_LATER_PER_QUEUE * u32::try_from(look.queues()).unwrap_or(u32::MAX)
 }
 
 fn lock(history: &Mutex<History>) -> MutexGuard<'_, History> {
@@ -185,11 +201,10 @@ impl Looker {
             }
             let look = self.table.note(seen);
             lock(&self.history).note(&look);
-            let queues = u32::try_from(look.queues()).unwrap_or(u32::MAX);
+            let pause = pause_after(&look);
             if self.looks.send(Arc::new(look)).is_err() {
                 return;
             }
-            let pause = LOOK_EVERY + LOOK_LATER_PER_QUEUE * queues;
             tokio::time::sleep_until(began + pause).await;
         }
     }

@@ -1,5 +1,6 @@
 //! A work queue, a stream or a consumer group, as the pages know it.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -141,7 +142,15 @@ impl Queue {
         }
     }
 
-    /// The same for a group.
+    /// A hash of its whole name. After a restore its `id` may be one that another queue had.
+    pub(super) fn name_hash(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        let group = self.group.as_ref().map(|place| &place.name);
+        (&self.namespace, &self.name, group).hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// As [`new`](Self::new), for a group.
     pub(super) fn of_group(
         group: GroupRow,
         stream: &QueueRow,

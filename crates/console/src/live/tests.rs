@@ -65,6 +65,35 @@ fn each_queue_has_its_own_rates_since_its_last_sample() {
 }
 
 #[test]
+fn a_user_gets_the_recorded_past_of_what_she_may_watch_and_of_nothing_else() {
+    let mut record = Watching::default();
+    for second in [10, 20, 30, 40] {
+        let (growing, idle) = (queue(1, second + 1, 0), queue(2, 6, 0));
+        record.look(
+            second,
+            seen(vec![growing, idle, queue(3, 901, 0), queue(4, 701, 0)]),
+        );
+    }
+    // She may not watch queue 3. Since a restore, 4 is the number of another queue.
+    let mut other = queue(4, 1, 0);
+    other.name = "mails".to_owned();
+    let mut look = Table::default().note(seen(vec![queue(1, 36, 0), queue(2, 6, 0), other]));
+    look.at = 35_000;
+    let mut own = History::sparse();
+    own.note(&look);
+    let ready = |queue| -> Value {
+        let told = own.after(&record.history, &look, queue, u64::MAX);
+        let samples = told["samples"].as_array().unwrap().iter();
+        samples.map(|sample| sample[1].clone()).collect()
+    };
+    assert_eq!(ready(Some(1)), json!([10, 20, 30, 35]));
+    assert_eq!(ready(None), json!([15, 25, 35, 40]));
+    assert_eq!(ready(Some(3)), json!([]));
+    assert_eq!(ready(Some(4)), json!([0]));
+    assert_eq!(ready(Some(0)), json!([40]), "0 stands for all queues");
+}
+
+#[test]
 fn the_last_hour_is_kept_also_while_no_node_is_known() {
     let mut console = Watching::default();
     for second in (10..=7_200).step_by(5) {

@@ -160,6 +160,7 @@ mod tests {
     fn seat(user: &str, secret_id: &str) -> Seat {
         let house = House {
             looks: Default::default(),
+            record: Default::default(),
             playgrounds: Default::default(),
             nodes: None,
             topology_file: None,

@@ -1,11 +1,12 @@
 //! What users see in a closed cluster, each beside the other.
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::SetQuotaRequest;
+use ticketrail_client::proto::new_secret::Kind;
+use ticketrail_client::proto::{Right, SetQuotaRequest};
 
-use super::{Browser, Cluster};
+use super::{Browser, Cluster, create};
 use crate::console::http::Served;
-use crate::console::{each, has};
+use crate::console::{each, has, until};
 
 const SETTINGS: &str = "%7B%22exchange%22:%22default%22,%22rate%22:1,%22workers%22:[],%22ttl_ms%22:null,%22limit%22:null,\
     %22overflow%22:%22reject%22,%22prefetch%22:1%7D";
@@ -13,11 +14,34 @@ const SETTINGS: &str = "%7B%22exchange%22:%22default%22,%22rate%22:1,%22workers%
 pub(super) async fn all(cluster: &Cluster, console: &Served) {
     let admin = Browser::bearer(console, &cluster.admin_token);
     let alice = Browser::of_alice(console);
+    the_charts_begin_before_the_login(cluster, console).await;
     nothing_of_one_user_is_shown_to_another(&admin, &alice);
     a_playground_is_its_owners(&admin, &alice);
     administrators_see_users_acts_and_refusals(&admin, &alice);
     a_quota_is_shown_with_its_use(cluster, &admin).await;
     alice.post("logout", json!({})).json(200);
+}
+
+async fn the_charts_begin_before_the_login(cluster: &Cluster, console: &Served) {
+    // With a new user each time, since the console may not have recorded anything yet.
+    until("a new user sees the past", async || {
+        let token = create(
+            &cluster.admin,
+            "paged",
+            Kind::Token(true),
+            Right::Watch,
+            "orders",
+        )
+        .await;
+        let paged = Browser::bearer(console, &token);
+        let first = paged.get("live").event(Some);
+        assert_ne!(first["at"], 0, "a look was sent before one was made");
+        let oldest = paged.get("history").json(200)["samples"][0].clone();
+        cluster.admin.delete_user("paged").await.unwrap();
+        // The message in `salaries` is not counted.
+        oldest[0].as_u64() < first["at"].as_u64() && oldest[1] == 1
+    })
+    .await;
 }
 
 /// The queues of the first look that has any.

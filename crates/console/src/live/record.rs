@@ -1,0 +1,60 @@
+//! Records all queues while nobody is logged in, so that whoever is paged sees how the trouble began.
+//!
+//! Its login may see more than any visitor. So its clients stay in this file, and pages read the record only through
+//! [`History::after`], for the queues that the cluster lists to their own user.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use ticketrail_client::overview::Watcher;
+use ticketrail_client::proto::WhoAmIResponse;
+use ticketrail_client::{ANONYMOUS, Client, Reason, Result};
+use tokio::time::sleep;
+
+use super::history::History;
+use super::look::Table;
+use super::{QUEUES_MAX, lock, pause_after};
+
+/// It looks so many times less often than a user's pages do: a sample is taken only every 10 s.
+const SLOWER: u32 = 5;
+/// The node may be starting.
+const UNREACHABLE_PAUSE: Duration = Duration::from_secs(1);
+/// Each try is a failed login at a node.
+const REFUSED_PAUSE: Duration = Duration::from_secs(300);
+
+/// Uses one client for as long as it gets answers, and then the next.
+pub(crate) async fn keep_recording(clients: &[Client], record: &Mutex<History>) -> Infallible {
+    for client in clients.iter().cycle() {
+        let Err(error) = until_lost(client, record).await;
+        let is_refused = error.is(Reason::NotLoggedIn) || error.is(Reason::NotAllowed);
+        sleep(if is_refused {
+            REFUSED_PAUSE
+        } else {
+            UNREACHABLE_PAUSE
+        })
+        .await;
+    }
+    pending().await
+}
+
+async fn until_lost(client: &Client, record: &Mutex<History>) -> Result<Infallible> {
+    // This question is no refusal in a closed cluster, as a look without a login would be.
+    let is_shut_out =
+        |told: WhoAmIResponse| !told.open && told.user.is_some_and(|user| user.name == ANONYMOUS);
+    while client.who_am_i().await.is_ok_and(is_shut_out) {
+        sleep(REFUSED_PAUSE).await;
+    }
+    let mut watcher = Watcher::new(client, QUEUES_MAX)?.in_all_namespaces();
+    let mut table = Table::default();
+    loop {
+        let seen = watcher.look().await;
+        if let Some(error) = seen.nodes_error {
+            return Err(error);
+        }
+        let look = table.note(seen);
+        lock(record).note(&look);
+        sleep(SLOWER * pause_after(&look)).await;
+    }
+}
