@@ -91,7 +91,7 @@ export function charts(kinds = Object.keys(KINDS), onevents = undefined) {
     const known = new Map([...past.events, ...live.events].map((event) => [`${event.at} ${event.text}`, event]));
     const events = [...known.values()].filter((event) => event.at >= live.at - msOf(span)).sort((one, other) => one.at - other.at);
     for (const one of all) one.show(samples, events, msOf(span));
-    onevents?.(events);
+    if (events.length > 0 || past.samples.length > 0) onevents?.(events);
   }
 
   const endWatch = watch(show);

@@ -5,7 +5,7 @@ import { count, many } from "./format.js";
 import { readerLink, readerName } from "./forms.js";
 import { jobList } from "./jobs.js";
 import { filterChips, groupList, lettersLink, whichOf, why } from "./letter-groups.js";
-import { deadLetterQueues, isPlayed, letters, live, queueOf, watch } from "./live.js";
+import { deadLetterQueues, isPlayed, knowsQueues, letters, live, noneOrUnknown, queueOf, watch } from "./live.js";
 import { messageItem, nextPage, queueLink } from "./message-list.js";
 import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
@@ -44,7 +44,7 @@ export function deadLettersPage() {
         queue.namespace !== "default" && h("small", {}, " ", named(queue.namespace)),
         main && h("div", {}, main.count === all ? (all === 1 ? "" : "All of them: ") : `${count(main.count)} of them: `, why(main)));
     });
-    refill(list, items.length > 0 ? items : h("li", { class: "well" }, live.connected ? "There are none: nothing was given up." : "…"));
+    refill(list, items.length > 0 ? items : h("li", { class: knowsQueues() ? "well" : null }, noneOrUnknown("There are none: nothing was given up.")));
   }
 
   async function askWhy() {

@@ -134,6 +134,16 @@ export function connect() {
   renew();
 }
 
+/** Whether the cluster has told its queues. Until then no page may say that there is none. */
+export function knowsQueues() {
+  return live.queues.size > 0 || (live.at > 0 && !live.cluster.error);
+}
+
+/** What a page says where it has nothing to list. @param {string} none */
+export function noneOrUnknown(none) {
+  return knowsQueues() ? none : outage() ? "Not known now." : "Loading…";
+}
+
 /** How many of the nodes that vote answer, and how many must. */
 export function majority() {
   const voters = live.cluster.nodes.filter((node) => node.role !== "learner");

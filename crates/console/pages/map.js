@@ -6,7 +6,7 @@ import { workerNames } from "./consumers.js";
 import { fill, h, path, refill, remember, scroll, svg } from "./dom.js";
 import { clock, count, many, rate } from "./format.js";
 import { groupPath } from "./forms.js";
-import { deadLetterQueues, letters, live, waiting } from "./live.js";
+import { deadLetterQueues, knowsQueues, letters, live, waiting } from "./live.js";
 import { layout } from "./map-layout.js";
 import { needsOfExchange, trouble } from "./needs.js";
 import { get, poll } from "./server.js";
@@ -37,16 +37,19 @@ const NOTHING = { exchanges: [], bindings: [], exchange_count: 0, binding_count:
  * @returns {{element: HTMLElement, show: (queues: Queue[]) => void, close: () => void}}
  */
 export function mapSection(params) {
-  let namespace = params.get("namespace") ?? "default";
+  /** Empty until the console has said where this user begins. */
+  let namespace = params.get("namespace") ?? "";
+  /** The first one stays a choice, also without queues. */
+  let home = "";
   let [topology, drawnAt] = [NOTHING, -Infinity];
   /** @type {Queue[]} */
   let queues = [];
   /** @type {string[]} */
   let namespaces = [];
   const picture = h("div");
-  const choice = h("select", { "aria-label": "Namespace of the picture", onchange: () => {
+  const choice = h("select", { hidden: true, "aria-label": "Namespace of the picture", onchange: () => {
     [namespace, topology] = [choice.value, NOTHING];
-    remember({ namespace: namespace !== "default" && namespace });
+    remember({ namespace });
     look();
   } });
   const filter = h("input", { type: "search", placeholder: "part of a name", "aria-label": "Filter the picture by name", value: params.get("map") ?? "", oninput: () => {
@@ -55,6 +58,12 @@ export function mapSection(params) {
   } });
 
   async function look() {
+    if (!namespace) {
+      const told = await get("console").catch(() => null);
+      if (!told) return;
+      namespace ||= told.namespace;
+      show(queues);
+    }
     const asked = namespace;
     // The banner says what is wrong with the cluster; the picture stays as it was.
     const found = await get("topology", { namespace: asked }).catch(() => topology);
@@ -71,8 +80,9 @@ export function mapSection(params) {
   function show(/** @type {Queue[]} */ all) {
     const isNews = all.length !== queues.length;
     queues = all;
-    const wanted = [...new Set(["default", namespace, ...all.map((queue) => queue.namespace)])].sort();
-    if (wanted.join("\n") !== namespaces.join("\n")) {
+    home ||= namespace;
+    const wanted = [...new Set([home, namespace, ...all.map((queue) => queue.namespace)])].sort();
+    if (namespace && wanted.join("\n") !== namespaces.join("\n")) {
       namespaces = wanted;
       fill(choice, wanted.map((name) => h("option", { value: name }, name)));
       [choice.value, choice.hidden] = [namespace, wanted.length < 2];
@@ -87,6 +97,7 @@ export function mapSection(params) {
 function map(namespace, queues, topology, filter) {
   const groups = [...live.groups.values()].filter((group) => group.namespace === namespace);
   const placed = layout(mostTellingFirst(queues), mostTellingFirst(groups), topology, filter);
+  if (placed.rows === 0 && (topology === NOTHING || !knowsQueues())) return h("p", {}, "…");
   if (placed.rows === 0) return h("p", {}, filter ? "No queue and no exchange has that in its name." : "This namespace has no queue and no exchange yet.");
   const at = places(placed);
   const [width, height] = [at.workers + WIDTH.workers + MARGIN, 2 * MARGIN + ROW * (placed.rows - 1) + BOX];

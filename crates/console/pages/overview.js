@@ -4,7 +4,7 @@ import { workersCell } from "./consumers.js";
 import { fill, h, named, path, refill, remember } from "./dom.js";
 import { about, bytes, count, many, rate } from "./format.js";
 import { groupTable } from "./group-table.js";
-import { deadLetterQueues, isPlayed, letters, live, outage, standing, waiting, watch } from "./live.js";
+import { deadLetterQueues, isPlayed, knowsQueues, letters, live, outage, standing, waiting, watch } from "./live.js";
 import { mapSection } from "./map.js";
 import { needList, trouble, troubleCell } from "./needs.js";
 import { table } from "./table.js";
@@ -64,7 +64,7 @@ export function queuesPage(params) {
     const all = realQueues();
     const fitting = all.filter((queue) => queue.name.toLowerCase().includes(wanted) && (!troubled.checked || queue.needs.length > 0));
     const some = wanted || troubled.checked ? `${count(fitting.length)} of ` : "";
-    fill(note, `${some}${many(all.length, "queue")}${live.cluster.more_queues ? ", and more that are not looked at" : ""}`);
+    fill(note, knowsQueues() && `${some}${many(all.length, "queue")}${live.cluster.more_queues ? ", and more that are not looked at" : ""}`);
     rows.show(fitting);
   }
 
@@ -125,7 +125,7 @@ function totalsOf(queues) {
     ["done", rate(sum((queue) => queue.done))],
     ["oldest waiting", Number.isFinite(oldest) ? about((live.at - oldest) / 1000) : "–"],
     ["dead letters", dead > 0 ? h("a", { class: "bad", href: "/dead-letters" }, count(dead)) : "0"],
-  ].map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value)));
+  ].map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, knowsQueues() ? value : "…")));
 }
 
 /** @param {import("./live.js").ClusterNode} node */

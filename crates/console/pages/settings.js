@@ -3,7 +3,7 @@
 import { action, field, fill, form, h, named } from "./dom.js";
 import { about, bytes, count, many } from "./format.js";
 import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
-import { live, queueOf } from "./live.js";
+import { knowsQueues, live, queueOf } from "./live.js";
 import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
@@ -189,7 +189,7 @@ function settingsFields(namespace, owner) {
   const deliveries = controls.get("max_deliveries")?.fields[0].querySelector("input");
   let knewQueues = true;
   const effect = foreseen(element, () => {
-    knewQueues = live.connected;
+    knewQueues = knowsQueues();
     const settings = read();
     if (owner === "stream") return h("p", {}, retention(settings));
     deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
@@ -202,7 +202,7 @@ function settingsFields(namespace, owner) {
     element, effect, read,
     /** A missing target can be told only once the queues are known. */
     catchUp() {
-      if (live.connected && !knewQueues) effect.again();
+      if (knowsQueues() && !knewQueues) effect.again();
     },
     /** All that is typed, whether or not it can be read. */
     typed: () => JSON.stringify(Array.from(element.querySelectorAll("input, select"), (/** @type {any} */ one) => [one.value, one.checked])),
@@ -219,7 +219,7 @@ function settingsFields(namespace, owner) {
 /** @param {string} namespace @param {{exchange: string, routing_key: string | null} | null} target */
 function missingTarget(namespace, target) {
   const queue = target?.exchange === "" ? target.routing_key : null;
-  if (!queue || !live.connected || live.cluster.more_queues || queueOf(namespace, queue)) return null;
+  if (!queue || !knowsQueues() || live.cluster.more_queues || queueOf(namespace, queue)) return null;
   const create = async () => {
     await post("queue/create", { namespace, queue });
     fill(element, "The queue ", queueLink(namespace, queue), " is created.");

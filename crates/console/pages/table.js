@@ -2,6 +2,7 @@
 // Its order is `sort` in the address: a column's title, with `-` before it if the largest come first.
 
 import { h, refill, remember } from "./dom.js";
+import { noneOrUnknown } from "./live.js";
 
 /** As high as the style sheet makes a row. */
 const ROW_PX = 37;
@@ -69,7 +70,7 @@ export function table(label, columns, options = {}) {
       return h("tr", { "aria-rowindex": first + place + 2 }, cells);
     });
     if (rows.length === 0) {
-      shown.push(h("tr", { class: "empty" }, h("td", { colspan: columns.length }, options.empty ?? "Nothing here.")));
+      shown.push(h("tr", { class: "empty" }, h("td", { colspan: columns.length }, noneOrUnknown(options.empty ?? "Nothing here."))));
     }
     refill(body, space(first, columns.length), shown, space(rows.length - last, columns.length));
   }

@@ -7,7 +7,7 @@ import { bytes, count, many } from "./format.js";
 import { exchangeLink, folded, trouble } from "./forms.js";
 import { importForm } from "./import.js";
 import { labelsEditor } from "./labels.js";
-import { live, watch } from "./live.js";
+import { knowsQueues, live, watch } from "./live.js";
 import { get, poll } from "./server.js";
 import { newQueueForm } from "./settings.js";
 
@@ -50,7 +50,7 @@ function namespacePart({ namespace, namespaces, labels, quota }) {
 
   function countQueues() {
     const number = [...live.queues.values()].filter((queue) => queue.namespace === namespace).length;
-    if (live.connected) refill(queues, number === 0 ? "There is no queue." : h("a", { href: "/queues" }, `${live.cluster.more_queues ? "At least " : ""}${many(number, "queue")}`));
+    if (knowsQueues()) refill(queues, number === 0 ? "There is no queue." : h("a", { href: "/queues" }, `${live.cluster.more_queues ? "At least " : ""}${many(number, "queue")}`));
   }
 
   const chosen = h("select", { onchange: () => go(`/topology?${new URLSearchParams({ namespace: chosen.value })}`) },

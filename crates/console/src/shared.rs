@@ -40,6 +40,21 @@ impl Shared {
         self.client.with_namespace(namespace)
     }
 
+    /// The namespace that pages begin with: the console's, or else the first one that the user may see.
+    pub(crate) async fn first_namespace(&self) -> String {
+        let own = match self.client.namespace() {
+            "" => "default",
+            namespace => namespace,
+        };
+        // An administrator's pages must not wait for a cluster that is down.
+        if self.require_admin("see all namespaces").is_ok() {
+            return own.to_owned();
+        }
+        let all = self.client.list_namespaces().await.unwrap_or_default();
+        let first = all.iter().min_by_key(|one| one.name != own);
+        first.map_or(own, |first| &first.name).to_owned()
+    }
+
     /// The group that a page names, or else its work queue.
     pub(crate) fn group(&self, of: &QueueName) -> ConsumerGroup {
         self.of(&of.namespace).group(&of.queue, &of.group)

@@ -21,12 +21,8 @@ pub(super) fn routes() -> Router {
 
 /// What this console can do, and where its pages begin.
 async fn console(Extension(shared): Extension<Arc<Shared>>) -> Answer {
-    let namespace = match shared.client.namespace() {
-        "" => "default",
-        namespace => namespace,
-    };
     Ok(Json(json!({
-        "namespace": namespace,
+        "namespace": shared.first_namespace().await,
         "starts_nodes": shared.house.nodes.is_some(),
         "version": env!("CARGO_PKG_VERSION"),
     })))

@@ -15,7 +15,7 @@ use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{ApplyTopologyRequest, Binding, Namespace};
 use ticketrail_client::{Client, Error};
 
-use super::{Answer, DRAWN_MAX, NamespaceName, Refused, lacks_right};
+use super::{Answer, DRAWN_MAX, NamespaceName, Refused};
 use crate::json::{binding, change, exchange};
 use crate::{Declaration, Shared, TopologyFile, plan};
 
@@ -70,14 +70,12 @@ async fn namespaces(
     Extension(shared): Extension<Arc<Shared>>,
     Query(shown): Query<Shown>,
 ) -> Answer {
-    let name = shown.namespace.as_deref();
     let all = shared.client.list_namespaces().await?;
-    let asked = (shared.client).get_namespace(name.unwrap_or(shared.client.namespace()));
-    let found = match (asked.await, name, all.first()) {
-        // The user may see nothing of the namespace that the console begins with.
-        (Err(error), None, Some(first)) if lacks_right(&error) => first.clone(),
-        (found, ..) => found?,
+    let name = match shown.namespace {
+        Some(name) => name,
+        None => shared.first_namespace().await,
     };
+    let found = shared.client.get_namespace(name).await?;
     Ok(Json(json!({
         "quota": quota(&found),
         "namespace": found.name,

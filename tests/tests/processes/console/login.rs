@@ -35,7 +35,36 @@ pub(super) async fn all(kit: &Kit) {
     browser.says("shows nothing without a login").await;
     a_user_sees_and_does_what_she_may(&browser, &admin).await;
     an_administrator_sees_users_and_what_they_did(&browser, &token).await;
+    pages_begin_in_the_users_namespace_and_claim_nothing_while_they_load(&browser, &admin).await;
     browser.close().await;
+}
+
+async fn pages_begin_in_the_users_namespace_and_claim_nothing_while_they_load(
+    browser: &Browser,
+    admin: &Client,
+) {
+    admin.create_namespace("bank").await.unwrap();
+    let (bank, settings) = (admin.with_namespace("bank"), QueueSettings::default());
+    bank.create_queue("transfers", settings).await.unwrap();
+    let permission = Permission {
+        namespace: "bank".to_owned(),
+        ..on(Right::Watch, "*")
+    };
+    let token = create(admin, "teller", Kind::Token(true), permission).await;
+    let note_all_frames = "window.shown = ''; new MutationObserver(() => { shown += document.body?.textContent; })\
+        .observe(document, { subtree: true, childList: true })";
+    browser.before_each_page(note_all_frames).await;
+    browser.click("Log out").await;
+    browser.says("Or with a token").await;
+    browser.write("Token", &token).await;
+    browser.click("Log in with the token").await;
+    browser.says("transfers").await;
+    browser
+        .is("document.querySelector('.map')?.textContent.includes('transfers') ?? false")
+        .await;
+    browser
+        .is("shown.includes('dead letters…') && !/no queue/i.test(shown)")
+        .await;
 }
 
 async fn a_user_sees_and_does_what_she_may(browser: &Browser, admin: &Client) {
