@@ -10,7 +10,7 @@ import { keysSection } from "./keys.js";
 import { lettersLink } from "./letter-groups.js";
 import { groupsOf, queueOf, watch } from "./live.js";
 import { messageList } from "./message-list.js";
-import { needList } from "./needs.js";
+import { fullQuota, needList } from "./needs.js";
 import { lane, laneEnds, laneLegend } from "./position.js";
 import { pauseButton } from "./queue-actions.js";
 import { lacks } from "./rights.js";
@@ -60,7 +60,7 @@ export function groupPage(namespace, stream, name, params) {
 
   function now() {
     const [kept, group] = [queueOf(namespace, stream)?.stream, groupsOf(namespace, stream).find((one) => one.group.name === name)];
-    needs.show(group?.needs ?? []);
+    needs.show([...fullQuota(namespace), ...group?.needs ?? []]);
     refill(state, group && stateOf(group));
     refill(picture, kept && group && [laneEnds(kept), lane(kept, group.group, target)]);
     if (group) lines.follow(group.id);

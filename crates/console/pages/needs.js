@@ -9,7 +9,7 @@ import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
 import { lacks } from "./rights.js";
 
-/** @typedef {"cluster" | "full" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
+/** @typedef {"cluster" | "quota" | "full" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
 /** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
 /**
  * @typedef {object} Need
@@ -29,6 +29,7 @@ const WEIGHTS = ["grave", "notable", "minor"];
 /** Each kind in a word or two, and what its link says. @type {Record<Kind, {word: string, link: string}>} */
 const KINDS = {
   cluster: { word: "", link: "See the cluster" },
+  quota: { word: "", link: "See the quota" },
   full: { word: "full", link: "See who works on it" },
   cut: { word: "lost messages", link: "See the group" },
   near_cut: { word: "about to lose", link: "See where it stands" },
@@ -65,6 +66,11 @@ export function troubleCell(queue) {
 /** @param {string} namespace @param {string} name @returns {Need[]} */
 export function needsOfExchange(namespace, name) {
   return live.needs.lines.filter((need) => need.namespace === namespace && need.exchange === name);
+}
+
+/** A full quota stops the producers of each queue in its namespace. @param {string} namespace @returns {Need[]} */
+export function fullQuota(namespace) {
+  return live.needs.lines.filter((need) => need.kind === "quota" && need.weight === "grave" && need.namespace === namespace);
 }
 
 /**
@@ -124,12 +130,13 @@ function line(need) {
   const [verb, act] = quiet ? ["Take it back", () => takeBack(need)] : ["Put aside", () => putAside(need, sentence(need))];
   // The label is on the stream, and not on its group.
   const refused = lacks("operate", { namespace: need.namespace ?? "", queue: need.queue, exchange: need.exchange });
-  const button = need.kind !== "cluster" && action(verb, act, { class: "link", refused, "aria-label": `${verb}: ${need.group ?? need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
+  const isInNamespace = (need.queue ?? need.exchange) !== undefined;
+  const button = isInNamespace && action(verb, act, { class: "link", refused, "aria-label": `${verb}: ${need.group ?? need.queue ?? need.exchange}, ${KINDS[need.kind].word}` });
   return {
     element: h("li", { class: quiet ? null : need.weight }, words, " ", h("span", { class: "ways" }, link, " ", button)),
     show(now) {
       need = now;
-      const elsewhere = need.namespace !== undefined && need.namespace !== "default" && h("small", {}, " (namespace ", named(need.namespace), ")");
+      const elsewhere = isInNamespace && need.namespace !== "default" && h("small", {}, " (namespace ", named(need.namespace), ")");
       refill(words, sentence(need), elsewhere, " ", need.aside && h("small", { class: "remark" }, asideWords(need.aside, quiet)));
     },
   };
@@ -152,6 +159,7 @@ function sentence(need) {
 
 /** Where one acts. @param {Need} need */
 function address({ kind, namespace = "", queue, group, exchange, message }) {
+  if (kind === "quota") return `/topology?${new URLSearchParams({ namespace })}`;
   if (exchange !== undefined) return path("exchanges", namespace, exchange);
   if (queue === undefined) return "/cluster";
   if (message) return messageLink(namespace, queue, message.id, message.offset);

@@ -9,7 +9,7 @@ import { keysSection } from "./keys.js";
 import { labelSection, labelsEditor } from "./labels.js";
 import { deadLetterQueues, letters, live, queueOf, waiting, watch } from "./live.js";
 import { messageLink, messageList } from "./message-list.js";
-import { needList } from "./needs.js";
+import { fullQuota, needList } from "./needs.js";
 import { publishForm } from "./publish.js";
 import { queueWays } from "./queue-ways.js";
 import { get, poll } from "./server.js";
@@ -68,7 +68,7 @@ export function queuePage(namespace, name, params) {
 
   function now() {
     const queue = queueOf(namespace, name);
-    needs.show(queue?.needs ?? []);
+    needs.show([...fullQuota(namespace), ...queue?.needs ?? []]);
     refill(state, queue && stateOf(queue));
     if (queue) lines.follow(queue.id);
   }

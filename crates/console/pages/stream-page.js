@@ -8,7 +8,7 @@ import { groupTable } from "./group-table.js";
 import { labelsEditor } from "./labels.js";
 import { groupsOf, queueOf, watch } from "./live.js";
 import { messageItem } from "./message-list.js";
-import { needList } from "./needs.js";
+import { fullQuota, needList } from "./needs.js";
 import { positionControl } from "./position.js";
 import { publishForm } from "./publish.js";
 import { lacks } from "./rights.js";
@@ -48,7 +48,7 @@ export function streamPage(namespace, name) {
 
   function now() {
     const [stream, its] = [queueOf(namespace, name), groupsOf(namespace, name)];
-    needs.show([stream, ...its].flatMap((one) => one?.needs ?? []).filter((need) => need.weight !== "minor"));
+    needs.show([...fullQuota(namespace), ...[stream, ...its].flatMap((one) => one?.needs ?? []).filter((need) => need.weight !== "minor")]);
     refill(state, stream?.stream && stateOf(stream, stream.stream));
     groups.show(its);
   }

@@ -5,9 +5,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::Serialize;
 use serde_json::json;
 use ticketrail_client::overview::{NodeRow, NodeState, Overview};
-use ticketrail_client::proto::Exchange;
+use ticketrail_client::proto::{Exchange, Namespace};
 
-use super::needs::{Losses, Need, Needs, of_nodes, of_tls};
+use super::needs::{Losses, Need, Needs, of_nodes, of_quotas, of_tls};
 use super::row::{Queue, millis};
 use super::rows::Rows;
 use super::tls::Tls;
@@ -111,6 +111,8 @@ pub(super) struct Table {
     /// The exchanges with losses, if they were listed since the last look.
     listed: Option<Vec<Exchange>>,
     losses: Losses,
+    /// As they were listed last.
+    pub(super) with_quota: Vec<Namespace>,
 }
 
 impl Table {
@@ -128,6 +130,7 @@ impl Table {
         let of_others = [
             of_nodes(&seen),
             of_tls(&seen, at),
+            of_quotas(&self.with_quota, &seen.queues),
             self.of_exchanges(&seen, at),
         ];
         let (queues, groups, changed) = self.rows.note(seen, at, passed_ms);

@@ -1,9 +1,9 @@
 //! What the cluster does now, for all pages of one user: one task looks, whoever watches gets what changed, and the last day is kept.
 
-mod exchanges;
 mod history;
 mod look;
 mod looks;
+mod namespaces;
 mod needs;
 mod record;
 mod row;
@@ -23,7 +23,6 @@ use futures::stream;
 use prost_types::Timestamp;
 use serde_json::Value;
 use ticketrail_client::overview::Watcher;
-use ticketrail_client::proto::Exchange;
 use ticketrail_client::{Client, Result};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
@@ -65,12 +64,12 @@ impl Live {
         let (looks, seen) = watch::channel(Arc::default());
         let history = Arc::new(Mutex::new(history));
         let list_again = Arc::new(Notify::new());
-        let (rounds, losing) = mpsc::channel(1);
+        let (rounds, listed) = mpsc::channel(1);
         let (policy, requires_tls) = watch::channel(None);
         let mut looker = Looker {
             watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
             table: Table::default(),
-            losing,
+            listed,
             looks,
             requires_tls: policy,
             history: Arc::clone(&history),
@@ -81,7 +80,7 @@ impl Live {
             while looker.is_let_in(&mut standing).await {
                 tokio::select! {
                     () = looker.keep_looking() => return,
-                    () = exchanges::keep_listing(&client, &rounds, &again) => return,
+                    () = namespaces::keep_listing(&client, &rounds, &again) => return,
                     _ = Standing::until_shut(&mut standing, true) => {}
                 }
             }
@@ -165,7 +164,7 @@ fn epoch_ms(time: &Timestamp) -> u64 {
 struct Looker {
     watcher: Watcher,
     table: Table,
-    losing: mpsc::Receiver<Vec<Exchange>>,
+    listed: mpsc::Receiver<namespaces::Round>,
     looks: watch::Sender<Arc<Look>>,
     requires_tls: watch::Sender<Option<bool>>,
     history: Arc<Mutex<History>>,
@@ -196,8 +195,9 @@ impl Looker {
             if let Some(is_required) = tls::is_required(&seen) {
                 self.requires_tls.send_replace(Some(is_required));
             }
-            if let Ok(exchanges) = self.losing.try_recv() {
-                self.table.note_losing(exchanges);
+            if let Ok(round) = self.listed.try_recv() {
+                self.table.note_losing(round.losing);
+                self.table.with_quota = round.with_quota;
             }
             let look = self.table.note(seen);
             lock(&self.history).note(&look);

@@ -49,7 +49,9 @@ impl Aside {
     /// The key of its label. None for a trouble that cannot be put aside.
     pub(crate) fn key(kind: Kind) -> Option<String> {
         let word = serde_json::to_value(kind).ok()?;
-        let word = word.as_str().filter(|_| kind != Kind::Cluster)?;
+        let word = word
+            .as_str()
+            .filter(|_| !matches!(kind, Kind::Cluster | Kind::Quota))?;
         Some(format!("{KEY_PREFIX}{word}"))
     }
 

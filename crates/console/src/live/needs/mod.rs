@@ -1,6 +1,6 @@
 //! What needs somebody: the troubles of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `aside` reads and
+//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` find the troubles. They are given the time and do no IO. `aside` reads and
 //! writes the label by which somebody says that a trouble may wait.
 
 mod aside;
@@ -10,6 +10,7 @@ mod group;
 mod growth;
 mod nodes;
 mod queue;
+mod quota;
 mod sentence;
 mod stream;
 #[cfg(test)]
@@ -26,6 +27,7 @@ pub(super) use exchange::Losses;
 pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
+pub(super) use quota::of_quotas;
 use sentence::Sentence;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
@@ -64,6 +66,8 @@ pub(super) struct Need {
 pub(crate) enum Kind {
     /// Of the cluster or one of its nodes.
     Cluster,
+    /// A namespace is at its quota, or near it.
+    Quota,
     /// A queue refuses new messages.
     Full,
     /// Retention has cut messages that a group was not done with.
@@ -109,6 +113,9 @@ enum Weight {
 #[serde(untagged)]
 enum Subject {
     Cluster {},
+    Namespace {
+        namespace: String,
+    },
     Queue {
         namespace: String,
         queue: String,

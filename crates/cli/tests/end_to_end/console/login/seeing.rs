@@ -19,6 +19,7 @@ pub(super) async fn all(cluster: &Cluster, console: &Served) {
     a_playground_is_its_owners(&admin, &alice);
     administrators_see_users_acts_and_refusals(&admin, &alice);
     a_quota_is_shown_with_its_use(cluster, &admin).await;
+    a_full_quota_is_named(cluster, &alice).await;
     alice.post("logout", json!({})).json(200);
 }
 
@@ -139,4 +140,20 @@ async fn a_quota_is_shown_with_its_use(cluster: &Cluster, admin: &Browser<'_>) {
     };
     cluster.admin.set_quota(request).await.unwrap();
     assert_eq!(quota()["queues"], json!({ "used": 2, "max": 5 }));
+}
+
+async fn a_full_quota_is_named(cluster: &Cluster, alice: &Browser<'_>) {
+    let used = cluster.admin.queue_stats("orders").await.unwrap().bytes;
+    let limit = |max_bytes| SetQuotaRequest {
+        namespace: "default".to_owned(),
+        max_bytes: Some(max_bytes),
+        ..SetQuotaRequest::default()
+    };
+    cluster.admin.set_quota(limit(used * 3 / 2)).await.unwrap();
+    let line = alice.get("live").event(|look| {
+        let mut lines = look["needs"]["lines"].as_array()?.iter();
+        lines.find(|line| line["kind"] == "quota").cloned()
+    });
+    has(&line, json!({ "namespace": "default", "weight": "grave" }));
+    cluster.admin.set_quota(limit(0)).await.unwrap();
 }

@@ -1,8 +1,8 @@
-//! Lists the exchanges that have lost messages, beside the looks at the queues and less often.
+//! Lists the quotas of namespaces and their exchanges that have lost messages, beside the looks at the queues and less often.
 
 use std::time::Duration;
 
-use ticketrail_client::proto::Exchange;
+use ticketrail_client::proto::{Exchange, Namespace};
 use ticketrail_client::{Client, Reason, Result};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
@@ -19,18 +19,20 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// So many exchanges with losses are kept.
 const LOSING_MAX: usize = 2_000;
 
+/// What one round found.
+pub(super) struct Round {
+    pub(super) with_quota: Vec<Namespace>,
+    pub(super) losing: Vec<Exchange>,
+}
+
 /// Sends each whole round until nobody takes them. `again` ends a pause.
-pub(super) async fn keep_listing(
-    client: &Client,
-    rounds: &mpsc::Sender<Vec<Exchange>>,
-    again: &Notify,
-) {
+pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, again: &Notify) {
     loop {
         let began = Instant::now();
-        let pause = match losing(client).await {
-            Ok(exchanges) => {
+        let pause = match round(client).await {
+            Ok(round) => {
                 let took = began.elapsed();
-                if rounds.send(exchanges).await.is_err() {
+                if rounds.send(round).await.is_err() {
                     return;
                 }
                 (took * PAUSE_PER_ROUND).clamp(PAUSE_MIN, PAUSE_MAX)
@@ -45,9 +47,19 @@ pub(super) async fn keep_listing(
     }
 }
 
-async fn losing(client: &Client) -> Result<Vec<Exchange>> {
+async fn round(client: &Client) -> Result<Round> {
+    let mut namespaces = client.list_namespaces().await?;
+    let losing = losing(client, &namespaces).await?;
+    namespaces.retain(|one| one.quota.is_some());
+    Ok(Round {
+        with_quota: namespaces,
+        losing,
+    })
+}
+
+async fn losing(client: &Client, namespaces: &[Namespace]) -> Result<Vec<Exchange>> {
     let mut losing = Vec::new();
-    for namespace in client.list_namespaces().await? {
+    for namespace in namespaces {
         let inside = client.with_namespace(&namespace.name);
         let exchanges = match inside.list_exchanges().await {
             Ok(exchanges) => exchanges,

@@ -1,0 +1,86 @@
+//! Namespaces at their quota. Their queues only look stuck: a worker that publishes waits, and finishes nothing.
+
+use std::collections::HashMap;
+
+use ticketrail_client::overview::QueueRow;
+use ticketrail_client::proto::Namespace;
+
+use super::sentence::{Sentence, count};
+use super::{Kind, Need, Subject, Weight};
+
+const NEARLY_FULL_PERCENT: u128 = 90;
+const FULL_PERCENT: u128 = 99;
+
+pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) -> Vec<Need> {
+    let mut loads: HashMap<&str, (u64, u64)> = HashMap::new();
+    for row in queues {
+        let (bytes, messages) = loads.entry(&row.namespace).or_default();
+        *bytes += row.stats.bytes;
+        *messages += row.ready + row.in_flight + row.delayed + row.parked + row.stats.kept;
+    }
+    let mut needs = Vec::new();
+    for namespace in namespaces {
+        let name = namespace.name.as_str();
+        let (quota, used) = (
+            namespace.quota.unwrap_or_default(),
+            namespace.quota_use.unwrap_or_default(),
+        );
+        let mean_bytes = loads
+            .get(name)
+            .and_then(|(bytes, messages)| bytes.checked_div(*messages));
+        let troubles = [
+            of_bytes(used.bytes, quota.max_bytes, mean_bytes.unwrap_or_default()),
+            of_count(used.queues, quota.max_queues, "queues, streams and groups"),
+            of_count(used.routes, quota.max_routes, "exchanges and bindings"),
+        ];
+        for (weight, words) in troubles.into_iter().flatten() {
+            let sentence = Sentence::default()
+                .says("Namespace ")
+                .name(name)
+                .says(words);
+            let subject = Subject::Namespace {
+                namespace: name.to_owned(),
+            };
+            needs.push(Need::new(Kind::Quota, weight, subject, sentence));
+        }
+    }
+    needs
+}
+
+/// A quota is seldom used to its last byte. It is full when a usual message does not fit.
+fn of_bytes(used: u64, max: u64, mean_bytes: u64) -> Option<(Weight, String)> {
+    let percent = (100 * u128::from(used)).checked_div(max.into())?;
+    if percent >= FULL_PERCENT || used.saturating_add(mean_bytes) > max {
+        let words = format!(
+            " has filled its quota of bytes ({percent} % used): producers wait, and so do workers that publish. \
+             Remove messages, or raise it with ticketrail namespace quota"
+        );
+        return Some((Weight::Grave, words));
+    }
+    let words =
+        format!(" uses {percent} % of its quota of bytes: a message that does not fit must wait");
+    (percent >= NEARLY_FULL_PERCENT).then_some((Weight::Notable, words))
+}
+
+fn of_count(used: u64, max: u64, things: &str) -> Option<(Weight, String)> {
+    let words = format!(
+        " has filled its quota of {things} ({}): no more can be created",
+        count(max)
+    );
+    (max > 0 && used >= max).then_some((Weight::Minor, words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quota_is_full_when_a_usual_message_does_not_fit() {
+        let weight = |used, max, mean| of_bytes(used, max, mean).map(|(weight, _)| weight);
+        assert_eq!(weight(800, 0, 400), None);
+        assert_eq!(weight(800, 1_000, 200), None);
+        assert_eq!(weight(800, 1_000, 400), Some(Weight::Grave));
+        assert_eq!(weight(900, 1_000, 10), Some(Weight::Notable));
+        assert_eq!(weight(u64::MAX, 1_000, 0), Some(Weight::Grave));
+    }
+}
