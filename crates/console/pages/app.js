@@ -127,6 +127,7 @@ function showHeader() {
   const isIn = me.state !== "needs_login";
   for (const part of document.querySelectorAll("header nav, #find")) part.toggleAttribute("hidden", !isIn);
   document.querySelector("header nav a[href='/users']")?.toggleAttribute("hidden", !isAdmin());
+  document.querySelector("header nav a[href='/users/audit']")?.toggleAttribute("hidden", !lacks("admin") || lacks("audit") !== null);
   document.querySelector("header nav a[href='/playground']")?.toggleAttribute("hidden", lacks("admin") !== null);
   showWho(byId("who"));
   document.querySelector("header")?.removeAttribute("hidden");

@@ -62,7 +62,7 @@ export function auditPage(params) {
       h("div", { class: "entries" }, list),
       h("h2", { id: "refused", tabindex: -1 }, "Who was refused"), refused);
     return { element, close: poll(REFUSALS_EVERY_MS, lookAtRefusals) };
-  });
+  }, "audit");
 }
 
 /** A time of the address, as a control of this browser has it. @param {string} text */

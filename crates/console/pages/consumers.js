@@ -55,7 +55,7 @@ export function workersCell(queue) {
 /** @param {Of} of @returns {{element: HTMLElement, close: () => void}} */
 export function workersSection(of) {
   const [who, list, said] = [h("div"), h("ul", { class: "holders" }), h("p", { class: "said", role: "status" })];
-  const forAll = h("p", { hidden: true }, action("End all leases", () => end({ everybody: true }, everybody), { refused: lacks("operate", of) }));
+  const forAll = h("p", { hidden: true }, action("End all leases", () => end({ everybody: true }, everybody), { refused: lacks("pause", of) }));
   /** What that button takes, in words. */
   let everybody = "";
   /** By holder. @type {Map<string | null, ReturnType<typeof holderItem>>} */
@@ -108,7 +108,7 @@ function holderItem(of, id, end) {
   const words = h("span");
   let what = "";
   return {
-    element: h("li", {}, words, " ", id !== null && action("End its leases", () => end({ holder: id }, what), { refused: lacks("operate", of) })),
+    element: h("li", {}, words, " ", id !== null && action("End its leases", () => end({ holder: id }, what), { refused: lacks("pause", of) })),
     /** @param {Holder} holder @param {string} name */
     show({ messages, held_for_seconds: held, lease_remaining_seconds: left }, name) {
       what = `${many(messages, "message")} back from ${name}`;

@@ -136,8 +136,7 @@ export function lettersPage(namespace, name, params) {
       await post("letters/delete", { ...of, which: wanted });
       await jobs.look();
     };
-    const refused = lacks("operate", of);
-    return [action(`Send back ${what}`, send, { class: kind, refused }), action(`Delete ${what}`, remove, { refused })];
+    return [action(`Send back ${what}`, send, { class: kind, refused: lacks("redrive", of) }), action(`Delete ${what}`, remove, { refused: lacks("operate", of) })];
   }
 
   function showWork() {

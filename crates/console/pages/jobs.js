@@ -44,7 +44,7 @@ function jobItem(namespace, job, undone, again) {
   const change = (/** @type {string} */ verb, /** @type {string} */ word) => action(word, async () => {
     await post("job", { namespace, job: job.job, change: verb });
     await again();
-  }, { refused: lacks("operate", { namespace, queue: job.queue, group: job.group ?? undefined }) });
+  }, { refused: lacks(job.kind === "delete" ? "operate" : "redrive", { namespace, queue: job.queue, group: job.group ?? undefined }) });
   const done = { redrive: "sent back", delete: "deleted", undo: "taken back" }[/** @type {"redrive"} */ (job.kind)] ?? "done";
   const state = job.waits_for_queue ? ["waits because ", named(job.waits_for_queue), " is full"] : job.state;
   const buttons = job.state === "running" ? [change("pause", "Pause"), change("cancel", "Cancel")]

@@ -79,7 +79,7 @@ function keyRow(of, key, free) {
   };
   const refused = lacks("operate", of);
   // The link leads to the stream's message, which does not change. A group's is corrected at a terminal.
-  const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place"), { refused }),
+  const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place"), { refused: lacks("redrive", of) }),
     !of.group && h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger", refused }));
   return {
     element: h("tr", {}, h("td", {}, h("b", {}, named(key.key))), age, behind, h("td", {}, head && h("a", { href }, `message ${head.message_id}`), " ", state, ways)),

@@ -43,7 +43,7 @@ function endLease(placed, { client, messages }, done) {
     " then ready again, and this delivery does not count. The consumer may still be at work, so the work may be done twice."),
   h("p", { class: "note" }, "A message in flight cannot be corrected, moved or deleted. To keep it from the next consumer, pause ",
     queueLink(placed.namespace, placed.queue), " first."),
-  action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end, { refused: lacks("operate", placed) }));
+  action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end, { refused: lacks("pause", placed) }));
 }
 
 /** @param {Placed} placed @param {any} message @param {boolean} isLetter @param {Done} done */

@@ -36,7 +36,7 @@ export function pauseButton(of) {
     fill(pause, action(paused ? "Resume deliveries" : "Pause deliveries", async () => {
       await post(paused ? "queue/resume" : "queue/pause", of);
       show({ paused: !paused });
-    }, { refused: lacks("operate", of) }));
+    }, { refused: lacks("pause", of) }));
   }
 
   return { element: pause, show };

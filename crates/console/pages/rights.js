@@ -13,6 +13,9 @@
 /** @type {Me} */
 export const me = { state: "without_login", user: null, permissions: null, takes_secrets: false };
 
+/** The rights that a wider one includes. @type {Record<string, string>} */
+const PART_OF = { redrive: "operate", pause: "operate" };
+
 /** @param {string} pattern @param {string} name */
 function matches(pattern, name) {
   return pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : pattern === name;
@@ -21,19 +24,19 @@ function matches(pattern, name) {
 /** @param {Permission} one @param {string} right @param {Thing} of */
 function allows(one, right, { namespace, queue, exchange, group }) {
   const name = queue ?? exchange;
-  if (one.right !== right || !matches(one.namespace, namespace)) return false;
+  if (![right, PART_OF[right]].includes(one.right) || !matches(one.namespace, namespace)) return false;
   if (name !== undefined && !matches(one.name, name)) return false;
   return !one.group || group === null || (Boolean(group) && matches(one.group, group ?? ""));
 }
 
 /**
  * Why the user may not do something; null if the user may, or if that is not known.
- * @param {"publish" | "consume" | "peek" | "configure" | "operate" | "admin"} right
- * @param {Thing} [of] absent for `admin`
+ * @param {"publish" | "consume" | "peek" | "configure" | "operate" | "redrive" | "pause" | "audit" | "admin"} right
+ * @param {Thing} [of] absent for `admin` and `audit`
  * @returns {string | null}
  */
 export function lacks(right, of) {
-  if (me.permissions?.some((one) => one.right === "admin" || (of && allows(one, right, of))) ?? true) return null;
+  if (me.permissions?.some((one) => one.right === "admin" || (of ? allows(one, right, of) : one.right === right)) ?? true) return null;
   const name = of?.queue ?? of?.exchange;
   const where = !of ? "" : name === undefined ? ` in ${of.namespace}` : ` on ${name}`;
   return `needs ${me.user === "anonymous" ? "a login with " : ""}the right ${right}${where}`;

@@ -16,17 +16,18 @@ const LOOK_EVERY_MS = 5_000;
  * A page for administrators. Others read why it is empty.
  * @param {string} title
  * @param {() => {element: Element, close: () => void}} make
+ * @param {"admin" | "audit"} [right]
  * @returns {import("./app.js").Page}
  */
-export function adminPage(title, make) {
-  if (lacks("admin")) return refusedPage(title);
+export function adminPage(title, make, right = "admin") {
+  if (lacks(right)) return refusedPage(title, right);
   const { element, close } = make();
   return { title, element: h("section", {}, h("h1", {}, title), element), close };
 }
 
-/** What a user who is no administrator gets in the place of such a page. @param {string} title @returns {import("./app.js").Page} */
-export function refusedPage(title) {
-  return { title, element: h("section", {}, h("h1", {}, title), h("p", {}, `This page ${lacks("admin")}.`)), close: () => {} };
+/** What a user without the right gets in the place of such a page. @param {string} title @param {"admin" | "audit"} [right] @returns {import("./app.js").Page} */
+export function refusedPage(title, right = "admin") {
+  return { title, element: h("section", {}, h("h1", {}, title), h("p", {}, `This page ${lacks(right)}.`)), close: () => {} };
 }
 
 /** @param {URLSearchParams} params */
@@ -81,7 +82,7 @@ function secretWords({ id, kind, certificate_name: certificate, ends_at: end, la
 /** `publish orders* in shop`. @param {Permission} permission */
 export function permissionWords({ right, namespace, name, group }) {
   const code = (/** @type {string} */ text) => h("code", {}, named(text));
-  return [h("b", {}, right), right !== "admin" && [name !== "" && [" ", code(name)], " in ", code(namespace), group && [", group ", code(group)]]];
+  return [h("b", {}, right), !["admin", "audit", "backup"].includes(right) && [name !== "" && [" ", code(name)], " in ", code(namespace), group && [", group ", code(group)]]];
 }
 
 /** @param {Counted} one */
