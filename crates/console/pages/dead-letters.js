@@ -132,7 +132,7 @@ export function lettersPage(namespace, name, params) {
       await jobs.look();
     };
     const remove = async () => {
-      if (!await confirmed(`Delete ${many(number, "dead letter")} for good?`, "Delete them")) return;
+      if (!await confirmed([`Delete ${many(number, "dead letter")} for good?`, of.group && [" Only ", readerName(name, of.group), " loses them."]], "Delete them")) return;
       await post("letters/delete", { ...of, which: wanted });
       await jobs.look();
     };

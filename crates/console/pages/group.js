@@ -102,9 +102,9 @@ function deadLetters(of, { stats, settings }) {
 
 /** @param {GroupName} of */
 async function remove(of) {
-  const { next_offset: next, stats: { parked, consumers } } = await get("group", of);
+  const { next_offset: next, lag, stats: { parked, consumers } } = await get("group", of);
   const question = ["Delete the group ", named(of.group), ` with its position at offset ${count(next)}${parked > 0 ? ` and ${many(parked, "parked message")}` : ""}, for good?`,
-    consumers > 0 && ` This cancels ${many(consumers, "consumer")}.`, " The stream keeps its messages."];
+    lag > 0 && ` It has not finished ${many(lag, "message")}.`, consumers > 0 && ` This cancels ${many(consumers, "consumer")}.`, " The stream keeps its messages."];
   if (!await confirmed(question, "Delete it")) return;
   await post("group/delete", of);
   go(path("streams", of.namespace, of.queue));

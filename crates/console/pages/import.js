@@ -3,14 +3,15 @@
 import { wholeBinding } from "./bindings.js";
 import { action, confirmed, field, fill, h, named, scroll } from "./dom.js";
 import { bytes, many } from "./format.js";
-import { listed, queueLink, trouble } from "./forms.js";
+import { listed, queueLink, readerName, trouble } from "./forms.js";
+import { lossWords } from "./losses.js";
 import { lacks } from "./rights.js";
 import { post } from "./server.js";
 import { settingChange } from "./settings.js";
 
 /**
  * @typedef {object} Change
- * @property {string} change @property {string} [queue] @property {string} [exchange] @property {import("./bindings.js").Binding} [binding]
+ * @property {string} change @property {string} [queue] @property {string | null} group @property {string} [exchange] @property {import("./bindings.js").Binding} [binding]
  * @property {boolean} [namespace] @property {{name: string, before: string, after: string}[]} settings @property {number} messages
  */
 
@@ -18,18 +19,19 @@ import { settingChange } from "./settings.js";
 const FILE_BYTES_MAX = 16 << 20;
 /** The kinds of change, the gravest first, each with its heading. */
 const KINDS = [["delete", "Deleted"], ["update", "Changed"], ["create", "Created"]];
-const SUBJECTS = ["queue", "exchange", "binding", "namespace"];
+const SUBJECTS = ["queue", "group", "exchange", "binding", "namespace"];
 
 /** `2 queues, 1 binding`; empty if there is no change of this kind. @param {Change[]} changes @param {string} kind */
 function counted(changes, kind) {
-  const counts = SUBJECTS.map((subject) => changes.filter((one) => one.change === kind && subject in one).length);
+  const counts = SUBJECTS.map((subject) => changes.filter((one) => one.change === kind && (one.group ? subject === "group" : subject !== "group" && subject in one)).length);
   return SUBJECTS.flatMap((subject, place) => (counts[place] > 0 ? many(counts[place], subject) : [])).join(", ");
 }
 
 /** What a plan deletes, changes and creates, with counts. @param {Change[]} changes */
 export function changeList(changes) {
   const line = (/** @type {Change} */ one) => h("li", {},
-    one.binding ? ["binding ", wholeBinding(one.binding)] : one.namespace ? "the namespace" : [one.queue ? "queue " : "exchange ", named(one.queue ?? one.exchange ?? "")],
+    one.binding ? ["binding ", wholeBinding(one.binding)] : one.namespace ? "the namespace"
+      : one.group ? readerName(one.queue ?? "", one.group) : [one.queue ? "queue " : "exchange ", named(one.queue ?? one.exchange ?? "")],
     one.messages > 0 && h("b", {}, `, which has ${many(one.messages, "message")}`),
     one.settings.map((setting, place) => [place === 0 ? ". " : "; ", settingChange(setting)]));
   return KINDS.filter(([kind]) => counted(changes, kind) !== "").map(([kind, title]) => h("div", { class: `changes ${kind}` },
@@ -78,13 +80,15 @@ export function importForm(namespace, done) {
     if (mine === turn) fill(plan, refusal !== undefined && trouble(refusal), children);
   }
 
-  /** @param {object} request @param {{changes: Change[], plan: string}} told */
-  function offer(request, { changes, plan: agreed }) {
+  /** @param {object} request @param {{changes: Change[], losses: import("./losses.js").Loss[], plan: string}} told */
+  function offer(request, { changes, losses, plan: agreed }) {
     if (changes.length === 0) return null;
     const deleted = counted(changes, "delete");
     const full = changes.filter((one) => one.messages > 0).map((one) => one.queue ?? "");
+    const deletes = deleted !== "" || losses.length > 0;
     const apply = async () => {
-      if (deleted && !await confirmed(["Delete ", deleted, " of the namespace ", named(namespace), ", for good?"], "Delete and import")) return;
+      const question = deleted ? ["Delete ", deleted, " of the namespace ", named(namespace), ", for good?"] : "Import the file?";
+      if (deletes && !await confirmed([question, losses.map(lossWords)], "Delete and import")) return;
       try {
         await post("topology/import", { ...request, agreed });
       } catch (error) {
@@ -96,10 +100,10 @@ export function importForm(namespace, done) {
       await done();
     };
     return [
-      scroll("the plan", changeList(changes)),
+      scroll("the plan", changeList(changes)), losses.map(lossWords),
       full.length > 0
         ? h("p", { class: "bad" }, "An import deletes no queue that has messages. Declare ", listed(full, (name) => queueLink(namespace, name)), " in the file, or delete the messages first.")
-        : h("p", {}, action(`Make ${many(changes.length, "change")}`, apply, { class: deleted ? "danger" : "primary", refused: lacks("operate", { namespace, group: null }) && lacks("configure", { namespace }) }), deleted ? null : h("small", {}, " Nothing is deleted.")),
+        : h("p", {}, action(`Make ${many(changes.length, "change")}`, apply, { class: deletes ? "danger" : "primary", refused: lacks("operate", { namespace, group: null }) && lacks("configure", { namespace }) }), deletes ? null : h("small", {}, " Nothing is deleted.")),
     ];
   }
 

@@ -4,6 +4,7 @@ import { action, field, fill, form, h, named } from "./dom.js";
 import { about, bytes, count, many } from "./format.js";
 import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
 import { knowsQueues, live, queueOf } from "./live.js";
+import { lossWords } from "./losses.js";
 import { lacks } from "./rights.js";
 import { post } from "./server.js";
 
@@ -121,7 +122,7 @@ export function settingsForm(of, owner = "queue") {
     const [typed, all] = [fields.typed(), fields.read()];
     const settings = Object.fromEntries(Object.entries(all).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(before[name])));
     fill(plan);
-    const { changes } = await post("queue/settings", { ...of, settings, preview: true });
+    const { changes, losses } = await post("queue/settings", { ...of, settings, preview: true });
     if (typed !== fields.typed()) return;
     const lines = changes.flatMap((/** @type {any} */ change) => change.settings).map((/** @type {any} */ one) => h("li", {}, settingChange(one)));
     const apply = async () => {
@@ -129,7 +130,7 @@ export function settingsForm(of, owner = "queue") {
       [before, untouched] = [all, typed];
       fill(plan, h("p", {}, "Changed."));
     };
-    const warning = owner === "stream" && h("p", {}, "A lower limit cuts at once, for all groups and for good.");
+    const warning = losses.length > 0 ? losses.map(lossWords) : owner === "stream" && h("p", {}, "It cuts none of the messages that the stream has now.");
     fill(plan, lines.length > 0 ? [h("ul", {}, lines), warning, action("Change it", apply, { class: "danger" })] : h("p", {}, "Nothing would change."));
   }
 

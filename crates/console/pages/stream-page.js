@@ -7,6 +7,7 @@ import { folded, groupPath, trouble } from "./forms.js";
 import { groupTable } from "./group-table.js";
 import { labelsEditor } from "./labels.js";
 import { groupsOf, queueOf, watch } from "./live.js";
+import { unfinishedList } from "./losses.js";
 import { messageItem } from "./message-list.js";
 import { fullQuota, needList } from "./needs.js";
 import { positionControl } from "./position.js";
@@ -114,7 +115,7 @@ async function purge(of) {
   const { stats: { kept }, stream: { groups } } = (await get("queue", of)).queue;
   if (kept === 0) return "It keeps no message.";
   const question = [`Remove all ${many(kept, "message")} from `, named(of.queue), `, for good? They are gone for its ${many(groups, "group")}, read or not.`,
-    " Those that arrive until you confirm go, too. To let one group skip them, move that group instead."];
+    " Those that arrive until you confirm go, too. To let one group skip them, move that group instead.", unfinishedList(await get("stream/unfinished", of))];
   if (!await confirmed(question, "Remove them")) return "";
   return `${many((await post("queue/purge", of)).purged, "message")} removed.`;
 }
@@ -124,8 +125,8 @@ async function remove(of) {
   const { queue: { stats, stream }, binding_count: bindings } = await get("queue", of);
   const messages = stats.kept + stats.delayed;
   const question = ["Delete the stream ", named(of.queue), ` with ${many(messages, "message")}, ${many(stream.groups, "group")} and ${many(bindings, "binding")}, for good?`,
-    stream.groups > 0 && " This cancels the consumers of its groups."];
+    stream.groups > 0 && " This cancels the consumers of its groups.", stats.delayed > 0 && ` No group has got its ${many(stats.delayed, "delayed message")}.`,
+    unfinishedList(await get("stream/unfinished", of))];
   if (!await confirmed(question, "Delete it")) return "";
-  await post("queue/delete", of);
-  return "It is gone.";
+  return `It is gone, with ${many((await post("queue/delete", of)).deleted_messages, "message")}.`;
 }

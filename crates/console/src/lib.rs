@@ -6,7 +6,7 @@
 //!
 //! Start reading at [`Console::serve`]: `door` takes HTTP and HTTPS, `guard` says who may ask at all, `login` says as which user, `live`
 //! looks at the cluster once for all pages of a user, `api` is what pages read and do, `playground` runs real producers and workers.
-//! [`json`] and [`letter`] are what the command line does alike.
+//! [`json`], [`letter`] and [`retention`] are what the command line does alike.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -26,6 +26,7 @@ mod pages;
 pub mod plan;
 mod playground;
 mod redirect;
+pub mod retention;
 mod shared;
 mod topology_file;
 

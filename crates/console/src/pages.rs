@@ -50,6 +50,7 @@ const FILES: &[(&str, &str)] = files![
     "letter-groups.js",
     "live.js",
     "login.js",
+    "losses.js",
     "map-layout.js",
     "map.js",
     "message-actions.js",

@@ -2,6 +2,7 @@
 //! done in `shop` leaves the twins as they are.
 
 mod access;
+mod groups;
 mod http;
 mod letters;
 mod login;
@@ -34,6 +35,7 @@ async fn the_console_does_what_a_page_asks_and_nothing_else() {
     queues::all(&shop).await;
     letters::all(&shop).await;
     needs::all(&shop).await;
+    groups::all(&shop).await;
     access::all(&shop).await;
     streams::all(&shop).await;
     for twin in shop.twins.list_queues().await.unwrap() {

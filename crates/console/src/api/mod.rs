@@ -8,6 +8,7 @@ mod headers;
 mod keys;
 mod labels;
 mod letters;
+mod losses;
 mod messages;
 mod needs;
 mod publish;
@@ -58,6 +59,7 @@ pub(crate) fn routes() -> Router {
         .merge(exchanges::routes())
         .merge(messages::routes())
         .merge(letters::routes())
+        .merge(losses::routes())
         .merge(keys::routes())
         .merge(bindings::routes())
         .merge(labels::routes())

@@ -15,7 +15,7 @@ use ticketrail_client::proto::{
 };
 use ticketrail_client::{BindingFilter, Client, QueueKind, QueueSettings, StreamPosition};
 
-use super::{Answer, DRAWN_MAX, QueueName, Refused, done, settings};
+use super::{Answer, DRAWN_MAX, QueueName, Refused, done, losses, settings};
 use crate::json::{binding, change, lease, queue};
 use crate::{Shared, plan};
 
@@ -109,8 +109,12 @@ async fn change_settings(
     let mut changed = now.clone();
     let fields = settings::change(&mut changed, &wanted.settings)?;
     let deliveries = settings::deliveries_change(&now, &changed);
-    let declared = declared(&wanted.of, of_queue, changed);
+    let declared = declared(&wanted.of, of_queue, changed.clone());
     let told = difference(&client, declared, deliveries).await?;
+    let loss = match wanted.preview {
+        true => losses::of_settings(&shared, &wanted.of, &changed).await?,
+        false => None,
+    };
     if !wanted.preview && !fields.is_empty() {
         // An update refuses settings that its mask does not name.
         let mut named = QueueSettings::default();
@@ -121,7 +125,9 @@ async fn change_settings(
         }
     }
     let changes = told.iter().map(change::json);
-    Ok(Json(json!({ "changes": changes.collect::<Vec<_>>() })))
+    Ok(Json(
+        json!({ "changes": changes.collect::<Vec<_>>(), "losses": loss.as_slice() }),
+    ))
 }
 
 /// The queue with new settings, or the stream as it is with a group that has them.

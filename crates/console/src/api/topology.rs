@@ -15,7 +15,7 @@ use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::{ApplyTopologyRequest, Binding, Namespace};
 use ticketrail_client::{Client, Error};
 
-use super::{Answer, DRAWN_MAX, NamespaceName, Refused};
+use super::{Answer, DRAWN_MAX, NamespaceName, Refused, losses};
 use crate::json::{binding, change, exchange};
 use crate::{Declaration, Shared, TopologyFile, plan};
 
@@ -135,7 +135,7 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
         return Err(Refused::field("file", text));
     }
     let request = ApplyTopologyRequest {
-        topology: Some(topology),
+        topology: Some(topology.clone()),
         delete_others: import.delete_others,
         ..ApplyTopologyRequest::default()
     };
@@ -144,6 +144,10 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
     let planned = planned.map_err(|error| refusal(error, &*declared))?;
     let changes: Value = planned.iter().map(change::exact).collect();
     let fingerprint = fingerprint(&changes);
+    let losses = match import.agreed {
+        None => losses::of_plan(&shared, &import.namespace, &topology, &planned).await?,
+        Some(_) => Vec::new(),
+    };
     if let Some(agreed) = &import.agreed {
         // People take their time, and others work meanwhile.
         if *agreed != fingerprint {
@@ -156,6 +160,7 @@ async fn import(Extension(shared): Extension<Arc<Shared>>, Json(import): Json<Im
     }
     Ok(Json(json!({
         "changes": changes,
+        "losses": losses,
         "plan": fingerprint,
         "applied": import.agreed.is_some(),
     })))

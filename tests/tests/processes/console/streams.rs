@@ -146,8 +146,18 @@ async fn what_retention_took_needs_somebody(browser: &Browser, client: &Client) 
     browser.go("/streams/default/clicks").await;
     // This sentence comes later than the button beside it, and may move it.
     browser.says("It keeps 61 messages").await;
+    click_below(browser, "Change what it keeps").await;
+    browser.write("Most messages", "10").await;
+    click_below(browser, "What would change?").await;
+    browser.says("This deletes 51 messages from clicks").await;
+    browser
+        .says("Group search has none of them left to do")
+        .await;
     browser.click("Purge").await;
     browser.says("Remove all 61 messages from clicks").await;
+    browser
+        .says("Group search has not finished 1 of them")
+        .await;
     browser.click("Remove them").await;
     let cut = "retention has cut 1 message that it was not done with";
     browser.says(cut).await;

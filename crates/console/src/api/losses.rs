@@ -1,0 +1,133 @@
+//! The messages that an action would delete: how many, and which groups have not finished them.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use axum::extract::Query;
+use axum::routing::get;
+use axum::{Extension, Json, Router};
+use serde_json::{Value, json};
+use ticketrail_client::QueueSettings;
+use ticketrail_client::proto::topology_change::Subject;
+use ticketrail_client::proto::{ChangeKind, Group, Queue, Right, Topology, TopologyChange};
+
+use super::{Answer, QueueName, Refused};
+use crate::Shared;
+use crate::json::{duration, text};
+use crate::retention::{self, Count, Limits, lower, unfinished};
+
+/// So many groups are named, those that lose most first.
+const GROUPS_NAMED_MAX: usize = 20;
+
+pub(super) fn routes() -> Router {
+    Router::new().route("/api/stream/unfinished", get(of_whole_stream))
+}
+
+/// What its groups lose when a stream is purged or deleted.
+async fn of_whole_stream(
+    Extension(shared): Extension<Arc<Shared>>,
+    Query(of): Query<QueueName>,
+) -> Answer {
+    let client = shared.of(&of.namespace);
+    let stream = client.get_queue(&of.queue).await?;
+    let groups = client.list_groups(&of.queue).await?;
+    let counts = groups
+        .iter()
+        .map(|group| Count::exact(unfinished(&group.stats.unwrap_or_default())));
+    Ok(Json(by_group(&stream, &groups, counts.collect())))
+}
+
+/// What the new settings of a plan delete.
+pub(super) async fn of_plan(
+    shared: &Shared,
+    namespace: &str,
+    declared: &Topology,
+    planned: &[TopologyChange],
+) -> Result<Vec<Value>, Refused> {
+    let mut losses = Vec::new();
+    for change in planned
+        .iter()
+        .filter(|change| change.kind() == ChangeKind::Update)
+    {
+        if let Some(Subject::Queue(name)) = &change.subject
+            && let Some(queue) = declared.queues.iter().find(|queue| queue.name == *name)
+        {
+            let group = queue.groups.iter().find(|group| group.name == change.group);
+            let of = QueueName {
+                namespace: namespace.to_owned(),
+                queue: name.clone(),
+                group: change.group.clone(),
+            };
+            if let Some(new) = group.map_or(&queue.settings, |group| &group.settings) {
+                losses.extend(of_settings(shared, &of, new).await?);
+            }
+        }
+    }
+    Ok(losses)
+}
+
+/// Only a lower retention and a shorter idle expiry delete messages.
+pub(super) async fn of_settings(
+    shared: &Shared,
+    of: &QueueName,
+    new: &QueueSettings,
+) -> Result<Option<Value>, Refused> {
+    let client = shared.of(&of.namespace);
+    if !of.group.is_empty() {
+        let group = shared.group(of).get().await?;
+        let messages = unfinished(&group.stats.unwrap_or_default());
+        return Ok(when_unused(
+            of,
+            &group.settings.unwrap_or_default(),
+            new,
+            messages,
+        ));
+    }
+    let queue = client.get_queue(&of.queue).await?;
+    let old = queue.settings.clone().unwrap_or_default();
+    if queue.stream.is_none() {
+        let messages = unfinished(&client.queue_stats(&of.queue).await?);
+        return Ok(when_unused(of, &old, new, messages));
+    }
+    let Some(limits) = Limits::lowered(&old, new) else {
+        return Ok(None);
+    };
+    let groups = client.list_groups(&of.queue).await?;
+    // Only to spare the user a refusal: the cluster judges each read.
+    let may_peek = (shared.standing.borrow().user.iter())
+        .flat_map(|user| &user.permissions)
+        .any(|one| matches!(one.right(), Right::Peek | Right::Admin));
+    let (cut, counts) = retention::forecast(&client, &queue, &groups, &limits, may_peek).await?;
+    let mut loss = by_group(&queue, &groups, counts);
+    loss["messages"] = json!(cut);
+    Ok((cut.0 > 0).then_some(loss))
+}
+
+fn when_unused(
+    of: &QueueName,
+    old: &QueueSettings,
+    new: &QueueSettings,
+    messages: u64,
+) -> Option<Value> {
+    let expiry = lower(
+        duration(old.idle_expiry.as_ref()),
+        duration(new.idle_expiry.as_ref()),
+    )?;
+    (messages > 0).then(|| {
+        json!({
+            "queue": of.queue,
+            "group": text(&of.group),
+            "messages": Count::exact(messages),
+            "unused_seconds": expiry.as_secs_f64(),
+        })
+    })
+}
+
+fn by_group(stream: &Queue, groups: &[Group], counts: Vec<Count>) -> Value {
+    let mut named = Vec::from_iter(groups.iter().map(|group| &group.name).zip(counts));
+    named.sort_by_key(|(_, count)| Reverse(count.0));
+    named.truncate(GROUPS_NAMED_MAX);
+    // With those that the user may not watch.
+    let all = stream.stream.unwrap_or_default().groups as usize;
+    json!({ "queue": stream.name, "groups": named, "more_groups": all.saturating_sub(named.len()) })
+}

@@ -1,0 +1,235 @@
+//! What a lower retention would cut. The cluster has no call for that, so this reads messages, within bounds.
+//!
+//! If the user may not peek, or the reading fails or takes too long, the result is an estimate and says so.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use prost::Message;
+use serde::Serialize;
+use ticketrail_client::proto::{Group, PeekRequest, PeekedMessage, Queue, StreamState};
+use ticketrail_client::{Client, Clock, QueueSettings, QueueStats, Result, StreamPosition};
+use tokio::time::{Instant, timeout_at};
+
+use crate::json::duration;
+
+/// The longest time for reading one stream and its groups.
+const READING_MAX: Duration = Duration::from_secs(10);
+const PAGE: u32 = 1_000;
+
+/// The limits that become lower.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Limits {
+    messages: Option<u64>,
+    bytes: Option<u64>,
+    age: Option<Duration>,
+}
+
+/// A number of messages.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub struct Count(pub u64, pub Precision);
+
+/// How well a [`Count`] is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Precision {
+    /// It was counted.
+    Exact,
+    /// It is an estimate.
+    About,
+    /// It is an upper bound.
+    AtMost,
+}
+
+impl Count {
+    /// One that was counted.
+    pub fn exact(count: u64) -> Self {
+        Self(count, Precision::Exact)
+    }
+}
+
+impl Limits {
+    /// None if no limit of the stream becomes lower.
+    pub fn lowered(old: &QueueSettings, new: &QueueSettings) -> Option<Self> {
+        let limits = Self {
+            messages: lower(old.max_messages, new.max_messages),
+            bytes: lower(old.max_bytes, new.max_bytes),
+            age: lower(
+                duration(old.max_age.as_ref()),
+                duration(new.max_age.as_ref()),
+            ),
+        };
+        (limits != Self::default()).then_some(limits)
+    }
+}
+
+/// The new limit, if it is lower. The cluster refuses one of zero.
+pub fn lower<T: Ord + Default>(old: Option<T>, new: Option<T>) -> Option<T> {
+    new.filter(|new| *new > T::default() && old.is_none_or(|old| *new < old))
+}
+
+/// The messages that a work queue or a group is not done with.
+pub fn unfinished(stats: &QueueStats) -> u64 {
+    stats.ready + stats.delayed + stats.in_flight + stats.parked
+}
+
+/// How many messages a stream would lose, and how many of these each of `groups` has not finished.
+///
+/// # Errors
+/// The cluster does not tell its time.
+pub async fn forecast(
+    client: &Client,
+    queue: &Queue,
+    groups: &[Group],
+    limits: &Limits,
+    may_peek: bool,
+) -> Result<(Count, Vec<Count>)> {
+    let (name, stream) = (&queue.name, &queue.stream.unwrap_or_default());
+    let deadline = may_peek.then(|| Instant::now() + READING_MAX);
+    let reading = Reading {
+        client,
+        name,
+        stream,
+        deadline,
+    };
+    let mut cuts = Vec::new();
+    if let Some(age) = limits.age {
+        cuts.push(reading.older_than(age, client.clock().await?).await);
+    }
+    if let Some(max) = limits.bytes {
+        cuts.push(reading.over_bytes(max).await);
+    }
+    if let Some(max) = limits.messages {
+        cuts.push(Count::exact(reading.kept().saturating_sub(max)));
+    }
+    let cut = cuts.into_iter().max_by_key(|count| count.0);
+    let cut = cut.unwrap_or(Count::exact(0));
+    let mut counts = Vec::new();
+    for group in groups {
+        let count = reading
+            .unfinished_below(group, stream.first_offset + cut.0)
+            .await;
+        counts.push(Count(count.0, count.1.max(cut.1)));
+    }
+    Ok((cut, counts))
+}
+
+struct Reading<'a> {
+    client: &'a Client,
+    name: &'a str,
+    stream: &'a StreamState,
+    /// `None` if the user may not read.
+    deadline: Option<Instant>,
+}
+
+impl Reading<'_> {
+    fn kept(&self) -> u64 {
+        self.stream.end_offset - self.stream.first_offset
+    }
+
+    async fn read<T, E>(&self, call: impl Future<Output = Result<T, E>>) -> Option<T> {
+        let deadline = self
+            .deadline
+            .filter(|deadline| Instant::now() < *deadline)?;
+        timeout_at(deadline, call).await.ok()?.ok()
+    }
+
+    async fn older_than(&self, age: Duration, clock: Clock) -> Count {
+        let is_old = |time: Option<_>| time.is_some_and(|time| clock.since(&time) >= age);
+        if !is_old(self.stream.first_time) {
+            return Count::exact(0);
+        }
+        if is_old(self.stream.last_time) {
+            return Count::exact(self.kept());
+        }
+        let time = SystemTime::try_from(clock.ago(age)).unwrap_or(UNIX_EPOCH);
+        let reader = self
+            .client
+            .read_stream(self.name, StreamPosition::Time(time));
+        let mut reader = reader.without_bodies().page_size(1);
+        match self.read(reader.next_page()).await.flatten().as_deref() {
+            Some([first, ..]) => {
+                Count::exact(first.offset.saturating_sub(self.stream.first_offset))
+            }
+            _ => Count(self.kept(), Precision::AtMost),
+        }
+    }
+
+    /// Adds up the oldest messages. Those that are not read count with their average size.
+    async fn over_bytes(&self, max: u64) -> Count {
+        let reader = self.client.read_stream(self.name, StreamPosition::Earliest);
+        let mut reader = reader.without_bodies().page_size(PAGE);
+        let (mut cut, mut bytes) = (0, self.stream.bytes);
+        while bytes > max
+            && let Some(Some(page)) = self.read(reader.next_page()).await
+        {
+            // The cluster knows only the total size of the messages of one publish.
+            for batch in page.chunk_by(|one, next| one.position == next.position) {
+                let size = batch.iter().map(stored_bytes).sum();
+                cut += needed(bytes.saturating_sub(max), batch.len() as u64, size);
+                bytes = bytes.saturating_sub(size);
+            }
+        }
+        cut += needed(
+            bytes.saturating_sub(max),
+            self.kept().saturating_sub(cut),
+            bytes,
+        );
+        // The newest message stays, however large it is.
+        Count(cut.min(self.kept().saturating_sub(1)), Precision::About)
+    }
+
+    async fn unfinished_below(&self, group: &Group, end: u64) -> Count {
+        let stats = group.stats.unwrap_or_default();
+        let undelivered = end.saturating_sub(group.next_offset);
+        let oldest = if stats.parked > 0 {
+            0
+        } else {
+            group.oldest_pending_offset
+        };
+        let (from, to) = (
+            oldest.max(self.stream.first_offset),
+            end.min(group.next_offset),
+        );
+        if from >= to {
+            return Count::exact(undelivered);
+        }
+        match self.unfinished_between(group, from, to).await {
+            Some(count) => Count::exact(undelivered + count),
+            None => Count(unfinished(&stats).min(end - from), Precision::AtMost),
+        }
+    }
+
+    async fn unfinished_between(&self, group: &Group, from: u64, to: u64) -> Option<u64> {
+        let mut request = PeekRequest {
+            queue: group.stream.clone(),
+            group: group.name.clone(),
+            from_offset: from,
+            without_bodies: true,
+            page_size: Some(u32::try_from(to - from).map_or(PAGE, |most| most.min(PAGE))),
+            ..PeekRequest::default()
+        };
+        let mut count = 0;
+        loop {
+            let page = self.read(self.client.peek(request.clone())).await?;
+            let below = page.messages.partition_point(|message| message.offset < to);
+            count += below as u64;
+            if below < page.messages.len() || page.next_page_token.is_empty() {
+                return Some(count);
+            }
+            (request.from_offset, request.page_token) = (0, page.next_page_token);
+        }
+    }
+}
+
+/// How many of `count` equal messages with `bytes` in all must go to free `excess` bytes.
+fn needed(excess: u64, count: u64, bytes: u64) -> u64 {
+    let needed = (u128::from(excess) * u128::from(count)).div_ceil(bytes.max(1).into());
+    u64::try_from(needed).map_or(count, |needed| needed.min(count))
+}
+
+/// The encoded size of a message that was read without its body.
+fn stored_bytes(peeked: &PeekedMessage) -> u64 {
+    let rest = peeked.message.as_ref().map_or(0, Message::encoded_len);
+    let framing = 1 + prost::length_delimiter_len(peeked.body_bytes as usize);
+    peeked.body_bytes + (rest + framing) as u64
+}
