@@ -1,17 +1,19 @@
-// Moving a group by hand. The form says beforehand how many messages come again or are skipped, and afterwards offers the way back.
+// Moving a group by hand. The form says beforehand how many messages come again or are skipped, and offers the way back if there is one.
 
 import { action, confirmed, fill, form, h, remember } from "./dom.js";
 import { clock, count, many } from "./format.js";
 import { foreseen } from "./forms.js";
 import { positionControl } from "./position.js";
 import { lacks } from "./rights.js";
-import { post } from "./server.js";
+import { get, post } from "./server.js";
 
 /** @typedef {{offset: number, time: string | null, previous_offset: number, replayed: number, skipped: number}} Seek */
 
+const NO_UNDO = "This move cannot be undone: the group forgets which single messages it has finished, and which keys wait.";
+
 /**
  * @param {{namespace: string, queue: string, group: string}} of
- * @param {URLSearchParams} params `back` is the offset at which the group stood before its last move from this page
+ * @param {URLSearchParams} params `back` is the offset at which the group stood before its last move from this page, if a move there undoes that
  * @param {(offset: number | null) => void} ontarget hears where the group would go
  */
 export function seekForm(of, params, ontarget) {
@@ -29,14 +31,25 @@ export function seekForm(of, params, ontarget) {
 
   /** The question has the counts of this moment: the group has gone on since the form showed them. @param {import("./position.js").Position} to */
   async function move(to) {
-    const would = await seek(to, true);
+    const [would, group] = await Promise.all([seek(to, true), get("group", of)]);
     const leases = "Its leases end, so work that is under way may be done twice. Other groups are not touched.";
-    if (!await confirmed(`Move the group, so that it goes on ${place(would)}? ${counts(would)} ${leases}`, "Move it now")) return;
+    const question = [`Move the group, so that it goes on ${place(would)}? ${counts(would)} ${leases}`,
+      warnings(group, would).map((words) => h("p", { class: "bad" }, words)), !await isUndoable(would) && h("p", {}, NO_UNDO)];
+    if (!await confirmed(question, "Move it now")) return;
+    // The group has worked on while the question was open.
+    const hasWayBack = await isUndoable(await seek(to, true));
     const moved = await seek(to, false);
-    remember({ back: moved.previous_offset });
-    fill(went, h("p", {}, `It goes on ${place(moved)}. ${counts(moved)}`), wayBack(String(moved.previous_offset)));
+    remember({ back: hasWayBack ? moved.previous_offset : null });
+    fill(went, h("p", {}, `It goes on ${place(moved)}. ${counts(moved)}`), hasWayBack ? wayBack(String(moved.previous_offset)) : h("p", {}, NO_UNDO));
     fill(effect.element);
     ontarget(null);
+  }
+
+  /** A seek forgets all but an offset. So it can be undone only if a seek to where the group stands would change nothing. @param {Seek} would */
+  async function isUndoable({ previous_offset: offset }) {
+    // Retention may have cut that offset.
+    const [stay, group] = await Promise.all([seek({ offset: String(offset) }, true).catch(() => null), get("group", of)]);
+    return stay?.replayed === 0 && group.stats.parked === 0;
   }
 
   /** @param {string} offset */
@@ -49,6 +62,14 @@ export function seekForm(of, params, ontarget) {
   return h("div", {}, form(null, controls, effect.element, h("p", {}, action("Move the group…", async () => move(position.read()), { class: "primary", refused: lacks("operate", of) }))), went);
 }
 
+/** What one does not expect of a move. @param {any} group @param {Seek} seek */
+function warnings({ next_offset: next, stats }, { skipped, previous_offset: oldest }) {
+  return [
+    skipped > 0 && oldest < next && `It skips older messages that are leased, or wait for a retry or for their key. To keep them, move it to offset ${count(oldest)}.`,
+    (stats.held_keys > 0 || (skipped > 0 && stats.keys > 0)) && "It frees the keys that wait: their later messages are delivered without those before the new offset.",
+  ].filter(Boolean);
+}
+
 /** @param {Seek} seek */
 function place({ offset, time }) {
   return `at offset ${count(offset)}, ${time ? `of ${clock(time)}` : "the end of the stream"}`;
@@ -56,7 +77,5 @@ function place({ offset, time }) {
 
 /** @param {Seek} seek */
 function counts({ replayed, skipped }) {
-  const again = replayed > 0 && `${many(replayed, "message")} ${replayed === 1 ? "comes" : "come"} again.`;
-  const left = skipped > 0 && `${many(skipped, "message")} ${skipped === 1 ? "is" : "are"} skipped.`;
-  return [again, left].filter(Boolean).join(" ") || "No message comes again, and none is skipped.";
+  return `${many(replayed, "message")} ${replayed === 1 ? "comes" : "come"} again. ${many(skipped, "message")} ${skipped === 1 ? "is" : "are"} skipped.`;
 }

@@ -107,6 +107,20 @@ async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
     browser.click("Move it now").await;
     lag(client, "billing", 20).await;
 
+    // Offset 40 waits for a retry, and the next five are done.
+    settle(client, "billing", 1, Settlement::Nack(Some(secs(600)))).await;
+    settle(client, "billing", 5, Settlement::Ack).await;
+    browser.write("Offset", "43").await;
+    browser
+        .says("3 messages come again. 1 message is skipped.")
+        .await;
+    browser.click("Move the group").await;
+    browser.says("To keep them, move it to offset 40.").await;
+    browser.says("cannot be undone").await;
+    browser.click("Move it now").await;
+    browser.says("It goes on at offset 43").await;
+    assert!(!browser.text().await.contains("Move it back"));
+
     browser.click("Pause deliveries").await;
     browser.says("Group billing of clicks is paused").await;
     click_below(browser, "See and change them").await;
