@@ -157,7 +157,7 @@ fn written(args: Serve) -> WrittenConfig {
         join: args.join,
         learner: args.learner.then_some(true),
         catch_up: args.catch_up.then_some(true),
-        trust_disk: args.trust_disk.then_some(true),
+        trust_disk: args.trust_disk,
         accept_loss: args.accept_loss.then_some(true),
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,

@@ -69,10 +69,10 @@ pub(crate) struct Serve {
     /// If the disk was rolled back to an older state, fetch the missing data from the other nodes
     #[arg(long, env = "TICKETRAIL_CATCH_UP")]
     pub(crate) catch_up: bool,
-    /// Vote without waiting for the other nodes to confirm that the disk is current. If the disk was rolled back, messages can be
-    /// lost
-    #[arg(long, env = "TICKETRAIL_TRUST_DISK")]
-    pub(crate) trust_disk: bool,
+    /// Do not wait for voters that are away to confirm that the disk is current. If the disk was rolled back, messages can be
+    /// lost. With `=false`, wait for them for ever [default: wait 30 s]
+    #[arg(long, env = "TICKETRAIL_TRUST_DISK", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) trust_disk: Option<bool>,
     /// Vote although the disk is known to be rolled back. Data that only absent nodes have is lost
     #[arg(long, env = "TICKETRAIL_ACCEPT_LOSS")]
     pub(crate) accept_loss: bool,
