@@ -28,7 +28,7 @@ impl Model {
         let next = *line.get(leased)?;
         let is_open = (1..key_prefetch as usize).contains(&leased)
             && next.is_ready()
-            && !is_next_alone(&queue.settings, next.deliveries)
+            && !is_next_alone(&queue.settings, next)
             && next.expires_at.is_none_or(|end| end > self.wall_now);
         is_open.then_some(next)
     }

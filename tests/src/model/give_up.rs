@@ -29,13 +29,14 @@ impl Model {
         delay_ms: Option<u64>,
         fence: Option<Fence>,
     ) {
+        let is_spared = self.version >= 4 && self.note_answer(id, offset, fence.is_some());
         let (now, is_careful) = (self.lease_now, self.is_careful());
         let seed = self.bootstrapped.map_or(0, |(_, seed)| seed);
         let queue = self.queue_mut(id);
         let limit = deliveries_max(&queue.settings);
         let backoff = backoff(&queue.settings);
         let message = queue.message_mut(offset);
-        if limit != 0 && message.deliveries >= limit {
+        if limit != 0 && message.deliveries >= limit && !is_spared {
             return self.give_up(id, offset, DeathReason::MaxDeliveries, fence);
         }
         if self.drop_if_cut(id, offset) {
@@ -59,14 +60,31 @@ impl Model {
         }
     }
 
+    /// Counts a nack. True if a last delivery ended without one, and is given back because it was not alone.
+    fn note_answer(&mut self, id: QueueId, offset: Offset, is_nack: bool) -> bool {
+        let queue = self.queue_mut(id);
+        let (settings, limit) = (queue.settings.clone(), deliveries_max(&queue.settings));
+        let message = queue.message_mut(offset);
+        let is_last = limit > 1 && message.deliveries >= limit;
+        message.deliveries -= 1;
+        if is_last && !is_nack && !is_next_alone(&settings, message) {
+            message.nacks = 0;
+            self.reached("last delivery repeated alone");
+            return true;
+        }
+        message.nacks = message.nacks.min(message.deliveries) + u32::from(is_nack);
+        message.deliveries += 1;
+        false
+    }
+
     /// A message is ready. Unless it waits for its key, it can be granted, and whether alone is decided.
     pub(super) fn make_ready(&mut self, id: QueueId, offset: Offset) {
         let is_careful = self.is_careful();
         let queue = self.queue_mut(id);
         queue.became_ready = true;
         queue.join_line(offset);
-        let deliveries = queue.message_mut(offset).deliveries;
-        let alone = is_careful && is_next_alone(&queue.settings, deliveries);
+        let message = queue.message(offset).expect("the caller saw it here");
+        let alone = is_careful && is_next_alone(&queue.settings, message);
         let message = queue.message_mut(offset);
         message.standing = Standing::Ready;
         let is_aside = message.is_aside();

@@ -79,10 +79,7 @@ impl Queue {
         let Some(first) = line.first().filter(|m| !m.is_head()) else {
             return;
         };
-        let (offset, alone) = (
-            first.offset,
-            is_next_alone(&self.settings, first.deliveries),
-        );
+        let (offset, alone) = (first.offset, is_next_alone(&self.settings, first));
         let head = self.message_mut(offset);
         head.place = Some(Place::Head);
         if head.is_ready() {

@@ -427,6 +427,7 @@ impl Model {
                         body: BodyRef { position, item },
                         bytes: stored.bytes,
                         corrected: None,
+                        nacks: 0,
                         priority: stored.priority,
                         key: stored.key,
                         place: None,

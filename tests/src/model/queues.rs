@@ -391,8 +391,7 @@ impl Queue {
             let mut ahead = line.iter().take_while(|m| m.offset != message.offset);
             let is_aside = ahead.any(|m| !gone.contains(&m.offset));
             let moved_up = message.is_aside() && !is_aside;
-            let alone =
-                message.alone || moved_up && is_next_alone(&self.settings, message.deliveries);
+            let alone = message.alone || moved_up && is_next_alone(&self.settings, message);
             let ready = message
                 .is_ready()
                 .then_some((message.priority, alone, is_aside));

@@ -10,6 +10,7 @@ use ticketrail_core::{
 
 use super::normal::invalid;
 use super::queues::check_name;
+use super::state::Message;
 
 /// The backoff of those who want none.
 const NO_WAIT: RetryBackoff = RetryBackoff::NO_WAIT;
@@ -26,10 +27,10 @@ pub(super) fn deliveries_max(settings: &QueueSettings) -> u32 {
     }
 }
 
-/// Whether the next delivery of a message, after so many, takes place alone: from half of what is allowed on, and never the
-/// first one.
-pub(super) fn is_next_alone(settings: &QueueSettings, deliveries: u32) -> bool {
-    let next = u64::from(deliveries) + 1;
+/// Whether the next delivery of a message takes place alone: from half of what is allowed on, and never the
+/// first one. Nacked deliveries do not count.
+pub(super) fn is_next_alone(settings: &QueueSettings, message: &Message) -> bool {
+    let next = u64::from(message.deliveries.saturating_sub(message.nacks)) + 1;
     match u64::from(deliveries_max(settings)) {
         0 => next >= 5,
         max => next >= 2 && 2 * next >= max,

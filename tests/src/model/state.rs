@@ -185,6 +185,8 @@ pub struct Message {
     pub published_at: WallTime,
     /// How often it was granted in this queue, releases not counted.
     pub deliveries: u32,
+    /// How many of these ended with a nack, since version 4. It means nothing while there are none.
+    pub nacks: u32,
     /// What it went through before it came here, or before somebody made it ready again.
     pub history: History,
     /// Its failed deliveries, since version 3.

@@ -43,6 +43,9 @@
 //!   these, and in the [`crate::data::limits::KEPT_FREE_PAUSE_MS`] that follow, nobody is kept free, and one goes
 //!   to the first in line beside what it holds. Whenever a consumer is not kept free any more, the next turn
 //!   is theirs. Who holds one gets nothing more until that is settled or extended, and is not in line.
+//! * From version 4 on, a delivery that ended with a nack does not count towards being granted alone. If the last delivery of a message
+//!   that was not granted alone ends without an answer, it is not used up, unless the queue allows only one. From then on its
+//!   earlier nacks count, too, so the next delivery is alone. They also count after 255 deliveries without an answer.
 //! * From version 2 on, the next message is the first one of the highest priority that is ready; before, all have
 //!   [`crate::data::limits::PRIORITY_DEFAULT`]. Where messages that are granted alone and others are ready, the higher priority is
 //!   next, and only equal ones have their turns by turns: after a turn of the others those that are granted alone are next, if one

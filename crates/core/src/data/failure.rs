@@ -4,7 +4,7 @@ use alloc::string::String;
 
 use crate::data::limits::REASON_BYTES_MAX;
 
-/// The failed deliveries of a message. They are recorded from version 3 on, and no answer or event depends on them.
+/// The failed deliveries of a message. They are recorded from version 3 on.
 ///
 /// * A delivery fails in one of the ways of [`FailureKind`]. That raises `count` by 1, and at least to the delivery count: earlier
 ///   deliveries may have failed before version 3.
@@ -35,6 +35,13 @@ pub enum FailureKind {
     LeaseExpired,
     /// The consumer's session ended while it held the message.
     ConsumerLost,
+}
+
+impl FailureKind {
+    /// Whether the consumer said so itself, and so has survived the message.
+    pub(crate) fn is_answer(self) -> bool {
+        matches!(self, Self::Nacked | Self::Rejected)
+    }
 }
 
 /// The part of a reason that is kept: its first [`REASON_BYTES_MAX`] bytes, without a character that does not fit as a whole.

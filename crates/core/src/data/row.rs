@@ -100,7 +100,8 @@ pub enum RowKey {
     Labels(LabelsOf),
     /// The failed deliveries of messages in any state, if they had any: [`Row::Spans`]. From its lowest bit on, the value has 2 bits for
     /// the [`crate::FailureKind`], in the order of its variants; 2 bits that are 1 for a failing message, 2 for a redriven one whose failures
-    /// are kept for the undo, and else 0; 20 bits for the [`ReasonId`], or 0; and the count.
+    /// are kept for the undo, and else 0; 20 bits for the [`ReasonId`], or 0; 32 bits for the count; and 8 bits that are 1 more than
+    /// its unanswered deliveries, or 0 if all count as unanswered.
     FailureSpans(QueueId, Offset),
     /// A text that some message has as the reason of its last failure: [`Row::Reason`].
     Reason(ReasonId),

@@ -149,7 +149,7 @@ impl QueueSettings {
         (self.deduplication == Deduplication::Window).then_some(window_ms)
     }
 
-    /// After how many deliveries a message is granted alone, so that what breaks its consumer takes nothing else
+    /// After how many unanswered deliveries a message is granted alone, so that what breaks its consumer takes nothing else
     /// with it: for the second half of what is allowed, but never for the first one. With a single one all are granted together,
     /// as their owner wanted one try and not one at a time.
     pub(crate) fn deliveries_shared(&self) -> u32 {

@@ -101,3 +101,6 @@ pub const NARROW_RIGHTS: u32 = RELEASE_0_4_0;
 
 /// Reply queues, and updates that change nothing, leave no entry in the audit log.
 pub const QUIET_AUDIT: u32 = RELEASE_0_4_0;
+
+/// A nack does not count towards isolation, and only a message that was granted alone loses its last delivery to a crash.
+pub const ISOLATION_AFTER_SILENCE: u32 = RELEASE_0_4_0;

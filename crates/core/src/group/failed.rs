@@ -24,6 +24,8 @@ pub(crate) struct Record {
     pub(crate) kind: FailureKind,
     pub(crate) reason: Option<ReasonId>,
     pub(crate) standing: Standing,
+    /// How many of its deliveries in this queue were unanswered, below 255. None if all count as such, as they did before version 4.
+    pub(crate) unanswered: Option<u8>,
 }
 
 /// What its failures mean for a message.
@@ -125,7 +127,7 @@ impl Failed {
     }
 
     /// The record of the message at `at`, and up to where before `end` its neighbours have the same.
-    fn alike(&self, at: Offset, end: Offset) -> (Option<Record>, Offset) {
+    pub(crate) fn alike(&self, at: Offset, end: Offset) -> (Option<Record>, Offset) {
         match self.records.at_or_after(at) {
             Some((first, span)) if first == at => (Some(span.value), at.plus(span.count).min(end)),
             Some((first, _)) => (None, first.min(end)),
@@ -154,6 +156,12 @@ impl Record {
         (self.standing != Standing::SetAside).then_some(self)
     }
 
+    /// How many of a message's deliveries in this queue were unanswered. The record may be older than a move or a redrive.
+    pub(crate) fn unanswered_of(self, deliveries: u32) -> u32 {
+        self.unanswered
+            .map_or(deliveries, |count| deliveries.min(count.into()))
+    }
+
     pub(crate) fn with(self, standing: Standing) -> Self {
         Self { standing, ..self }
     }
@@ -163,6 +171,7 @@ impl Record {
 const STANDING_SHIFT: u32 = 2;
 const REASON_SHIFT: u32 = 4;
 const COUNT_SHIFT: u32 = 24;
+const UNANSWERED_SHIFT: u32 = COUNT_SHIFT + u32::BITS;
 const _: () = assert!(REASON_ID_MAX == (1 << (COUNT_SHIFT - REASON_SHIFT)) - 1);
 
 impl Value for Record {
@@ -182,10 +191,11 @@ impl Value for Record {
         kind | standing << STANDING_SHIFT
             | reason << REASON_SHIFT
             | u64::from(self.count) << COUNT_SHIFT
+            | self.unanswered.map_or(0, |count| u64::from(count) + 1) << UNANSWERED_SHIFT
     }
 
     fn of(word: u64) -> Option<Self> {
-        let count = u32::try_from(word >> COUNT_SHIFT).ok()?;
+        let count = (word >> COUNT_SHIFT) as u32;
         let reason = (word >> REASON_SHIFT) as u32 & REASON_ID_MAX;
         let record = Self {
             count,
@@ -195,6 +205,7 @@ impl Value for Record {
                 2 => FailureKind::LeaseExpired,
                 _ => FailureKind::ConsumerLost,
             },
+            unanswered: ((word >> UNANSWERED_SHIFT) as u8).checked_sub(1),
             reason: (reason > 0).then_some(ReasonId(reason)),
             standing: match word >> STANDING_SHIFT & 3 {
                 0 => Standing::Shown,

@@ -5,7 +5,7 @@ use crate::data::failure::{FailureKind, Failures};
 use crate::data::id::Offset;
 use crate::data::limits::FAILING_DELIVERIES_MIN;
 use crate::data::trace::{Happened, ReasonAt};
-use crate::data::version::FAILURES;
+use crate::data::version::{FAILURES, ISOLATION_AFTER_SILENCE};
 use crate::data::view::FailingView;
 use crate::group::failed::{Record, Standing};
 use crate::queue::Queue;
@@ -25,6 +25,8 @@ pub(crate) enum Delivery {
     Retried(u32),
     /// The one with this delivery count, and the queue gives the message up.
     Last(u32),
+    /// The last one, with this delivery count. Another message may have crashed the consumer, so it is repeated alone.
+    Spared(u32),
     /// One that had ended before: a reject came late.
     Ended,
 }
@@ -51,6 +53,7 @@ impl Queue {
         if !context.has(FAILURES) {
             return;
         }
+        let counts_answers = context.has(ISOLATION_AFTER_SILENCE);
         let reasons = &mut context.reasons;
         let reason = cause.reason.and_then(|(text, _)| reasons.id_of(text));
         let failed = &mut self.group.failed;
@@ -61,6 +64,9 @@ impl Queue {
                 kind,
                 reason,
                 standing: delivery.standing(),
+                unanswered: delivery
+                    .unanswered_after(before, kind)
+                    .filter(|_| counts_answers),
             })
         });
     }
@@ -98,14 +104,28 @@ impl Queue {
 impl Delivery {
     fn count_after(self, before: u32) -> u32 {
         match self {
-            Self::Retried(count) | Self::Last(count) => before.saturating_add(1).max(count),
+            Self::Retried(count) | Self::Last(count) | Self::Spared(count) => {
+                before.saturating_add(1).max(count)
+            }
             Self::Ended => before.max(1),
         }
     }
 
+    fn unanswered_after(self, before: Option<Record>, kind: FailureKind) -> Option<u8> {
+        let Self::Retried(count) = self else {
+            return None;
+        };
+        let earlier = count.saturating_sub(1);
+        let earlier = before.map_or(earlier, |before| before.unanswered_of(earlier));
+        let unanswered = earlier + u32::from(!kind.is_answer());
+        u8::try_from(unanswered)
+            .ok()
+            .filter(|few| unanswered < count && *few < u8::MAX)
+    }
+
     fn standing(self) -> Standing {
         match self {
-            Self::Retried(FAILING_DELIVERIES_MIN..) => Standing::Failing,
+            Self::Retried(FAILING_DELIVERIES_MIN..) | Self::Spared(_) => Standing::Failing,
             Self::Retried(_) | Self::Last(_) | Self::Ended => Standing::Shown,
         }
     }

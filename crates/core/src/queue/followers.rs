@@ -146,10 +146,12 @@ impl Queue {
         let Some((first, count)) = next else {
             return Behind::Nothing;
         };
-        if self.group.returned.get(first).unwrap_or(0) >= self.deliveries_shared(context) {
+        let deliveries = self.group.returned.get(first).unwrap_or(0);
+        let (alone, end) = self.isolation(first, first.plus(count), deliveries, context);
+        if alone {
             return Behind::Worn;
         }
-        let count = count.min(room);
+        let count = room.min(end.0 - first.0);
         Behind::Next(Followers { key, first, count })
     }
 

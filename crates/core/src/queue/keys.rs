@@ -149,7 +149,8 @@ impl Queue {
         if group.keys.remove_aside(part.key, head, end) {
             group.ready.remove(head, end);
             group.became_ready = true;
-            let alone = group.returned.get(head).unwrap_or(0) >= self.deliveries_shared(context);
+            let deliveries = group.returned.get(head).unwrap_or(0);
+            let (alone, _) = self.isolation(head, end, deliveries, context);
             self.put_ready(&context.messages, head, end, alone);
         } else if group.parked.is_held(head) {
             group.keys.held.insert(part.key);

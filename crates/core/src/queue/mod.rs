@@ -15,6 +15,7 @@ mod followers;
 pub(crate) mod grant;
 pub(crate) mod held_bytes;
 mod histories;
+mod isolation;
 pub(crate) mod keys;
 pub(crate) mod peek;
 pub(crate) mod purge;
@@ -184,7 +185,7 @@ impl Queue {
     }
 
     /// Makes messages that are in no state ready at their old places, each among those of its priority. They are granted alone where
-    /// they had as many deliveries as the queue shares. Those that have a key join its line.
+    /// `isolation` says so. Those that have a key join its line.
     pub(crate) fn make_ready(
         &mut self,
         first: Offset,
@@ -192,11 +193,15 @@ impl Queue {
         deliveries: u32,
         context: &mut ApplyContext,
     ) {
-        let alone = deliveries >= self.deliveries_shared(context);
         let (end, now) = (first.plus(count), context.wall_now);
-        match context.messages[self.source].has_keys() && self.group.seeking().is_none() {
-            true => self.join_lines(first, end, alone, context),
-            false => self.put_ready(&context.messages, first, end, alone),
+        let mut at = first;
+        while at < end {
+            let (alone, stop) = self.isolation(at, end, deliveries, context);
+            match context.messages[self.source].has_keys() && self.group.seeking().is_none() {
+                true => self.join_lines(at, stop, alone, context),
+                false => self.put_ready(&context.messages, at, stop, alone),
+            }
+            at = stop;
         }
         self.group.became_ready = true;
         context

@@ -1,15 +1,17 @@
-//! Puts messages back after a delivery that failed or was released, at once or after a backoff. `delivery/retry.rs` decides whether.
+//! Puts messages back after a delivery that failed or was released, at once or after a backoff. `delivery/retry.rs` gives up the others.
 
 use crate::context::ApplyContext;
 use crate::data::digest;
+use crate::data::failure::FailureKind;
 use crate::data::id::Offset;
 use crate::data::limits::JITTER_OFFSETS;
 use crate::data::row::LeaseRow;
 use crate::data::settings::RetryBackoff;
 use crate::data::trace::Happened;
-use crate::data::version::CAREFUL_DELIVERY;
+use crate::data::version::{CAREFUL_DELIVERY, ISOLATION_AFTER_SILENCE};
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
+use crate::queue::failures::Delivery;
 
 /// How messages that are not in flight left their last lease; neighbours under one lease range have it in common.
 #[derive(Clone, Copy)]
@@ -27,11 +29,65 @@ impl LastLease {
             fence_minus_offset: fence_minus_offset(lease.first_fence, first),
         }
     }
+
+    /// The same if this lease uses up no delivery.
+    pub(crate) fn uncounted(self) -> Self {
+        let deliveries = self.deliveries.saturating_sub(1);
+        Self { deliveries, ..self }
+    }
 }
 
 impl Queue {
+    /// What the failure of this delivery means for the first of `first..end`, and up to where its neighbours are alike in that.
+    pub(crate) fn failed_delivery(
+        &self,
+        first: Offset,
+        end: Offset,
+        deliveries: u32,
+        kind: FailureKind,
+        context: &ApplyContext,
+    ) -> (Delivery, Offset) {
+        let max = self.settings.deliveries_max();
+        if max == 0 || deliveries < max || self.group.seeking().is_some() {
+            return (Delivery::Retried(deliveries), end);
+        }
+        // A limit of 1 asks for at most one try.
+        if kind.is_answer() || max == 1 || !context.has(ISOLATION_AFTER_SILENCE) {
+            return (Delivery::Last(deliveries), end);
+        }
+        match self.isolation(first, end, deliveries - 1, context) {
+            (true, end) => (Delivery::Last(deliveries), end),
+            (false, end) => (Delivery::Spared(deliveries), end),
+        }
+    }
+
+    /// Puts failed messages back, to be ready after `delay_ms` or the queue's backoff.
+    pub(crate) fn retry(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        last: LastLease,
+        delay_ms: Option<u64>,
+        context: &mut ApplyContext,
+    ) {
+        let backoff = self.settings.backoff();
+        if delay_ms.is_some() || !backoff.waits_after(last.deliveries) {
+            return self.put_back(first, end.0 - first.0, last, delay_ms.unwrap_or(0), context);
+        }
+        let mut at = first;
+        while at < end {
+            let Some((draw, alike_until)) = self.jitter_of(at, context) else {
+                return context.halt("a leased message has no run");
+            };
+            let stop = end.min(alike_until);
+            let delay_ms = backoff.delay_ms(last.deliveries, context.hash_seed, draw);
+            self.put_back(at, stop.0.saturating_sub(at.0), last, delay_ms, context);
+            at = stop;
+        }
+    }
+
     /// What the jitter of a message is drawn by, and up to where its neighbours have the same. In version 1 each had its own.
-    pub(crate) fn jitter_of(&self, at: Offset, context: &ApplyContext) -> Option<(u64, Offset)> {
+    fn jitter_of(&self, at: Offset, context: &ApplyContext) -> Option<(u64, Offset)> {
         if context.has(CAREFUL_DELIVERY) {
             let draw = at.0 / JITTER_OFFSETS;
             let end = draw.saturating_add(1).saturating_mul(JITTER_OFFSETS);
@@ -71,8 +127,7 @@ impl Queue {
         delay_ms: u64,
         context: &mut ApplyContext,
     ) {
-        let mut last = LastLease::of(first, lease);
-        last.deliveries = last.deliveries.saturating_sub(1);
+        let last = LastLease::of(first, lease).uncounted();
         let count = u64::from(lease.count);
         context.trace_leases(self.id, first, count, Happened::Released);
         self.put_back(first, count, last, delay_ms, context);
@@ -94,15 +149,6 @@ impl Queue {
             self.group
                 .left
                 .insert(first, count, last.fence_minus_offset);
-        }
-    }
-
-    /// After how many deliveries a message is granted alone.
-    pub(crate) fn deliveries_shared(&self, context: &ApplyContext) -> u32 {
-        if context.has(CAREFUL_DELIVERY) {
-            self.settings.deliveries_shared()
-        } else {
-            u32::MAX
         }
     }
 }

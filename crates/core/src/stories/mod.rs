@@ -9,6 +9,7 @@ mod failures;
 mod group_letters;
 mod groups;
 mod idle_queues;
+mod isolation;
 mod jobs;
 mod keys;
 mod keys_in_groups;
