@@ -30,7 +30,8 @@ impl Model {
         loop {
             self.expire();
             for id in &ids {
-                while self.deal_once(*id) {}
+                let mut turns_left = 0;
+                while self.deal_once(*id, &mut turns_left) {}
             }
             if !self.shed() {
                 break;
@@ -39,7 +40,7 @@ impl Model {
     }
 
     /// One turn of one consumer; false when there is nothing to grant or nobody to take it.
-    fn deal_once(&mut self, id: QueueId) -> bool {
+    fn deal_once(&mut self, id: QueueId, turns_left: &mut usize) -> bool {
         self.choose_active(id);
         let queue = &self.queues[&id];
         if queue.settings.paused || queue.waits_for_others() || self.is_behind(queue) {
@@ -60,7 +61,8 @@ impl Model {
         if self.cut_for_group(id) || self.pass_over_all(id) {
             return true;
         }
-        let most = self.most_of_turn(id, session, alone);
+        let mut turns_after = *turns_left;
+        let most = self.most_of_turn(id, session, alone, &mut turns_after);
         let gets_any = !self
             .turn_of(id, session, self.kind_of_turn(id, alone), most)
             .is_empty();
@@ -78,6 +80,7 @@ impl Model {
             session.expect("in line").is_full = true;
             return true;
         }
+        *turns_left = turns_after;
         if alone && !self.queues[&id].held_by(session).is_empty() {
             self.reached("granted alone beside what its consumer holds");
         }
@@ -108,17 +111,36 @@ impl Model {
     }
 
     /// How many messages a consumer may get in its turn.
-    fn most_of_turn(&self, id: QueueId, session: SessionId, alone: bool) -> usize {
+    fn most_of_turn(
+        &self,
+        id: QueueId,
+        session: SessionId,
+        alone: bool,
+        turns_left: &mut usize,
+    ) -> usize {
         let queue = &self.queues[&id];
         let consumer = &self.sessions[&session];
         let rivals = queue.line.iter().filter(|other| **other != session);
-        let mut rivals = rivals.map(|other| &self.sessions[other]);
-        let has_rival = rivals.any(|r| r.lapsed.is_none() && r.priority >= consumer.priority);
-        let is_only_one = queue.settings.single_active_consumer || !has_rival;
+        let rivals = rivals.map(|other| &self.sessions[other]);
+        let rivals = rivals
+            .filter(|r| r.lapsed.is_none() && r.priority >= consumer.priority)
+            .count();
+        let is_only_one = queue.settings.single_active_consumer || rivals == 0;
         let most = match (alone, is_only_one) {
             (true, _) => 1,
             (false, true) => u32::MAX,
-            (false, false) => limits::ROUND_ROBIN_QUANTUM,
+            (false, false) if self.version < 4 => limits::ROUND_ROBIN_QUANTUM,
+            (false, false) if queue.group.is_some() && queue.ready(false)[0].key.is_some() => 1,
+            (false, false) => {
+                let ready = queue.ready(false).len() + queue.ready(true).len();
+                let ready = ready.min(queue.deliveries_allowed());
+                if *turns_left == 0 {
+                    *turns_left = (rivals + 1).min(ready).min(self.left_to_hand_out(id));
+                }
+                let share = u32::try_from(ready.div_ceil(*turns_left));
+                *turns_left -= 1;
+                limits::ROUND_ROBIN_QUANTUM.min(share.expect("queues of tests are small"))
+            }
         };
         let most = most.min(self.credit(queue, session)) as usize;
         let most = most.min(queue.deliveries_allowed());

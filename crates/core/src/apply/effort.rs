@@ -148,11 +148,15 @@ impl State {
 
     /// Neighbours are stored together, granted in turns, and push others out one by one. Keys and deduplication ids are noted one by one.
     fn effort_to_put(&self, queues: &[QueueId], count: u32, one_by_one: bool) -> u64 {
-        let each = |id: &QueueId| match one_by_one || self.has_limit(*id) {
+        let (count, quantum) = (u64::from(count), u64::from(limits::ROUND_ROBIN_QUANTUM));
+        let queues = queues.iter().filter_map(|id| self.queues.get(id));
+        let each = queues.map(|queue| match one_by_one || queue.settings.has_limit() {
             true => count,
-            false => count.div_ceil(limits::ROUND_ROBIN_QUANTUM),
-        };
-        queues.iter().map(each).map(u64::from).sum()
+            false => count
+                .div_ceil(quantum)
+                .max(count.min(queue.group.line.len() as u64)),
+        });
+        each.sum()
     }
 
     /// Its messages, the leases that their failures may recall, and all leases of holders whose renewal is made anew.

@@ -34,6 +34,9 @@
 //!   those that are connected and hold less than their prefetch. Whoever becomes able to take
 //!   messages goes to its end. The first in line gets up to [`crate::data::limits::ROUND_ROBIN_QUANTUM`]
 //!   messages, and goes to the end if it can take more; who is alone in line gets all in one go.
+//! * From version 4 on, such turns come in rounds, which end with the hand-out. A round has a turn for each in line, but no more turns than
+//!   the entry can grant messages. A turn has at most the messages that can be granted, divided by the turns that are left, rounded up. Those
+//!   are the ready ones that wait for no key, as far as the rate allows. In a group, a turn that begins with a key has one message, and is no part of a round.
 //! * From version 2 on, who let leases lapse has credit for one message, and gets it only while nobody else is
 //!   connected and holds less than its prefetch. To the others it is as if it were not in line.
 //! * From version 2 on, messages that may have broken their consumers are granted alone. They and the others

@@ -104,3 +104,6 @@ pub const QUIET_AUDIT: u32 = RELEASE_0_4_0;
 
 /// A nack does not count towards isolation, and only a message that was granted alone loses its last delivery to a crash.
 pub const ISOLATION_AFTER_SILENCE: u32 = RELEASE_0_4_0;
+
+/// Consumers share few ready messages evenly.
+pub const EVEN_TURNS: u32 = RELEASE_0_4_0;

@@ -118,14 +118,16 @@ impl ConsumerGroup {
         found.into_iter().flatten().map(|(_, id)| *id)
     }
 
-    /// Whether nobody beside a consumer of this priority, which was just taken out of the line, has turns before it has all that it
-    /// can take.
-    pub(crate) fn nobody_else_takes(&self, priority: i32) -> bool {
+    /// How many others, up to `max`, have a turn before the next one of a consumer of this priority, which was just taken out of the line.
+    pub(crate) fn rivals(&self, priority: i32, max: u64) -> u64 {
+        if self.active.is_some() {
+            return 0;
+        }
         let behind_equals = Place {
             part: TAKERS,
             priority: Reverse(priority),
             turn: u64::MAX,
         };
-        self.active.is_some() || self.line.range(..behind_equals).next().is_none()
+        (0..max).zip(self.line.range(..behind_equals)).count() as u64
     }
 }

@@ -14,7 +14,7 @@ use crate::data::id::{BodyRef, Fence, LeaseTime, MessageId, Offset, SessionId, s
 use crate::data::limits;
 use crate::data::row::{AttemptRow, LeaseRow, SessionRow};
 use crate::data::trace::Recipient;
-use crate::data::version::{DEAD_LETTERS, SHORT_ENTRIES};
+use crate::data::version::{DEAD_LETTERS, EVEN_TURNS, SHORT_ENTRIES};
 use crate::messages::RunPart;
 use crate::messages::runs::RunReader;
 use crate::messages::store::MessageStore;
@@ -38,6 +38,7 @@ impl Queue {
             self.group.keep_none_free(context);
             return true;
         }
+        let mut turns_left = 0;
         while context.broken.is_none()
             && self.may_grant(context)
             && self.left_to_hand_out(context) > 0
@@ -50,7 +51,7 @@ impl Queue {
                 continue;
             }
             if self.next_fits(id, alone, context) {
-                self.take_turn(id, alone, context);
+                self.take_turn(id, alone, &mut turns_left, context);
             } else {
                 self.group.leave_line(id, context);
             }
@@ -68,8 +69,14 @@ impl Queue {
         }
     }
 
-    /// Hands a consumer in line what it gets in its turn.
-    fn take_turn(&mut self, id: SessionId, alone: bool, context: &mut ApplyContext) {
+    /// Hands a consumer in line what it gets in its turn. `turns_left` are those of the present round.
+    fn take_turn(
+        &mut self,
+        id: SessionId,
+        alone: bool,
+        turns_left: &mut u64,
+        context: &mut ApplyContext,
+    ) {
         let turn = self.group.begin_turn(id, alone, context);
         let Some(session) = context.sessions.get(&id) else {
             return context.halt("a consumer in line has no session");
@@ -77,15 +84,39 @@ impl Queue {
         let mut credit = Credit::of_consumer(turn, session);
         let row = session.row;
         let deadline = self.deadline_for(id, &row, context);
-        if !self.group.nobody_else_takes(row.priority) {
-            let quantum = u64::from(limits::ROUND_ROBIN_QUANTUM);
-            credit.messages = credit.messages.min(quantum);
+        if !alone && self.group.rivals(row.priority, 1) > 0 {
+            let share = self.share(row.priority, turns_left, context);
+            credit.messages = credit.messages.min(share);
         }
         self.limit_turn(&mut credit, context);
         while let Some(grant) = self.grant_front(&mut credit, deadline, Some(id), context) {
             self.deliver(id, &row, grant, &credit, context);
         }
         self.group.join_line(id, context);
+    }
+
+    /// The most messages of a turn while others wait for theirs: what can be granted, divided by the turns that the round has left.
+    fn share(&self, priority: i32, turns_left: &mut u64, context: &ApplyContext) -> u64 {
+        let (quantum, ready) = (u64::from(limits::ROUND_ROBIN_QUANTUM), &self.group.ready);
+        if !context.has(EVEN_TURNS) {
+            return quantum;
+        }
+        // A group does not know how many messages of its tail will wait for their keys.
+        if self.is_group()
+            && let Some(next) = ready.next(false)
+            && self.key_of(&context.messages, next.first).is_some()
+        {
+            return 1;
+        }
+        let grantable = (ready.len() - ready.aside_len()).min(self.allowed(context.lease_now));
+        if *turns_left == 0 {
+            // No more are counted than can get a message in this entry, however long the line is.
+            let served = grantable.min(self.left_to_hand_out(context));
+            *turns_left = 1 + self.group.rivals(priority, served.saturating_sub(1));
+        }
+        let share = grantable.div_ceil(*turns_left);
+        *turns_left -= 1;
+        share.clamp(1, quantum)
     }
 
     /// When the leases end that a consumer is about to get.

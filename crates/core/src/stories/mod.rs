@@ -22,6 +22,7 @@ mod quotas;
 mod retention;
 mod routing;
 pub(crate) mod script;
+mod sharing;
 mod single_messages;
 mod streams;
 mod times;
