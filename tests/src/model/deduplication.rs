@@ -46,6 +46,17 @@ impl Model {
         }
     }
 
+    /// Somebody is about to cancel, delete or purge these messages.
+    pub(super) fn withdraw_ids(&mut self, id: QueueId, offsets: &[Offset]) {
+        if self.version >= 4 {
+            let queue = self.queue_mut(id);
+            for offset in offsets {
+                let message = queue.message_mut(*offset).id;
+                queue.window.retain(|r| r.message != message);
+            }
+        }
+    }
+
     /// Forgets the ids whose window is over, as many as one entry may.
     pub(super) fn forget_ids(&mut self) {
         let now = self.lease_now;

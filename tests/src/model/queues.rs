@@ -353,6 +353,7 @@ impl Model {
         if !all {
             self.reached("purges that leave a rest");
         }
+        self.withdraw_ids(id, &first);
         let queue = self.queue_mut(id);
         queue.take_all(&first);
         queue.tally.purged += first.len() as u64;

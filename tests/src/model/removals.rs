@@ -45,6 +45,7 @@ impl Model {
         };
         let Some(target) = target else {
             self.reached("deleted by an operator");
+            self.withdraw_ids(at.queue, &[at.offset]);
             self.delete_letter(at);
             return Removal::Done;
         };

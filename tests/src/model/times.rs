@@ -140,6 +140,7 @@ impl Model {
         let Some(offset) = found.map(|m| m.offset) else {
             return false;
         };
+        self.withdraw_ids(queue, &[offset]);
         self.trace(queue, offset, Happened::Deleted);
         let queue = self.queue_mut(queue);
         queue.take(offset);

@@ -79,7 +79,7 @@ impl State {
         else {
             return false;
         };
-        self.delete_message(MessageAt {
+        self.withdraw_message(MessageAt {
             queue: id,
             offset,
             message,

@@ -32,6 +32,7 @@ impl State {
         let wanted = Wanted {
             delayed: command.include_delayed,
             parked: command.include_parked && context.has(DEAD_LETTERS),
+            ids: true,
         };
         let (messages, all) = queue.purge(below, wanted, context);
         queue.counters.purged = queue.counters.purged.saturating_add(messages);

@@ -47,7 +47,7 @@ impl State {
             return Removal::InFlight;
         }
         let Some(target) = target else {
-            self.delete_message(at);
+            self.withdraw_message(at);
             return Removal::Done;
         };
         let load = queue.load_of(store, at.offset);

@@ -103,6 +103,8 @@ pub struct DeleteProducer {
 ///   clocks have moved, forgets the ids whose time has come: up to [`crate::data::limits::FORGOTTEN_IDS_PER_ENTRY_MAX`], by their time, queue
 ///   and message id. An id counts in every way until it is forgotten. An entry is due at once while such ids are left, and else at the
 ///   earliest of these times, rounded up to a multiple of [`crate::data::limits::DEDUPLICATION_TICK_MS`].
+///   From version 4 on, `CancelDelayed`, a deletion by `RemoveMessages` and `PurgeQueue` end the window of each message that they remove,
+///   unless it has its offset in a stream.
 /// * [`crate::Deduplication::UntilDone`]: until the message is parked or leaves its place in the queue, in whatever way.
 ///
 /// The ids of a queue go when the queue does. Dead letters and moved messages are not looked up, and nothing is remembered of them.

@@ -7,6 +7,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, btree_map};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use crate::collections::tracked::Tracked;
 use crate::data::id::{DeduplicationHash, LeaseTime, MessageId, Offset, QueueId};
@@ -146,6 +147,35 @@ impl RememberedIds {
             self.counts.take(&ids.namespace, before - ids.index.len());
             self.dirty.insert(queue);
         }
+    }
+
+    /// Ends the windows of these messages early. The ranges are sorted, and do not overlap.
+    pub(crate) fn end_windows(&mut self, queue: QueueId, messages: &[Range<MessageId>]) {
+        let Some(ids) = self.queues.get_mut(&queue) else {
+            return;
+        };
+        // The first of the messages from this one on.
+        let next = |from: MessageId| {
+            let range = messages.get(messages.partition_point(|range| range.end <= from));
+            range.map(|range| range.start.max(from))
+        };
+        let (before, mut from) = (ids.index.len(), MessageId(0));
+        while let Some(number) = next(from).and_then(|message| ids.window_chunk_from(message))
+            && let Some(chunk) = ids.windows.get_mut(&number)
+            && let Some((first, last)) = chunk.first().zip(chunk.last())
+        {
+            self.due.remove(&(first.until, queue, number));
+            self.dirty.insert(queue);
+            from = MessageId(last.message_id.0.saturating_add(1));
+            for id in chunk.extract_if(.., |id| next(id.message_id) == Some(id.message_id)) {
+                ids.index.remove(&id.hash);
+            }
+            match chunk.first() {
+                Some(first) => drop(self.due.insert((first.until, queue, number))),
+                None => drop(ids.windows.remove(&number)),
+            }
+        }
+        self.counts.take(&ids.namespace, before - ids.index.len());
     }
 
     /// Forgets as many of the ids whose window is over as one entry may.
@@ -316,6 +346,22 @@ impl RememberedIds {
         self.counts.take(&ids.namespace, count);
         self.dirty.insert(queue);
         count
+    }
+}
+
+impl QueueIds {
+    /// The first chunk of window ids that has this message or a later one. Message ids grow with the chunks' numbers, which have gaps.
+    fn window_chunk_from(&self, message: MessageId) -> Option<u64> {
+        let (mut from, mut end) = (0, self.windows.last_in(..)?.0.saturating_add(1));
+        while from < end {
+            let middle = from + (end - from) / 2;
+            let (number, chunk) = self.windows.first_in(middle..)?;
+            match chunk.last()?.message_id < message {
+                true => from = number + 1,
+                false => end = middle,
+            }
+        }
+        self.windows.first_in(from..).map(|(number, _)| *number)
     }
 }
 

@@ -66,7 +66,7 @@ pub enum OnKeyFailure {
 /// For how long a queue remembers the deduplication id of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Deduplication {
-    /// For its window, whatever becomes of the message.
+    /// For its window, unless the message is cancelled, deleted or purged.
     #[default]
     Window,
     /// Until the message leaves the queue or is parked.

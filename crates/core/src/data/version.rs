@@ -107,3 +107,6 @@ pub const ISOLATION_AFTER_SILENCE: u32 = RELEASE_0_4_0;
 
 /// Consumers share few ready messages evenly.
 pub const EVEN_TURNS: u32 = RELEASE_0_4_0;
+
+/// A message that is cancelled, deleted or purged frees its deduplication id.
+pub const WITHDRAWN_IDS: u32 = RELEASE_0_4_0;

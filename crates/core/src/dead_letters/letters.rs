@@ -92,6 +92,14 @@ impl State {
         }
     }
 
+    /// As [`State::delete_message`], and frees its deduplication id.
+    pub(crate) fn withdraw_message(&mut self, at: MessageAt) {
+        if let Some((queue, context)) = self.change(at.queue) {
+            queue.withdraw_ids(at.offset, at.offset.plus(1), context);
+        }
+        self.delete_message(at);
+    }
+
     /// Removes a message that is there and not leased. Whoever is done with the queue looks at what is parked in it.
     pub(crate) fn delete_message(&mut self, at: MessageAt) {
         if let Some((queue, context)) = self.change(at.queue) {

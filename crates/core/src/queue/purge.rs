@@ -1,8 +1,11 @@
 //! Removes the messages of a queue that are not in flight, a bounded number at a time.
 
+use alloc::vec::Vec;
+
 use crate::context::ApplyContext;
-use crate::data::id::Offset;
+use crate::data::id::{MessageId, Offset};
 use crate::data::limits;
+use crate::data::version::WITHDRAWN_IDS;
 use crate::group::ConsumerGroup;
 use crate::queue::Queue;
 
@@ -11,6 +14,8 @@ use crate::queue::Queue;
 pub(crate) struct Wanted {
     pub(crate) delayed: bool,
     pub(crate) parked: bool,
+    /// The deduplication ids of the messages. A queue that is deleted loses all at once.
+    pub(crate) ids: bool,
 }
 
 impl Queue {
@@ -19,6 +24,7 @@ impl Queue {
         let wanted = Wanted {
             delayed: true,
             parked: true,
+            ids: false,
         };
         let (messages, all) =
             self.purge(context.messages[self.source].next_offset, wanted, context);
@@ -51,11 +57,41 @@ impl Queue {
                 context.halt("a message is not where it was seen");
                 break;
             }
+            if wanted.ids {
+                self.withdraw_ids(first, first.plus(count), context);
+            }
             self.forget(first, count, context);
             messages = messages.saturating_add(count);
         }
         let rest = self.group.purgeable(below, wanted);
         (messages, rest.is_none())
+    }
+
+    /// Frees the deduplication ids of messages that somebody is about to remove. Otherwise a message that is published in the place of one
+    /// would be dropped as its duplicate.
+    pub(crate) fn withdraw_ids(&self, first: Offset, end: Offset, context: &mut ApplyContext) {
+        if !context.has(WITHDRAWN_IDS) || context.deduplication.count_of(self.id) == 0 {
+            return;
+        }
+        let mut messages = Vec::new();
+        context.messages[self.source]
+            .runs
+            .each_run_in(first, end, |start, run| {
+                let id =
+                    |at: Offset| MessageId(run.first_message_id.0.saturating_add(at.0 - start.0));
+                messages.push(id(start.max(first))..id(start.plus(run.count.into()).min(end)));
+                true
+            });
+        // Messages that moved here keep their ids, which may lie in the range of others.
+        messages.sort_unstable_by_key(|range| range.start);
+        messages.dedup_by(|next, range| {
+            let joins = next.start <= range.end;
+            if joins {
+                range.end = range.end.max(next.end);
+            }
+            joins
+        });
+        context.deduplication.end_windows(self.id, &messages);
     }
 }
 

@@ -159,12 +159,12 @@ fn a_duplicate_of_a_later_run_counts_the_messages_before_it() {
 }
 
 #[test]
-fn the_window_counts_from_the_first_message_whatever_becomes_of_it() {
+fn the_window_counts_from_the_first_message_however_that_is_settled() {
     let mut script = with_queue(window(20_000));
     script.pass(500);
     script.store_all(with_ids("q", [7, 8]));
     script.work("q", 1, SettleKind::Ack, "");
-    script.run(purge());
+    script.work("q", 1, SettleKind::Reject, "");
     assert_eq!(script.state.next_deadline(), Some(LeaseTime(21_000)));
     script.pass(19_999);
     assert_eq!(script.store_all(with_ids("q", [7, 8])), "=1 =2");
@@ -512,4 +512,41 @@ fn before_version_3_ids_are_overlooked_and_their_settings_refused() {
     script.run(Command::SetVersion(SetVersion { version: 2 }));
     assert_eq!(script.store_all(with_ids("q", [7, 7])), "1 2");
     script.refused(create("r", window(20_000)));
+}
+
+#[test]
+fn a_cancelled_message_frees_its_id_and_no_other() {
+    for settings in [QueueSettings::default(), for_ever()] {
+        let mut script = with_queue(settings);
+        let mut reminders = with_ids("q", 1..=280);
+        reminders.runs[0].timing.delay_ms = 3_600_000;
+        script.store_all(reminders);
+        script.run(Command::CancelDelayed(CancelDelayed {
+            namespace: "default".into(),
+            queue: None,
+            messages: [1, 129, 280].map(MessageId).into(),
+        }));
+        let again = script.store_all(with_ids("q", [1, 2, 128, 129, 279, 280]));
+        assert_eq!(again, "281 =2 =128 282 =279 283");
+    }
+}
+
+#[test]
+fn deleted_and_purged_messages_free_their_ids_and_acknowledged_ones_do_not() {
+    let mut script = with_queue(QueueSettings::default());
+    script.store_all(with_ids("q", 1..=280));
+    script.work("q", 1, SettleKind::Ack, "");
+    script.run(Command::RemoveMessages(RemoveMessages {
+        namespace: "default".into(),
+        queue: "q".into(),
+        messages: vec![MessageRef {
+            offset: Offset(1),
+            message: MessageId(2),
+        }],
+        to_queue: None,
+    }));
+    assert_eq!(script.store_all(with_ids("q", 1..=3)), "=1 281 =3");
+    script.run(purge());
+    assert_eq!(script.queue("q").deduplication_ids, 1);
+    assert_eq!(script.store_all(with_ids("q", 1..=3)), "=1 282 283");
 }
