@@ -2,17 +2,26 @@
 
 use ticketrail_core::command::{MessageAt, Publish, Taken, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, Rejection};
-use ticketrail_core::{BodyRef, Happened, MessageId, Position};
+use ticketrail_core::{BodyRef, Happened, MessageId, Position, QueueId};
 
 use super::state::Model;
 use super::{Answer, normal::invalid};
 
 impl Model {
-    /// Whether a publish sends one message to the group whose letter it takes.
-    pub(super) fn is_correction(&self, c: &Publish, taken: Taken) -> bool {
-        let (queue, run) = (&self.queues[&taken.at().queue], &c.runs[0]);
-        let is_one = c.runs.len() == 1 && run.count == 1;
-        queue.group.is_some() && is_one && run.exchange.is_empty() && run.routing_key == queue.name
+    /// The group to which a publish sends one message, if it takes a letter of that group.
+    pub(super) fn corrected_group(&self, c: &Publish, taken: Taken) -> Option<QueueId> {
+        let (Taken::Letter(at), [run]) = (taken, &c.runs[..]) else {
+            return None;
+        };
+        let (queue, letter) = (
+            self.queue(&c.namespace, &run.routing_key)?,
+            self.letter(at)?,
+        );
+        let source = letter.history.deaths.last().map(|death| &death.queue);
+        let has_moved = self.version >= 4 && !letter.is_parked() && source == Some(&queue.name);
+        let is_its = queue.id == at.queue || has_moved;
+        (queue.group.is_some() && is_its && run.count == 1 && run.exchange.is_empty())
+            .then_some(queue.id)
     }
 
     pub(super) fn correct_in_group(
@@ -20,32 +29,45 @@ impl Model {
         position: Position,
         c: &Publish,
         at: MessageAt,
+        group: QueueId,
     ) -> Answer {
-        let queue = &self.queues[&at.queue];
-        let old = queue.message(at.offset).filter(|m| m.is_parked());
-        let old = old.ok_or(Rejection::DeadLetterNotFound)?;
+        let (queue, letter) = (&self.queues[&group], self.letter(at).expect("it is taken"));
+        let old = match group == at.queue {
+            true if letter.is_parked() => letter.clone(),
+            true => return Err(Rejection::DeadLetterNotFound),
+            false => self
+                .old_place(group, letter)
+                .ok_or(invalid("routing_key"))?,
+        };
         if c.key(0) != old.key {
             return Err(invalid("group_key"));
         }
         if c.runs[0].timing != Timing::default() {
             return Err(invalid("keep_times"));
         }
-        if self.is_stale(at.queue, old) {
+        if self.is_stale(group, &old) {
             return Err(invalid("routing_key"));
         }
         let stream = self.stream(queue.group.expect("it is a group").stream);
-        let kept = stream.message(at.offset).expect("it is not cut").clone();
+        let kept = stream.message(old.offset).expect("it is not cut").clone();
         self.reached("corrected for one group");
-        self.trace(at.queue, at.offset, Happened::Deleted);
+        if group == at.queue {
+            self.trace(at.queue, at.offset, Happened::Deleted);
+        } else {
+            self.delete_letter(at);
+            self.queue_mut(group).put_back(kept.clone());
+            self.queue_mut(group).tally.redriven_in += 1;
+            self.came_at_last(group);
+        }
         self.last_message += 1;
         let id = MessageId(self.last_message);
-        let message = self.queue_mut(at.queue).message_mut(at.offset);
+        let message = self.queue_mut(group).message_mut(old.offset);
         (message.id, message.body) = (id, BodyRef { position, item: 0 });
         message.corrected = Some((kept.body, c.runs[0].bytes));
         message.history = kept.history;
         (message.deliveries, message.fence) = (0, None);
         (message.failures, message.set_aside) = (None, None);
-        self.make_ready(at.queue, at.offset);
+        self.make_ready(group, old.offset);
         let accepted = vec![AcceptedRange {
             first_item: 0,
             count: 1,

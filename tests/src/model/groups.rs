@@ -212,7 +212,9 @@ impl Model {
         let (group, offset) = (queue.group?, letter.history.deaths.last()?.offset?);
         let kept = self.stream(group.stream).message(offset)?;
         let is_free = offset < group.position && queue.message(offset).is_none();
-        (is_free && kept.id == letter.id && !self.is_stale(id, kept)).then(|| kept.clone())
+        let is_alike = (kept.published_at, kept.key) == (letter.published_at, letter.key);
+        let is_it = kept.id == letter.id || self.version >= 4 && kept.id < letter.id && is_alike;
+        (is_free && is_it && !self.is_stale(id, kept)).then(|| kept.clone())
     }
 
     /// A dead letter is ready again at that place.
@@ -220,6 +222,9 @@ impl Model {
         self.reached("sent back to its group");
         let offset = place.offset;
         self.queue_mut(id).put_back(Message {
+            id: letter.id,
+            body: letter.body,
+            corrected: (letter.id != place.id).then_some((place.body, letter.bytes)),
             history: letter.history,
             failures: letter.failures,
             set_aside: letter.set_aside,

@@ -90,8 +90,8 @@ impl Model {
         let takes = c.takes.filter(|_| self.is_careful());
         if let Some(taken) = takes {
             self.need_taken(&c.namespace, taken)?;
-            if self.is_correction(c, taken) {
-                return self.correct_in_group(position, c, taken.at());
+            if let Some(group) = self.corrected_group(c, taken) {
+                return self.correct_in_group(position, c, taken.at(), group);
             }
         }
         let replaces = matches!(takes, Some(Taken::Message(_)));

@@ -12,16 +12,19 @@ impl Model {
             return Err(invalid("messages"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        if queue.stream.is_some() || queue.group.is_some() {
+        if queue.stream.is_some() || queue.group.is_some() && self.version < 4 {
             return Err(invalid("queue"));
         }
-        let queue = queue.id;
+        let (queue, group) = (queue.id, queue.group);
         let target = match &c.to_queue {
             Some(name) => Some(self.need_target(&c.namespace, name)?.id),
             None => None,
         };
-        if target == Some(queue) {
+        if target == Some(queue) || group.is_some_and(|group| target == Some(group.stream)) {
             return Err(invalid("to_queue"));
+        }
+        if group.is_some_and(|group| c.messages.iter().any(|m| m.offset >= group.position)) {
+            return Err(invalid("messages"));
         }
         let mut outcomes = Vec::new();
         for named in &c.messages {

@@ -1,6 +1,7 @@
 //! A dead letter that is sent again with another body, other headers or another key.
 
 use ticketrail_core::command::{MessageAt, Taken};
+use ticketrail_core::version::GROUP_REPAIRS;
 use ticketrail_core::{MessageId, Offset, Peeked, QueueId, Rejection, Right, split_group};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -42,7 +43,7 @@ impl OnBehalf {
     /// Publishes a message in the place of a dead letter, which is gone then, in one command; its id, and how many queues took it. With neither
     /// exchange nor key it goes to the queue that gave the letter up last. One that reaches no queue is refused, as nothing would be left.
     /// The caller needs `operate` and `peek`, and `publish` on a destination that he names. On the queue that gave the letter up, `operate`
-    /// will do as well.
+    /// will do as well, and a group needs it.
     ///
     /// # Errors
     /// No such namespace or queue; the letter is not there any more, or somebody holds it; several letters fit; what a publish may be
@@ -82,9 +83,17 @@ impl OnBehalf {
             && message.routing_key.is_empty()
             && let Some(last) = letter.peeked.deaths.last()
         {
-            let source = source_queue(&last.queue, queue)?;
+            let source = last.queue.as_str();
             // Unlike a redrive, this puts a body of the caller's choice there.
-            if !self.sight().may(Right::Operate, namespace, source) {
+            if split_group(source).1.is_some() && source != queue {
+                self.read_queue_as(Right::Operate, namespace, source, deadline, |_, _| ())
+                    .await?;
+                if self.log().state_version() < GROUP_REPAIRS {
+                    return Err(Problem::being_upgraded(
+                        "correcting a letter of a dead-letter queue for one group",
+                    ));
+                }
+            } else if !self.sight().may(Right::Operate, namespace, source) {
                 self.require(Right::Publish, namespace, source).await?;
             }
             message.routing_key = source.to_owned();
@@ -129,22 +138,6 @@ impl OnBehalf {
             next = reader.rest();
         }
         Ok(found)
-    }
-}
-
-/// Where the replacement of a letter goes by default. A group takes one only in the place of what is parked in it. Otherwise all groups
-/// would take the replacement for a new message: its sender must ask for that.
-fn source_queue<'a>(source: &'a str, letter_is_in: &str) -> Result<&'a str, Problem> {
-    match split_group(source) {
-        (queue, None) => Ok(queue),
-        _ if source == letter_is_in => Ok(source),
-        (stream, Some(group)) => {
-            let must = format!(
-                "given for a dead letter of group `{group}` of `{stream}`: name the stream to publish the new message to all its groups, \
-                 or name another queue"
-            );
-            Err(Problem::invalid_field("routing_key", must))
-        }
     }
 }
 

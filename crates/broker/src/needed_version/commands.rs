@@ -5,8 +5,9 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    DEDUPLICATION, ENDING_QUEUES, EXCHANGES, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    DEDUPLICATION, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
+    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS,
+    TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, UserId,
@@ -81,7 +82,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::Settle(Settle { session: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
 
-        Command::RemoveMessages(RemoveMessages { namespace: _, queue: _, messages, to_queue }) => of_removal(messages, to_queue.is_some()),
+        Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
         Command::StartJob(StartJob { namespace: _, queue, task, filter, rate: _ }) => of_name(queue).and(kinds::job_task(task)).and(of_filter(filter)),

@@ -165,7 +165,7 @@ impl State {
 
     /// The offset that a letter gets in the queue that it is sent back to, or why it cannot go to that group.
     fn way_back(&self, at: MessageAt, to: QueueId) -> Result<Offset, Done> {
-        let (store, now) = (&self.context.messages, self.context.wall_now);
+        let store = &self.context.messages;
         let (Some(from), Some(to)) = (self.queues.get(&at.queue), self.queues.get(&to)) else {
             return Err(Done::Left);
         };
@@ -175,9 +175,8 @@ impl State {
         if to.group.seeking().is_some() {
             return Err(Done::Waits(String::new()));
         }
-        let history = from.history(store, at.offset);
-        let place = history.and_then(|history| to.old_place(store, history, at.message, now));
-        place.ok_or(Done::Left)
+        to.old_place(from, at.offset, &self.context)
+            .ok_or(Done::Left)
     }
 
     /// Takes a letter out of its queue and puts it into others.

@@ -5,6 +5,7 @@ use crate::command::{MessageAt, RemoveMessages};
 use crate::data::id::{JobId, QueueId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Removal};
+use crate::data::version::GROUP_REPAIRS;
 use crate::dead_letters::give_up::Move;
 use crate::state::State;
 
@@ -18,11 +19,26 @@ impl State {
         let queue = self.find_queue(&command.namespace, &command.queue)?;
         let there = self.queues.get(&queue);
         let is_work = there.is_some_and(|queue| queue.is_work_queue());
-        check(is_work, "queue", "be a work queue")?;
+        let group = there.and_then(|queue| queue.group_view(&self.context));
+        let group = group.filter(|_| self.has(GROUP_REPAIRS));
+        check(is_work || group.is_some(), "queue", "be a work queue")?;
         let target = command.to_queue.as_ref();
         let target = target.map(|name| self.find_target(&command.namespace, name));
         let target = target.transpose()?;
         check(target != Some(queue), "to_queue", "be another queue")?;
+        if let Some(group) = group {
+            check(target != Some(group.stream), "to_queue", "be another queue")?;
+            check(
+                command
+                    .messages
+                    .iter()
+                    .all(|named| named.offset < group.next_offset),
+                "messages",
+                "be before the group's position; a seek skips messages that the group has not reached",
+            )?;
+            let is_seeking = there.is_some_and(|queue| queue.group.seeking().is_some());
+            check(!is_seeking, "group", "have finished its seek; try again")?;
+        }
         let outcomes = command.messages.iter().map(|named| {
             let (offset, message) = (named.offset, named.message);
             let at = MessageAt {

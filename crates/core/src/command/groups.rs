@@ -28,7 +28,7 @@ pub enum StreamPosition {
 /// It has an id of its own, and its name is [`crate::join_group`] of its stream's name and its own. By that name `Receive`,
 /// `AttachConsumer`, `UpdateQueue`, `DeleteQueue`, `EndLeases` and `StartJob` work on it as on a work queue. Where it is missing they answer
 /// `NamespaceNotFound`, `QueueNotFound` for the stream, `NotAStream` or `GroupNotFound`.
-/// `PurgeQueue` and `RemoveMessages` on a group are `InvalidField` for `queue`, and a publish that takes
+/// `PurgeQueue`, and before version 4 `RemoveMessages`, on a group are `InvalidField` for `queue`, and a publish that takes
 /// one of its messages is `MessageNotFound`, unless it takes it as a dead letter. No key, binding or target reaches a group. On a stream,
 /// `Receive`, `AttachConsumer`, `EndLeases` and `StartJob` are `GroupRequired` as soon as they have found it, and
 /// `RemoveMessages` is `InvalidField` for `queue`. No publish takes a message of a stream, not even a delayed one: `MessageNotFound`.

@@ -11,6 +11,9 @@ use crate::data::id::{MessageId, Offset};
 /// None or over [`crate::data::limits::MOVED_PER_COMMAND_MAX`] messages: `InvalidField`. Then `QueueNotFound`, first for the queue and then
 /// for the target. A target that is the queue itself: `InvalidField`.
 ///
+/// From version 4 on the queue may be a consumer group, which is then done with the messages. Its stream keeps them. These are `InvalidField`,
+/// in this order: its own stream as `to_queue`, `messages` at or beyond its position, a `group` whose seek is not finished.
+///
 /// * A moved message goes to the end of the target, and is ready there at once, as if it had never been granted. It lasts as long as the
 ///   target's messages do from now on. It keeps its id, its priority and its history, and has no [`crate::Failures`] any more.
 /// * A dead letter is moved as by a redrive, but of [`crate::JobId::NONE`]: a parked one gets its line of history, and in the queue that gave it up

@@ -125,7 +125,11 @@ pub struct Publish {
     /// group alone. The letter must be parked there, else `DeadLetterNotFound`. These are `InvalidField`, in this order: another key than the
     /// letter's, any timing, a letter that has expired, a seek that is not finished. The message gets an id, and is ready under the letter's
     /// offset, with its time and its place in its key. It has no deliveries, failures or history of this group, and no counter changes. A
-    /// seek to it or before it brings the stream's message back. If it leaves the group as a dead letter, it cannot be sent back.
+    /// seek to it or before it brings the stream's message back. If it leaves the group as a dead letter, it can be sent back
+    /// from version 4 on: a letter with the time and the key of the stream's message, and a higher id, counts as its correction.
+    ///
+    /// From version 4 on the letter may also be in another queue, if it is not parked there and that group gave it up last. It counts as `moved`
+    /// there, and as `redriven_in` in the group. First, `routing_key` is `InvalidField` if a redrive would not bring it back.
     pub takes: Option<Taken>,
     /// Makes the publish known again for [`crate::data::limits::REQUEST_MEMORY_MS`] of wall time after it was stored. Where wall time leaps by more than
     /// [`crate::data::limits::OUTAGE_MS`], what was known before is known for that long again (version 3). Only together with `atomic`, without a

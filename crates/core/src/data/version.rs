@@ -110,3 +110,6 @@ pub const EVEN_TURNS: u32 = RELEASE_0_4_0;
 
 /// A message that is cancelled, deleted or purged frees its deduplication id.
 pub const WITHDRAWN_IDS: u32 = RELEASE_0_4_0;
+
+/// An operator deletes or moves a single message for one consumer group, and corrects its letters in a dead-letter queue.
+pub const GROUP_REPAIRS: u32 = RELEASE_0_4_0;

@@ -397,7 +397,7 @@ impl Queue {
             expires_at: self.expires_at(None, context.wall_now),
         };
         match old_place {
-            Some(at) => self.make_ready(at, 1, 0, context),
+            Some(at) => self.make_ready_as(at, run, context),
             None => self.append(run, &arrival, context),
         }
         self.note_arrival(context);

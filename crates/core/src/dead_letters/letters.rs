@@ -31,7 +31,7 @@ impl Queue {
     pub(crate) fn contains(&self, store: &MessageStore, at: &MessageAt) -> bool {
         // A run still tells of messages that have left.
         let message = self.message(store, at.offset);
-        self.group.contains(at.offset) && message.is_some_and(|message| message.id == at.message)
+        self.has_offset(store, at.offset) && message.is_some_and(|message| message.id == at.message)
     }
 
     /// How the dead letter at this place waits. None if it is not there, is none, or somebody holds it.

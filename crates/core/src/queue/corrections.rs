@@ -22,7 +22,7 @@ impl Queue {
             body: run.body,
             published_at: run.published_at,
             bytes: run.bytes,
-            shared: false,
+            shared: run.shared,
         })
     }
 
@@ -38,14 +38,22 @@ impl Queue {
         Some((*at, run))
     }
 
-    /// Makes a parked message of a group ready at its old place, as the single message of this run. It is as if it had never been granted.
+    /// Makes a message that a group has parked, or is done with, ready at its old place, as the single message of this run. It is as if it had never been granted.
     pub(crate) fn correct(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
         let end = at.plus(1);
         self.group.parked.remove(at);
         self.group.forget(at, end);
         self.forget_corrections(at, end, context);
         self.change_failures(at, end, context, |_| None);
-        if let Some(cursor) = &mut self.group.cursor {
+        self.make_ready_as(at, run, context);
+    }
+
+    /// Makes a message that is in no state ready at its old place, as the single message of this run: the stream's own, or a correction.
+    pub(crate) fn make_ready_as(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
+        let kept = context.messages[self.source].get(at);
+        if let Some(cursor) = &mut self.group.cursor
+            && kept.is_some_and(|kept| kept.id != run.first_message_id)
+        {
             context.messages.live.add(&EntryPart::of(&run));
             cursor.corrections.insert(at, run);
         }

@@ -4,8 +4,10 @@
 //! letters that came to the stream are delivered with their histories, but they are no dead letters of a group.
 
 use crate::collections::tracked::Tracked;
+use crate::context::ApplyContext;
 use crate::data::history::{DeathReason, History};
-use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
+use crate::data::id::{Offset, WallTime, saturating_u32};
+use crate::data::version::GROUP_REPAIRS;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -68,20 +70,31 @@ impl Queue {
         next.map_or(max, |at| saturating_u32(at.0 - first.0).clamp(1, max))
     }
 
-    /// The old place of a dead letter in this group, if it can be ready there again: the stream keeps the message, it has not expired, and
-    /// the group is done with it.
+    /// The old place in this group of a dead letter that `from` has, if it can be ready there again: the stream keeps the message, it has not
+    /// expired, and the group is done with it.
     pub(crate) fn old_place(
         &self,
-        store: &MessageStore,
-        history: &History,
-        message: MessageId,
-        now: WallTime,
+        from: &Self,
+        letter_at: Offset,
+        context: &ApplyContext,
     ) -> Option<Offset> {
-        let (at, stream) = (history.deaths.last()?.offset?, &store[self.source]);
+        let store = &context.messages;
+        let (at, stream) = (
+            from.history(store, letter_at)?.deaths.last()?.offset?,
+            &store[self.source],
+        );
+        let (letter, kept) = (from.message(store, letter_at)?, stream.get(at)?);
+        // A stream that was created again has other messages at the same offsets.
+        let is_its_correction = context.has(GROUP_REPAIRS)
+            && letter.id > kept.id
+            && letter.published_at == kept.published_at
+            && from.key_of(store, letter_at) == self.key_of(store, at);
         let is_free = (stream.first_offset..self.group.cursor_row()?.position).contains(&at)
             && !self.group.contains(at)
-            && stream.get(at)?.id == message
-            && stream.expires_at(at).is_none_or(|expiry| expiry > now);
+            && (kept.id == letter.id || is_its_correction)
+            && stream
+                .expires_at(at)
+                .is_none_or(|expiry| expiry > context.wall_now);
         is_free.then_some(at)
     }
 }

@@ -3,6 +3,7 @@
 use std::vec;
 
 use crate::command::*;
+use crate::stories::deduplication::{plain, with_keys};
 use crate::stories::groups::{delete, of_first, parking};
 use crate::stories::script::*;
 use crate::stories::streams::*;
@@ -187,4 +188,97 @@ fn no_dead_letter_of_a_group_comes_to_its_own_stream() {
         (script.kept(), script.counts("dead")),
         ((0, 3), [1, 0, 0, 0])
     );
+}
+
+/// Corrects a letter of `dead` for the group `g`.
+fn correction(offset: u64, id: u64) -> Command {
+    Command::Publish(Publish {
+        takes: Some(Taken::Letter(MessageAt {
+            queue: QueueId(4),
+            offset: Offset(offset),
+            message: MessageId(id),
+        })),
+        ..plain(&of_s("g"), 1)
+    })
+}
+
+#[test]
+fn a_letter_in_a_dead_letter_queue_is_corrected_for_its_group_alone() {
+    let mut script = with_rejected(dead_to("dead", 9));
+    let name = &of_s("g");
+    let waiting = |script: &Script| {
+        let first = &script.state.peek(QueueId(2), None, Offset(0), 9)[0];
+        (
+            first.offset.0,
+            first.message_id.0,
+            script.queue("dead").ready,
+        )
+    };
+    script.run(correction(0, 2));
+    assert_eq!(waiting(&script), (1, 4, 0));
+    script.work(name, 1, SettleKind::Reject, "");
+    assert_eq!(script.job("dead", redrive(None), 9), (1, 0));
+    assert_eq!(waiting(&script), (1, 4, 0));
+    script.work(name, 1, SettleKind::Reject, "");
+    script.run(correction(2, 4));
+    assert_eq!(waiting(&script), (1, 5, 0));
+    script.work(name, 1, SettleKind::Ack, "");
+    assert_eq!((script.counts(&of_s("other")), script.live()), ([0; 4], 3));
+}
+
+#[test]
+fn a_letter_whose_place_is_cut_or_replayed_is_not_corrected_and_stays() {
+    for change in [purge("s", false), seek("g", 0)] {
+        let mut script = with_rejected(dead_to("dead", 9));
+        script.run(change);
+        let refusal = script.refused(correction(0, 2));
+        assert!(matches!(
+            refusal,
+            Rejection::InvalidField {
+                field: "routing_key",
+                ..
+            }
+        ));
+    }
+}
+
+#[test]
+fn a_group_skips_one_failing_message_and_its_key_goes_on() {
+    let mut script = Script::with_stream(for_ever(), &["g", "other"]);
+    let skip = |offset| {
+        Command::RemoveMessages(RemoveMessages {
+            namespace: "default".into(),
+            queue: of_s("g"),
+            messages: vec![MessageRef {
+                offset: Offset(offset),
+                message: MessageId(offset + 1),
+            }],
+            to_queue: None,
+        })
+    };
+    let removed = |outcome| Outcome::Removed {
+        outcomes: vec![outcome],
+    };
+    script.store_all(with_keys("s", [7, 7, 8]));
+    let refusal = script.refused(skip(0));
+    assert!(matches!(
+        refusal,
+        Rejection::InvalidField {
+            field: "messages",
+            ..
+        }
+    ));
+    assert_eq!(script.read("g", 9), [0, 2]);
+    assert_eq!(script.run(skip(0)), removed(Removal::InFlight));
+    let nack = SettleKind::Nack {
+        delay_ms: Some(9_000),
+    };
+    script.settle(vec![
+        of_first(0, 1, 1, nack),
+        of_first(2, 1, 2, SettleKind::Ack),
+    ]);
+    assert_eq!(script.run(skip(0)), removed(Removal::Done));
+    assert_eq!(script.run(skip(0)), removed(Removal::NotFound));
+    assert_eq!(script.read("g", 9), [1]);
+    assert_eq!(script.read("other", 9), [0, 2]);
 }

@@ -68,15 +68,26 @@ impl Generator {
         }
     }
 
-    /// Turns a publish into the correction of a message that a group has parked, if there is one.
+    /// Turns a publish into the correction of a message that a group has given up, if there is one.
     fn correct_in_group(&mut self, model: &Model, c: &mut Publish) {
-        let groups = model.queues.values().filter(|queue| queue.group.is_some());
-        let letters: Vec<_> = groups.flat_map(|group| model.dead_letters(group)).collect();
+        let letters = model
+            .queues
+            .values()
+            .flat_map(|queue| model.dead_letters(queue));
+        let letters = letters.filter_map(|at| {
+            let queue = &model.queues[&at.queue];
+            let last = model
+                .history(at.queue, queue.message(at.offset)?)
+                .deaths
+                .pop()?;
+            let source = model.queue(&queue.namespace, &last.queue)?;
+            source.group.map(|_| (at, source))
+        });
+        let letters: Vec<_> = letters.collect();
         if letters.is_empty() || c.runs.is_empty() {
             return;
         }
-        let letter = *self.dice.pick(&letters);
-        let group = &model.queues[&letter.queue];
+        let (letter, group) = *self.dice.pick(&letters);
         c.runs.truncate(1);
         let run = &mut c.runs[0];
         (run.exchange, run.routing_key, run.count) = (String::new(), group.name.clone(), 1);

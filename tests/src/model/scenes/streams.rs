@@ -95,6 +95,9 @@ pub(super) fn corrected_for_one_group() -> Played {
     let to = Some(DeadLetter::queue("aside"));
     stage.job(&audit, JobTask::Redrive { to })?;
     assert_eq!(offsets(&stage, aside), [0]);
+    let job = stage.job("aside", JobTask::Redrive { to: None })?;
+    assert_eq!(offsets(&stage, id), [1, 2, 3], "a correction goes back");
+    stage.job("aside", JobTask::Undo { job })?;
     stage.one(seek(&audit, 1))?;
     assert_eq!(offsets(&stage, id), [1, 2, 3]);
     stage.end()

@@ -1,28 +1,40 @@
-//! A publish that corrects a parked message for its group of a stream alone. [`Publish::takes`] has the rules.
+//! A publish that corrects a dead letter for its group of a stream alone. [`Publish::takes`] has the rules.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::apply::{Answer, check};
 use crate::command::{MessageAt, Publish, PublishRun, Taken, Timing};
-use crate::data::id::{BodyRef, Position};
+use crate::data::id::{BodyRef, Position, QueueId};
 use crate::data::outcome::{AcceptedRange, Outcome, Rejection};
 use crate::data::row::Run;
 use crate::data::trace::Happened;
+use crate::data::version::GROUP_REPAIRS;
 use crate::state::State;
 
+const NO_WAY_BACK: Rejection = Rejection::InvalidField {
+    field: "routing_key",
+    must: "name another queue, since the group cannot take the message back: it is cut or has expired, or a seek has replayed it",
+};
+
 impl State {
-    /// The letter and its correction, if the publish is one.
+    /// The letter, its group and its correction, if the publish is one.
     pub(super) fn correction_of<'a>(
         &self,
         command: &'a Publish,
-    ) -> Option<(MessageAt, &'a PublishRun)> {
+    ) -> Option<(MessageAt, QueueId, &'a PublishRun)> {
         let (Some(Taken::Letter(letter)), [run]) = (command.takes, command.runs.as_slice()) else {
             return None;
         };
-        let queue = self.queues.get(&letter.queue)?;
-        let is_for_it = run.exchange.is_empty() && run.routing_key == *queue.name;
-        (queue.is_group() && is_for_it && run.count == 1).then_some((letter, run))
+        let id = self.find_queue(&command.namespace, &run.routing_key).ok()?;
+        let (from, group) = (self.queues.get(&letter.queue)?, self.queues.get(&id)?);
+        let history = from.history(&self.context.messages, letter.offset);
+        let last = history.and_then(|history| history.deaths.last());
+        let came_from_it = self.has(GROUP_REPAIRS)
+            && from.group.parked.get(letter.offset).is_none()
+            && last.is_some_and(|death| death.queue == run.routing_key);
+        let is_for_it = run.exchange.is_empty() && (id == letter.queue || came_from_it);
+        (group.is_group() && is_for_it && run.count == 1).then_some((letter, id, run))
     }
 
     /// The letter is there, and nobody holds it.
@@ -30,15 +42,23 @@ impl State {
         &mut self,
         position: Position,
         command: &Publish,
-        letter: MessageAt,
-        new: &PublishRun,
+        (letter, group, new): (MessageAt, QueueId, &PublishRun),
     ) -> Answer {
-        let (at, context) = (letter.offset, &self.context);
-        let queue = self.queues.get(&letter.queue);
-        let queue = queue.filter(|queue| queue.group.parked.get(at).is_some());
-        let (queue, old) = queue
-            .and_then(|queue| Some((queue, queue.message(&context.messages, at)?)))
-            .ok_or(Rejection::DeadLetterNotFound)?;
+        let (queues, context) = (&self.queues, &self.context);
+        let both = queues.get(&letter.queue).zip(queues.get(&group));
+        let (from, queue) = both.ok_or(Rejection::DeadLetterNotFound)?;
+        let at = if group == letter.queue {
+            let parked = queue.group.parked.get(letter.offset);
+            parked
+                .map(|_| letter.offset)
+                .ok_or(Rejection::DeadLetterNotFound)?
+        } else {
+            queue
+                .old_place(from, letter.offset, context)
+                .ok_or(NO_WAY_BACK)?
+        };
+        let old = queue.message(&context.messages, at);
+        let old = old.ok_or(Rejection::DeadLetterNotFound)?;
         check(
             command.key(0) == queue.key_of(&context.messages, at),
             "group_key",
@@ -67,8 +87,16 @@ impl State {
             bytes: new.bytes,
             shared: false,
         };
-        if let Some((queue, context)) = self.change(letter.queue) {
-            queue.trace(at, Happened::Deleted, context);
+        if group != letter.queue {
+            self.delete_message(letter);
+        }
+        if let Some((queue, context)) = self.change(group) {
+            if group == letter.queue {
+                queue.trace(at, Happened::Deleted, context);
+            } else {
+                queue.counters.redriven_in = queue.counters.redriven_in.saturating_add(1);
+                queue.note_arrival(context);
+            }
             queue.correct(at, run, context);
         }
         self.look_at_parking(letter.queue);

@@ -62,8 +62,8 @@ impl State {
         let takes = command.takes.filter(|_| self.has(DEAD_LETTERS));
         if let Some(taken) = takes {
             self.check_taken(&command.namespace, taken)?;
-            if let Some((letter, new)) = self.correction_of(command) {
-                return self.correct_in_group(at, command, letter, new);
+            if let Some(correction) = self.correction_of(command) {
+                return self.correct_in_group(at, command, correction);
             }
         }
         let prospect = Prospect {
