@@ -152,6 +152,7 @@ impl Model {
             Command::PurgeQueue(c) => self.purge_queue(c),
             Command::CreateGroup(c) => self.create_group(c),
             Command::SeekGroup(c) => self.seek_group(c),
+            Command::NoteDeclaration(c) => self.note_declaration(c),
             Command::ForwardDeadLetters(c) => self.forward_dead_letters(c),
             Command::StartJob(c) => self.start_job(c),
             Command::AdvanceJob(c) => self.advance_job(c),

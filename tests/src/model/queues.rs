@@ -172,6 +172,18 @@ impl Model {
         Ok(queue_answer(&self.queues[&id], false))
     }
 
+    pub(super) fn note_declaration(&mut self, c: &CreateQueue) -> Answer {
+        let id = self.need_queue(&c.namespace, &c.queue)?.id;
+        let all = &mut self.queue_mut(id).declarations;
+        if !all.is_empty() && !all.contains(&c.settings) {
+            all.push(c.settings.clone());
+        }
+        if all.len() > limits::DECLARATIONS_MAX {
+            all.remove(1);
+        }
+        Ok(Outcome::Done)
+    }
+
     /// Makes a queue that is not there yet.
     pub(super) fn add_queue(
         &mut self,
@@ -187,6 +199,7 @@ impl Model {
             stream: (settings.kind == QueueKind::Stream).then(Stream::default),
             group: None,
             settings,
+            declarations: Vec::new(),
             revision: 1,
             created_at: (self.version >= 2).then_some(self.wall_now),
             exclusive: None,
@@ -265,8 +278,12 @@ impl Model {
         if self.queues[&id].settings.paused && !settings.paused {
             self.came_at_last(id);
         }
+        let keeps_declarations = self.version >= 4;
         let queue = self.queue_mut(id);
         let is_changed = queue.settings != settings;
+        if keeps_declarations && is_changed && queue.declarations.is_empty() {
+            queue.declarations.push(queue.settings.clone());
+        }
         queue.revision += u64::from(is_changed);
         let has_new_rate = queue.settings.rate != settings.rate;
         let may_receive = (queue.settings.paused && !settings.paused)

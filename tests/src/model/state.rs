@@ -115,6 +115,8 @@ pub struct Queue {
     pub name: String,
     /// Its settings.
     pub settings: QueueSettings,
+    /// Its settings before their first change, and those that were noted since.
+    pub declarations: Vec<QueueSettings>,
     /// Counts changes of settings, from 1.
     pub revision: u64,
     /// When it was created, since version 2.

@@ -12,6 +12,7 @@ mod logins;
 pub(crate) mod on_behalf;
 mod receipts;
 pub(crate) mod state;
+pub(crate) mod tuning;
 pub(crate) mod wants;
 mod workers;
 

@@ -5,9 +5,9 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    DEDUPLICATION, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
-    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS,
-    TRANSACTIONS, USERS,
+    DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS,
+    LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS,
+    TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, UserId,
@@ -60,6 +60,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CreateQueue(CreateQueue { namespace: _, queue: _, settings }) => of_settings(settings),
         Command::UpdateQueue(UpdateQueue { namespace: _, queue, changes, revision: _ }) => of_name(queue).and(of_changes(changes)),
         Command::CreateGroup(CreateGroup { namespace: _, stream: _, group: _, start, settings }) => kinds::stream_position(*start).and(of_settings(settings)),
+        Command::NoteDeclaration(CreateQueue { namespace: _, queue: _, settings }) => since(EARLIER_DECLARATIONS, "remembering a declaration").and(of_settings(settings)),
         Command::SeekGroup(SeekGroup { namespace: _, name: _, to }) => kinds::stream_position(*to),
         Command::CreateExchange(CreateExchange { namespace: _, exchange: _, settings }) => of_exchange(settings),
         Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ })

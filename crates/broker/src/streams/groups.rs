@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::place::{Place, Stream};
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
+use crate::broker::tuning::Fit;
 use crate::input::namespace::namespace_or_default;
 use crate::log::sight::Sight;
 use crate::log::submit::unexpected;
@@ -30,7 +31,7 @@ pub struct Sought {
 }
 
 impl OnBehalf {
-    /// Makes a group, or finds it made with the same settings; whether it was made. `start` does not matter for one that exists, so a
+    /// Makes a group, or finds it made with settings that fit; whether it was made. `start` does not matter for one that exists, so a
     /// program may go on declaring it when that place is cut. That needs only `watch`.
     ///
     /// # Errors
@@ -47,7 +48,7 @@ impl OnBehalf {
         let create =
             || self.look_and_create(namespace, stream, group, start, settings.clone(), deadline);
         match create().await {
-            // Another call may have made or paused it between the look and the command. The log would call it a queue.
+            // Another call may have made or changed it between the look and the command. The log would call it a queue.
             Err(problem) if problem.reason() == Reason::AlreadyExists => create().await,
             answer => answer,
         }
@@ -74,19 +75,15 @@ impl OnBehalf {
             _ => problem.or_watch_if_it_exists(),
         })?;
         self.log().read_barrier(deadline).await?;
-        let (now, mut is_there) = (self.log().wall_now(), false);
+        let (now, mut fit) = (self.log().wall_now(), None);
         let to_write = self.with_stream(namespace, stream, |stream| {
             let start = stream.position(start, now);
             let Some(there) = stream.state.queue(namespace, &name) else {
                 return start.map(Some);
             };
-            is_there = true;
-            // Whether granting is paused is not a matter of declaring.
-            settings.paused = there.settings.paused;
-            let differs = there.settings.differences(&settings);
-            if !differs.is_empty() {
-                return Err(Problem::group_exists(&differs));
-            }
+            let found =
+                Fit::of(&settings, &there).map_err(|names| Problem::group_exists(&names))?;
+            settings.clone_from(&fit.insert(found).settings);
             // To declare it is to use it, which the log must know.
             if settings.idle_expiry_ms.is_none() {
                 return Ok(None);
@@ -96,6 +93,9 @@ impl OnBehalf {
                 start.unwrap_or(StreamPosition::Offset(Offset(u64::MAX))),
             ))
         })?;
+        if let Some(fit) = &fit {
+            self.note_fit(fit, deadline).await?;
+        }
         let unchanged = Written {
             position: None,
             value: false,
@@ -114,7 +114,7 @@ impl OnBehalf {
             Outcome::Queue { created, .. } => Some(created),
             _ => None,
         };
-        if !is_there {
+        if fit.is_none() {
             return self.perform(namespace, &command, deadline, created).await;
         }
         // The command would create it, if it went meanwhile.

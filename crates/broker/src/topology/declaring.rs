@@ -4,12 +4,13 @@
 //! caller who may not create it nothing is written then: a command would create it, if it went meanwhile.
 
 use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
-use ticketrail_core::{Command, Labelled, Labels, Outcome, QueueSettings, Right, State};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{Command, Labelled, Labels, Outcome, Rejection, Right, State};
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
+use crate::broker::tuning::Fit;
 use crate::broker::wants::plain_command;
 use crate::input::namespace::namespace_or_default;
 use crate::log::sight::{Sight, name_of};
@@ -22,7 +23,7 @@ struct Declaration {
     labels: Labels,
 }
 
-/// It is there with the same settings.
+/// It is there, with settings that fit.
 struct There {
     /// What a command would answer.
     outcome: Outcome,
@@ -56,7 +57,20 @@ impl OnBehalf {
         labels: Labels,
         deadline: Instant,
     ) -> Result<Written<Outcome>, Problem> {
-        let mut wanted = Declaration::of(creation, labels);
+        let declare =
+            || self.look_and_declare(Declaration::of(creation.clone(), labels.clone()), deadline);
+        match declare().await {
+            // This node may not have known the queue yet, or an operator has changed it between the look and the command.
+            Err(problem) if problem.reason() == Reason::AlreadyExists => declare().await,
+            answer => answer,
+        }
+    }
+
+    async fn look_and_declare(
+        &self,
+        mut wanted: Declaration,
+        deadline: Instant,
+    ) -> Result<Written<Outcome>, Problem> {
         let there = self.look_for(&mut wanted, deadline).await?;
         let (namespace, command) = (wanted.namespace.as_str(), wanted.command());
         let wants = self.wants_of(&command);
@@ -138,15 +152,27 @@ impl OnBehalf {
             return Ok(None);
         }
         let look = |state: &State, sight: &Sight| {
-            // Whether granting is paused is not a matter of declaring.
-            if let Creation::Queue(c) = &mut wanted.creation
-                && let Some(there) = state.queue(&c.namespace, &c.queue)
-            {
-                c.settings.paused = there.settings.paused;
-            }
-            wanted.find(state, sight)
+            let there = wanted.find(state, sight)?;
+            let fit = match &wanted.creation {
+                Creation::Queue(c) => {
+                    Some(Fit::of(&c.settings, &state.queue(&c.namespace, &c.queue)?))
+                }
+                _ => None,
+            };
+            Some((there, fit))
         };
-        self.read_seen(deadline, look).await
+        let Some((there, fit)) = self.read_seen(deadline, look).await? else {
+            return Ok(None);
+        };
+        if let (Creation::Queue(c), Some(fit)) = (&mut wanted.creation, fit) {
+            self.require(Right::Watch, &c.namespace, &c.queue).await?;
+            let fit = fit.map_err(|differs| {
+                self.problem_in(&c.namespace, &Rejection::QueueExists { differs })
+            })?;
+            self.note_fit(&fit, deadline).await?;
+            c.settings = fit.settings;
+        }
+        Ok(Some(there))
     }
 }
 
@@ -197,7 +223,7 @@ impl Declaration {
         }
     }
 
-    /// What the caller may not see is not found, so that he is refused as if it were not there.
+    /// A queue is found whatever its settings are. What the caller may not see is not found, so that he is refused as if it were not there.
     fn find(&self, state: &State, sight: &Sight) -> Option<There> {
         let namespace = self.namespace.as_str();
         let was_there = Outcome::Declared { created: false };
@@ -208,12 +234,7 @@ impl Declaration {
             }
             Creation::Queue(c) => {
                 let there = state.queue(namespace, &c.queue)?;
-                let wanted = QueueSettings {
-                    paused: there.settings.paused,
-                    ..c.settings.clone()
-                };
-                let is_same = !there.exclusive && there.settings.differences(&wanted).is_empty();
-                (is_same && sight.sees(namespace, &c.queue)).then_some(Outcome::Queue {
+                sight.sees(namespace, &c.queue).then_some(Outcome::Queue {
                     id: there.id,
                     revision: there.revision,
                     created: false,

@@ -95,6 +95,7 @@ impl State {
             | Command::CreateNamespace(_)
             | Command::CreateQueue(_)
             | Command::CreateGroup(_)
+            | Command::NoteDeclaration(_)
             | Command::CreateExchange(_)
             | Command::DeleteBinding(_)
             | Command::StartJob(_)

@@ -26,6 +26,7 @@ mod end_leases;
 pub(crate) mod entry;
 mod forward_dead_letters;
 mod node_booted;
+mod note_declaration;
 mod open_producer;
 mod publish;
 mod purge_queue;
@@ -82,6 +83,7 @@ impl State {
             Command::PurgeQueue(command) => self.purge_queue(command),
             Command::CreateGroup(command) => self.create_group(command),
             Command::SeekGroup(command) => self.seek_group(command),
+            Command::NoteDeclaration(command) => self.note_declaration(command),
             Command::ForwardDeadLetters(command) => self.forward_dead_letters(command),
             Command::StartJob(command) => self.start_job(command),
             Command::AdvanceJob(command) => self.advance_job(command),

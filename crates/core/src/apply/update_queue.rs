@@ -6,7 +6,7 @@ use crate::command::UpdateQueue;
 use crate::data::group_name::split_group;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::settings::{QueueChanges, QueueSettings};
-use crate::data::version::CAREFUL_DELIVERY;
+use crate::data::version::{CAREFUL_DELIVERY, EARLIER_DECLARATIONS};
 use crate::state::State;
 
 impl State {
@@ -61,6 +61,9 @@ impl State {
                 group.became_ready = true;
             }
             let other_idle_expiry = before.idle_expiry_ms != settings.idle_expiry_ms;
+            if queue.declarations.is_empty() && context.has(EARLIER_DECLARATIONS) {
+                queue.declarations = [QueueSettings::clone(before)].into();
+            }
             queue.settings = settings.into();
             queue.revision = revision;
             queue.retain(context);

@@ -198,6 +198,12 @@ pub enum Command {
     CreateGroup(CreateGroup),
     /// Moves a consumer group.
     SeekGroup(SeekGroup),
+    /// Remembers that a program has declared a queue or a group with these settings, and creates nothing. From version 4 on. Answer: `Done`.
+    ///
+    /// The first [`UpdateQueue`] that changes anything makes the settings before it the queue's first *declaration*. This command adds
+    /// another one, if there is a first one and no equal one. Beyond [`crate::limits::DECLARATIONS_MAX`] the second one goes. No answer of
+    /// the state machine depends on them. It finds the queue as [`UpdateQueue`] does.
+    NoteDeclaration(CreateQueue),
     /// Sends parked dead letters to an exchange.
     ForwardDeadLetters(ForwardDeadLetters),
     /// Begins work on a queue's dead letters.

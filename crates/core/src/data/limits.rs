@@ -252,6 +252,8 @@ pub const AGED_STREAMS_PER_ENTRY_MAX: usize = if cfg!(test) { 3 } else { 1_000 }
 pub const FREED_MESSAGES_MAX: u64 = if cfg!(test) { 2_000 } else { 100_000 };
 /// The runs that these are of, at most; a publish makes one at least. More than an entry can publish, so that freeing keeps up.
 pub const FREED_RUNS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
+/// Declarations that a queue remembers after its settings were changed: the first one, and the latest ones.
+pub const DECLARATIONS_MAX: usize = 8;
 /// Messages that one consumer is handed in its turn, before the next one's turn.
 pub const ROUND_ROBIN_QUANTUM: u32 = 16;
 /// Deaths that a dead letter's history keeps; one record per queue and reason.

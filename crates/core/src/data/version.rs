@@ -113,3 +113,6 @@ pub const WITHDRAWN_IDS: u32 = RELEASE_0_4_0;
 
 /// An operator deletes or moves a single message for one consumer group, and corrects its letters in a dead-letter queue.
 pub const GROUP_REPAIRS: u32 = RELEASE_0_4_0;
+
+/// A queue whose settings were changed remembers with which it was declared.
+pub const EARLIER_DECLARATIONS: u32 = RELEASE_0_4_0;

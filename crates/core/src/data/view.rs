@@ -41,6 +41,8 @@ pub struct QueueView<'a> {
     pub name: &'a str,
     /// Its settings.
     pub settings: &'a QueueSettings,
+    /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
+    pub declarations: &'a [QueueSettings],
     /// What came and went.
     pub counters: Counters,
     /// Messages ready.

@@ -60,6 +60,8 @@ pub(crate) struct Queue {
     pub(crate) revision: u64,
     /// Often the same as those of the queue before it: see `State::insert_queue`.
     pub(crate) settings: Arc<QueueSettings>,
+    /// See [`QueueRow::declarations`].
+    pub(crate) declarations: Box<[QueueSettings]>,
     pub(crate) counters: Counters,
     pub(crate) created_at: Option<WallTime>,
     /// The messages that it reads. A stream has only its delayed messages here.
@@ -85,6 +87,7 @@ impl Queue {
             name: row.name.into(),
             revision: row.revision,
             settings: Arc::new(row.settings),
+            declarations: row.declarations.into(),
             counters: row.counters,
             created_at: row.created_at,
             stored: false,
@@ -101,6 +104,7 @@ impl Queue {
             namespace: &self.namespace,
             name: &self.name,
             settings: &self.settings,
+            declarations: &self.declarations,
             counters: self.counters_now(&context.messages),
             ready: self.ready_count(&context.messages),
             waiting_for_key: group.ready.aside_len(),

@@ -193,6 +193,11 @@ impl Generator {
                 queue: self.queue(),
                 settings: self.settings(),
             }),
+            90 if self.random.one_in(3) => Command::NoteDeclaration(CreateQueue {
+                namespace: self.namespace(),
+                queue: self.queue(),
+                settings: self.settings(),
+            }),
             90..=93 => self.update_queue(),
             94 => Command::DeleteQueue(DeleteQueue {
                 namespace: self.namespace(),

@@ -133,6 +133,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             namespace: c.namespace.clone(),
         }),
         Command::CreateQueue(c) => Kind::CreateQueue(topology::create_queue(c)),
+        Command::NoteDeclaration(c) => Kind::NoteDeclaration(topology::create_queue(c)),
         Command::UpdateQueue(c) => Kind::UpdateQueue(store::UpdateQueue {
             namespace: c.namespace.clone(),
             queue: c.queue.clone(),
@@ -276,6 +277,7 @@ pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeErro
             namespace: c.namespace,
         }),
         Kind::CreateQueue(c) => Command::CreateQueue(topology::create_queue_from(c)?),
+        Kind::NoteDeclaration(c) => Command::NoteDeclaration(topology::create_queue_from(c)?),
         Kind::UpdateQueue(c) => Command::UpdateQueue(UpdateQueue {
             namespace: c.namespace,
             queue: c.queue,

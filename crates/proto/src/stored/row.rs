@@ -180,6 +180,7 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         name: row.name.clone(),
         revision: row.revision,
         settings: Some((&row.settings).into()),
+        declarations: row.declarations.iter().map(Into::into).collect(),
         counters: Some(counters(&row.counters)),
         next_offset: row.next_offset.0,
         next_fence: row.next_fence.0,
@@ -318,11 +319,13 @@ fn landmark_from(landmark: &store::Landmark) -> Landmark {
 }
 
 fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
+    let declarations = row.declarations.into_iter().map(TryInto::try_into);
     Ok(QueueRow {
         namespace: row.namespace,
         name: row.name,
         revision: row.revision,
         settings: required(row.settings, "QueueRow.settings")?.try_into()?,
+        declarations: declarations.collect::<Result<_, _>>()?,
         counters: counters_from(&required(row.counters, "QueueRow.counters")?),
         next_offset: Offset(row.next_offset),
         next_fence: Fence(row.next_fence),

@@ -258,6 +258,13 @@ fn topology() -> impl Strategy<Value = Command> {
                 settings,
             })
         }),
+        (names(), settings()).prop_map(|((namespace, queue), settings)| {
+            Command::NoteDeclaration(CreateQueue {
+                namespace,
+                queue,
+                settings,
+            })
+        }),
         (names(), changes(), any::<Option<u64>>()).prop_map(
             |((namespace, queue), changes, revision)| {
                 Command::UpdateQueue(UpdateQueue {

@@ -111,6 +111,11 @@ impl Pair {
         )?;
         equal_in(|| of("settings"), &queue.settings, view.settings)?;
         equal_in(
+            || of("declarations"),
+            &queue.declarations,
+            &view.declarations.to_vec(),
+        )?;
+        equal_in(
             || of("exclusive"),
             &queue.exclusive.is_some(),
             &view.exclusive,

@@ -32,7 +32,12 @@ impl Generator {
             },
             _ => settings,
         };
-        Command::CreateQueue(CreateQueue {
+        let is_tuned = same.is_some_and(|queue| !queue.declarations.is_empty());
+        let command = match is_tuned && self.dice.one_in(2) {
+            true => Command::NoteDeclaration,
+            false => Command::CreateQueue,
+        };
+        command(CreateQueue {
             namespace,
             queue,
             settings,

@@ -259,6 +259,11 @@ fn command(dice: &mut Dice) -> Command {
         3 => Command::DeleteNamespace(DeleteNamespace {
             namespace: name(dice),
         }),
+        4 if dice.one_in(3) => Command::NoteDeclaration(CreateQueue {
+            namespace: name(dice),
+            queue: name(dice),
+            settings: settings(dice),
+        }),
         4 | 5 => Command::CreateQueue(CreateQueue {
             namespace: name(dice),
             queue: name(dice),

@@ -68,11 +68,9 @@ async fn a_program_that_declares_what_is_there_needs_no_right_to_create_it() {
         "configure",
         "new",
     );
-    lacks(
-        topology.create_queue(queue("answers")).await,
-        "configure",
-        "answers",
-    );
+    // No permission would help with other settings.
+    let differs = topology.create_queue(queue("answers")).await;
+    assert_eq!(differs.unwrap_err().code(), tonic::Code::AlreadyExists);
     lacks(
         topology.create_queue(labelled("mail", "mine")).await,
         "operate",

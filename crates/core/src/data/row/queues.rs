@@ -1,6 +1,7 @@
 //! The row of a queue, a stream or a consumer group.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId, WallTime};
 use crate::data::settings::{QueueKind, QueueSettings};
@@ -16,6 +17,8 @@ pub struct QueueRow {
     pub revision: u64,
     /// Its settings.
     pub settings: QueueSettings,
+    /// Its settings before their first change, and later declarations: see [`crate::Command::NoteDeclaration`].
+    pub declarations: Vec<QueueSettings>,
     /// What came and went.
     pub counters: Counters,
     /// Offset that the next message gets; so many messages arrived. A stream counts only its delayed messages here, and a group has 0.
@@ -62,6 +65,7 @@ impl QueueRow {
             revision: 1,
             stream: (settings.kind == QueueKind::Stream).then(StreamRow::default),
             settings,
+            declarations: Vec::new(),
             counters: Counters::default(),
             next_offset: Offset(0),
             next_fence: Fence(1),

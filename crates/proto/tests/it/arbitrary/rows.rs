@@ -322,6 +322,7 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         unused_at: Some(LeaseTime(n[9])).filter(|time| time.0.is_multiple_of(3)),
         stream: None,
         cursor: None,
+        declarations: Vec::new(),
     }
 }
 

@@ -353,6 +353,7 @@ pub(super) fn queue_row() -> QueueRow {
         unused_at: None,
         stream: None,
         cursor: None,
+        declarations: Vec::new(),
     }
 }
 

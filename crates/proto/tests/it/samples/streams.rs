@@ -50,7 +50,13 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             to,
         })
     };
+    let declaration = Command::NoteDeclaration(CreateQueue {
+        namespace: namespace(),
+        queue: join_group("events", "billing"),
+        settings: settings(),
+    });
     let all = [
+        ("note_declaration", declaration),
         ("create_stream", stream),
         ("update_stream", update(Some(86_400_000))),
         ("update_stream_without_max_age", update(None)),
@@ -101,7 +107,12 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
         }],
         ..History::default()
     };
+    let tuned = Row::Queue(Box::new(QueueRow {
+        declarations: vec![QueueSettings::default(), settings()],
+        ..group.clone()
+    }));
     vec![
+        ("tuned_group", RowKey::Queue(QueueId(22)), tuned),
         ("stream", RowKey::Queue(id), Row::Queue(Box::new(stream))),
         (
             "group",
