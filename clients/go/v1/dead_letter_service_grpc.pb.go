@@ -47,6 +47,9 @@ type DeadLetterServiceClient interface {
 	// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
 	// a seek of the group is not finished.
 	//
+	// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
+	// the group, and the stream must still keep the original.
+	//
 	// Errors:
 	//
 	// * NOT_FOUND DEAD_LETTER_NOT_FOUND: the dead letter is no longer in the queue, or a consumer has leased it.
@@ -198,6 +201,9 @@ type DeadLetterServiceServer interface {
 	// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
 	// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
 	// a seek of the group is not finished.
+	//
+	// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
+	// the group, and the stream must still keep the original.
 	//
 	// Errors:
 	//

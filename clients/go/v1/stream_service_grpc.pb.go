@@ -17,8 +17,8 @@ const _ = grpc.SupportPackageIsVersion7
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type StreamServiceClient interface {
-	// Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-	// group at each start.
+	// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+	// So a program may declare its group at each start.
 	//
 	// Errors:
 	//
@@ -35,7 +35,8 @@ type StreamServiceClient interface {
 	// Errors: ABORTED ETAG_MISMATCH.
 	UpdateGroup(ctx context.Context, in *UpdateGroupRequest, opts ...grpc.CallOption) (*UpdateGroupResponse, error)
 	// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+	// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 	//
 	// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 	//
@@ -127,8 +128,8 @@ func (c *streamServiceClient) ReadStream(ctx context.Context, in *ReadStreamRequ
 // All implementations must embed UnimplementedStreamServiceServer
 // for forward compatibility
 type StreamServiceServer interface {
-	// Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-	// group at each start.
+	// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+	// So a program may declare its group at each start.
 	//
 	// Errors:
 	//
@@ -145,7 +146,8 @@ type StreamServiceServer interface {
 	// Errors: ABORTED ETAG_MISMATCH.
 	UpdateGroup(context.Context, *UpdateGroupRequest) (*UpdateGroupResponse, error)
 	// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+	// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 	//
 	// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 	//

@@ -38,8 +38,8 @@ type TopologyServiceClient interface {
 	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
 	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
 	SetQuota(ctx context.Context, in *SetQuotaRequest, opts ...grpc.CallOption) (*SetQuotaResponse, error)
-	// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-	// refused.
+	// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+	// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 	//
 	// Errors:
 	//
@@ -391,8 +391,8 @@ type TopologyServiceServer interface {
 	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
 	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
 	SetQuota(context.Context, *SetQuotaRequest) (*SetQuotaResponse, error)
-	// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-	// refused.
+	// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+	// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 	//
 	// Errors:
 	//

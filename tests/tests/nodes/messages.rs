@@ -277,4 +277,13 @@ async fn a_message_is_replaced_once_in_its_own_queue_unless_it_is_leased() {
     assert_eq!((new.message_id, new.corrected_from), (new_id, Some(old)));
     assert_eq!(new.routing_key, "orders", "the key of the old one");
     assert_eq!(new.message.unwrap().body, "corrected");
+    let mut past = cluster.events(0, 2).await.events;
+    past.retain(|event| event.kind() == Kind::Deleted);
+    let told: Vec<_> = past
+        .iter()
+        .map(|event| (event.replaced_by, &*event.old_body_sha256))
+        .collect();
+    // printf 1 | sha256sum
+    let hash = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";
+    assert_eq!(told, [(new_id, hash)]);
 }

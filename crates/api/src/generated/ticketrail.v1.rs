@@ -4704,9 +4704,10 @@ pub struct QueueSettings {
     /// The queue gives up on a message after this many failed deliveries. The message moves to the `dead_letter` target, or is
     /// parked if there is none. 0 means no limit. The default is 10 with a `dead_letter` target, and no limit without one.
     ///
-    /// From half of this number on (from the fifth delivery if there is no limit), a message is delivered alone: its consumer has no
-    /// other message meanwhile. So a message that crashes its consumers cannot use up the deliveries of others. With 1 there is no
-    /// such protection: if a consumer crashes, the queue gives up on all its unsettled messages. Use `prefetch` 1 then.
+    /// When nearly half of this number of deliveries (4 if there is no limit) have ended without an answer, a message is delivered alone:
+    /// its consumer has no other message meanwhile. A nack does not count towards that. A crash uses up the last delivery only of a
+    /// message that was alone. With 1 there is no such protection: if a consumer crashes, the queue gives up on all its unsettled
+    /// messages. Use `prefetch` 1 then.
     #[prost(uint32, optional, tag = "3")]
     pub max_deliveries: ::core::option::Option<u32>,
     /// The wait before a failed message is ready again. By default there is no wait after the first failure, then 1 s, doubling up
@@ -5040,12 +5041,15 @@ pub struct CreateQueueResponse {
     /// The queue.
     #[prost(message, optional, tag = "1")]
     pub queue: ::core::option::Option<Queue>,
-    /// It existed before, with these settings.
+    /// It existed before, with settings that fit.
     #[prost(bool, tag = "2")]
     pub already_existed: bool,
     /// The commit position of the creation. If the object existed, a position at or after its creation.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+    #[prost(message, repeated, tag = "4")]
+    pub tuned: ::prost::alloc::vec::Vec<SettingChange>,
 }
 /// Asks for a queue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5846,7 +5850,8 @@ impl RejectPolicy {
 pub enum DeduplicationMode {
     /// Means WINDOW.
     Unspecified = 0,
-    /// For the `deduplication_window`, whatever happens to the message.
+    /// For the `deduplication_window`, unless the message is cancelled, deleted or purged before. The purge of a stream frees only the
+    /// ids of delayed messages.
     Window = 1,
     /// While the message is ready, delayed or leased. A message that is parked or has left the queue frees its id. Only for work
     /// queues.
@@ -6267,8 +6272,8 @@ pub mod topology_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.TopologyService", "SetQuota"));
             self.inner.unary(req, path, codec).await
         }
-        /// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-        /// refused.
+        /// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+        /// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
         ///
         /// Errors:
         ///
@@ -6866,8 +6871,8 @@ pub mod topology_service_server {
             tonic::Response<super::SetQuotaResponse>,
             tonic::Status,
         >;
-        /// Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-        /// refused.
+        /// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+        /// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
         ///
         /// Errors:
         ///
@@ -8869,6 +8874,9 @@ pub mod dead_letter_service_client {
         /// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
         /// a seek of the group is not finished.
         ///
+        /// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
+        /// the group, and the stream must still keep the original.
+        ///
         /// Errors:
         ///
         /// * NOT_FOUND DEAD_LETTER_NOT_FOUND: the dead letter is no longer in the queue, or a consumer has leased it.
@@ -9095,6 +9103,9 @@ pub mod dead_letter_service_server {
         /// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
         /// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
         /// a seek of the group is not finished.
+        ///
+        /// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
+        /// the group, and the stream must still keep the original.
         ///
         /// Errors:
         ///
@@ -9873,6 +9884,12 @@ pub struct MessageEvent {
     /// The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0.
     #[prost(string, tag = "12")]
     pub group: ::prost::alloc::string::String,
+    /// For DELETED, the id of the correction that replaced the message; otherwise 0. Since release 0.4.0.
+    #[prost(uint64, tag = "13")]
+    pub replaced_by: u64,
+    /// With `replaced_by`, the SHA-256 of the replaced body, in hexadecimal. Empty for a user who may not peek.
+    #[prost(string, tag = "14")]
+    pub old_body_sha256: ::prost::alloc::string::String,
 }
 /// Names one message of a queue. Both fields are required, because the offsets of a queue that is created again restart at 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9896,6 +9913,10 @@ pub struct DeleteMessagesRequest {
     /// 1..1,000 messages.
     #[prost(message, repeated, tag = "3")]
     pub messages: ::prost::alloc::vec::Vec<MessageReference>,
+    /// A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
+    /// stream keeps them. Since release 0.4.0.
+    #[prost(string, tag = "4")]
+    pub group: ::prost::alloc::string::String,
 }
 /// The deletions are committed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9922,6 +9943,10 @@ pub struct MoveMessagesRequest {
     /// The target: another queue of the same namespace.
     #[prost(string, tag = "4")]
     pub to_queue: ::prost::alloc::string::String,
+    /// A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
+    /// stream keeps them. Since release 0.4.0.
+    #[prost(string, tag = "5")]
+    pub group: ::prost::alloc::string::String,
 }
 /// The moves are committed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -12261,12 +12286,15 @@ pub struct CreateGroupResponse {
     /// The group.
     #[prost(message, optional, tag = "1")]
     pub group: ::core::option::Option<Group>,
-    /// It existed before, with these settings.
+    /// It existed before, with settings that fit.
     #[prost(bool, tag = "2")]
     pub already_existed: bool,
     /// The commit position of the creation. If the group existed, a position at or after its creation.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+    #[prost(message, repeated, tag = "4")]
+    pub tuned: ::prost::alloc::vec::Vec<SettingChange>,
 }
 /// Asks for a group.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -12380,7 +12408,8 @@ pub struct SeekGroupResponse {
     /// The number of messages that the group was not done with, and now does not get.
     #[prost(uint64, tag = "4")]
     pub skipped: u64,
-    /// The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call.
+    /// The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call. A seek to it is no undo:
+    /// it also repeats the later messages that the group was done with.
     #[prost(uint64, tag = "5")]
     pub previous_offset: u64,
     /// The commit position of the change. Absent with `validate_only`.
@@ -12433,6 +12462,11 @@ pub struct ReadStreamRequest {
     /// If 0, it is not checked.
     #[prost(uint64, tag = "7")]
     pub incarnation: u64,
+    /// The `stream_id` of the response that the offset in `start` is from. If the stream has another one now, the call fails with
+    /// POSITION_OUT_OF_RANGE, and the metadata `stream_id` has the new one. If empty, it is not checked. Since release 0.4.0: an older node
+    /// does not check it, and returns none.
+    #[prost(string, tag = "8")]
+    pub stream_id: ::prost::alloc::string::String,
 }
 /// Messages of a stream, perhaps none.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12452,6 +12486,10 @@ pub struct ReadStreamResponse {
     /// The stream's incarnation.
     #[prost(uint64, tag = "5")]
     pub incarnation: u64,
+    /// 16 hexadecimal digits that change when the stream is created again or restored from a backup, since its offsets are then used
+    /// again. Store it with the offset. Our clients write both as `OFFSET@STREAM_ID`. Since release 0.4.0.
+    #[prost(string, tag = "6")]
+    pub stream_id: ::prost::alloc::string::String,
 }
 /// Generated client implementations.
 pub mod stream_service_client {
@@ -12548,8 +12586,8 @@ pub mod stream_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-        /// group at each start.
+        /// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+        /// So a program may declare its group at each start.
         ///
         /// Errors:
         ///
@@ -12658,7 +12696,8 @@ pub mod stream_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+        /// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
         ///
         /// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
         ///
@@ -12757,8 +12796,8 @@ pub mod stream_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with StreamServiceServer.
     #[async_trait]
     pub trait StreamService: std::marker::Send + std::marker::Sync + 'static {
-        /// Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-        /// group at each start.
+        /// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+        /// So a program may declare its group at each start.
         ///
         /// Errors:
         ///
@@ -12799,7 +12838,8 @@ pub mod stream_service_server {
             tonic::Status,
         >;
         /// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+        /// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
         ///
         /// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
         ///

@@ -73,6 +73,8 @@ pub enum MessageEventKind {
     Moved(String),
     /// An operator deleted it.
     Deleted,
+    /// An operator replaced it with this message. The text is the SHA-256 of its own body.
+    Replaced(MessageId, String),
 }
 
 /// Where the copies of a message are, or were.
@@ -87,7 +89,7 @@ struct Places {
 
 impl OnBehalf {
     /// The events of all copies of a message, in the queues of a namespace that still exist and that the caller may watch.
-    /// The reason of a failure may quote the message, so it needs `peek`.
+    /// The reason of a failure may quote the message, and a hash may betray a short body, so both need `peek`.
     ///
     /// # Errors
     /// No such namespace; no leader in time.
@@ -111,7 +113,17 @@ impl OnBehalf {
         for block in blocks.take_while(|_| !places.all.is_empty()) {
             for event in block.events() {
                 for place in places.of(event) {
-                    if event.offset_of(message) == Some(place.1) {
+                    let is_its = event.offset_of(message) == Some(place.1);
+                    if let What::Replaced(..) = event.what {
+                        let is_deletion = |(_, event, at): &&mut (_, &Event, _)| {
+                            is_its && *at == place && event.what == What::Deleted
+                        };
+                        if let Some(deletion) = last.iter_mut().rfind(is_deletion) {
+                            *deletion = (block, event, place);
+                        }
+                        continue;
+                    }
+                    if is_its {
                         taken.remove(&place);
                     } else if event.has_ids() {
                         taken.insert(place);
@@ -130,10 +142,11 @@ impl OnBehalf {
         let events = last.into_iter().map(|(block, event, (queue, offset))| {
             let queue = places.names.get(&queue).cloned().unwrap_or_default();
             let mut kind = self.event_kind(&sight, block, event.what);
-            if let MessageEventKind::Failed(_, reason) = &mut kind
+            if let MessageEventKind::Failed(_, text) | MessageEventKind::Replaced(_, text) =
+                &mut kind
                 && !sight.may(Right::Peek, namespace, &queue)
             {
-                reason.clear();
+                text.clear();
             }
             MessageEvent {
                 time: block.time_of(event),
@@ -205,6 +218,7 @@ impl OnBehalf {
             What::Dropped(reason) => MessageEventKind::Dropped(reason),
             What::Moved(to) => MessageEventKind::Moved(name(to)),
             What::Deleted => MessageEventKind::Deleted,
+            What::Replaced(by, id) => MessageEventKind::Replaced(by, note(id).0.to_owned()),
         }
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::peek::PeekedMessage;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
+use crate::hub::event_ring::correction_detail;
 use crate::input::hashes::key_hash;
 use crate::input::message::{NewMessage, read_message};
 use crate::log::submit::unexpected;
@@ -45,13 +46,12 @@ impl OnBehalf {
             routing_key: queue.to_owned(),
             ..message
         };
-        let message = in_place_of(found, queue, message, keep_times)?;
+        let (message, detail) = in_place_of(found, queue, message, keep_times)?;
         let takes = Taken::Message(MessageAt {
             queue: id,
             offset: old.offset,
             message: old.message,
         });
-        let detail = format!("message {}", old.message);
         let act = self.act("ReplaceMessage", namespace, queue, detail);
         let written = self.publish_in_place(namespace, act, takes, message, deadline);
         let Written { position, value } = written.await?;
@@ -106,14 +106,17 @@ impl OnBehalf {
 
 /// The message as it is published in the place of an old one of this queue. On the default exchange it shows the old one's exchange and
 /// routing key. Without a `group_key` of its own it has the old one's, so that it does not overtake the messages of that key.
+/// The text is for the audit log.
 pub(crate) fn in_place_of(
     old: PeekedMessage,
     queue: &str,
     mut new: NewMessage,
     keep_times: bool,
-) -> Result<NewMessage, Problem> {
+) -> Result<(NewMessage, String), Problem> {
     let mut message = read_message(new.message)?;
-    let former = read_message(old.message)?.properties;
+    let former = read_message(old.message)?;
+    let detail = correction_detail(old.peeked.message_id, &former.body);
+    let former = former.properties;
     if new.key.is_none()
         && let Some(former) = former.as_ref().filter(|given| !given.group_key.is_empty())
     {
@@ -140,12 +143,13 @@ pub(crate) fn in_place_of(
         exchange,
         routing_key,
     };
-    Ok(NewMessage {
+    let message = NewMessage {
         // One that reached no queue would be lost, with the old one.
         mandatory: true,
         // So would one that was taken for a duplicate of the old one.
         deduplication_id: None,
         message: encode_corrected(&message, correction),
         ..new
-    })
+    };
+    Ok((message, detail))
 }

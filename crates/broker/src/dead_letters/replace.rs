@@ -98,8 +98,7 @@ impl OnBehalf {
             }
             message.routing_key = source.to_owned();
         }
-        let message = in_place_of(letter, queue, message, replacing.keep_times)?;
-        let detail = format!("message {}", takes.message);
+        let (message, detail) = in_place_of(letter, queue, message, replacing.keep_times)?;
         let act = self.act("ReplaceDeadLetter", namespace, queue, detail);
         self.publish_in_place(namespace, act, Taken::Letter(takes), message, deadline)
             .await

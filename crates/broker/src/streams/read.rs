@@ -31,6 +31,8 @@ pub struct ReadStream<'a> {
     pub stream: &'a str,
     /// The incarnation that it must have.
     pub incarnation: Option<QueueId>,
+    /// The id that it must have.
+    pub stream_id: Option<u64>,
     /// Where to begin.
     pub start: Place,
     /// Most messages.
@@ -44,6 +46,8 @@ pub struct ReadStream<'a> {
 pub struct StreamPage {
     /// The stream's incarnation.
     pub stream: QueueId,
+    /// Its id: see [`ticketrail_core::State::stream_id`].
+    pub stream_id: u64,
     /// By their offsets, without a gap.
     pub messages: Vec<PeekedMessage>,
     /// Where to go on.
@@ -118,7 +122,14 @@ impl OnBehalf {
                 end_offset,
                 ..
             } = stream.kept;
+            let stream_id = stream.state.stream_id(stream.id);
+            if request.stream_id.is_some_and(|id| id != stream_id) {
+                let what = "the position is from before the stream was restored or created again, or from another stream";
+                let problem = Problem::position_out_of_range(what, first_offset.0, end_offset.0);
+                return Err(problem.with("stream_id", format!("{stream_id:016x}")));
+            }
             Ok(StreamPage {
+stream_id,
                 stream: stream.id,
                 messages: Vec::new(),
                 next_offset: stream.offset(request.start, now)?,

@@ -10,6 +10,8 @@ use ticketrail_core::{
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
+use super::changes::SettingChange;
+use super::words;
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::Written;
 use crate::broker::wants::Wants;
@@ -37,7 +39,7 @@ pub struct DeletedQueue {
 }
 
 impl OnBehalf {
-    /// Makes a queue, or finds it made with the same settings, which writes nothing.
+    /// Makes a queue, or finds it made with settings that fit.
     ///
     /// # Errors
     /// Bad name or setting; no such namespace; there with other settings; too many.
@@ -57,6 +59,25 @@ impl OnBehalf {
         let Written { position, value } = declared.await?;
         let value = queue_info(&value).ok_or_else(|| unexpected(&value))?;
         Ok(Written { position, value })
+    }
+
+    /// In what a queue or group that was just declared differs from that declaration, as this node has it.
+    #[must_use]
+    pub fn tuned(
+        &self,
+        namespace: &str,
+        name: &str,
+        declared: &QueueSettings,
+    ) -> Vec<SettingChange> {
+        let (namespace, sight) = (namespace_or_default(namespace), self.sight());
+        self.replica().with_state(|state| {
+            let there = state
+                .queue(namespace, name)
+                .filter(|_| sight.sees(namespace, name));
+            there.map_or_else(Vec::new, |there| {
+                words::tuned_settings(declared, there.settings)
+            })
+        })
     }
 
     /// Changes a queue's settings.

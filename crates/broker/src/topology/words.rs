@@ -63,14 +63,30 @@ pub(super) fn queue_changes(
             .then_some(wanted.deduplication_window_ms),
         paused: None,
     };
-    let told = differs.iter().filter_map(|name| {
+    (changes, in_words(&differs, there, wanted))
+}
+
+/// The settings of a queue that are not as declared, from the declared values to those in force.
+pub(super) fn tuned_settings(
+    declared: &QueueSettings,
+    there: &QueueSettings,
+) -> Vec<SettingChange> {
+    in_words(&there.differences(declared), declared, there)
+}
+
+fn in_words(
+    names: &[&'static str],
+    before: &QueueSettings,
+    after: &QueueSettings,
+) -> Vec<SettingChange> {
+    let changes = names.iter().filter_map(|name| {
         Some(SettingChange {
             name: public_field(name).to_owned(),
-            before: queue_setting(name, there)?,
-            after: queue_setting(name, wanted)?,
+            before: queue_setting(name, before)?,
+            after: queue_setting(name, after)?,
         })
     });
-    (changes, told.collect())
+    changes.collect()
 }
 
 /// None for whether a queue is paused, which is not declared, and for its kind, which never changes.

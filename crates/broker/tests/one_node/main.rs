@@ -14,6 +14,7 @@ mod receiving;
 mod routing;
 mod streams;
 mod tls_policy;
+mod tuning;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -7,7 +7,7 @@ use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
 
 use crate::{Node, soon};
 
-async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -> OnBehalf {
+pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -> OnBehalf {
     let user = NewUser {
         name: name.to_owned(),
         description: String::new(),

@@ -11,11 +11,11 @@ use ticketrail_proto::error::Reason;
 
 use crate::{Node, PATIENCE, ack, consume, delivered, eventually, receive_one, soon};
 
-const EARLIEST: Place = Place::At(StreamPosition::Earliest);
+pub(crate) const EARLIEST: Place = Place::At(StreamPosition::Earliest);
 
 impl Node {
     /// `q` is a stream that keeps 20 messages, with the groups `a` and `b`.
-    async fn with_stream() -> Self {
+    pub(crate) async fn with_stream() -> Self {
         let node = Self::start().await;
         let stream = QueueSettings {
             kind: QueueKind::Stream,
@@ -55,6 +55,7 @@ fn follow() -> ReadStream<'static> {
         namespace: "",
         stream: "q",
         incarnation: None,
+        stream_id: None,
         start: Place::At(StreamPosition::Latest),
         max_messages: 10,
         wait: 2 * PATIENCE,

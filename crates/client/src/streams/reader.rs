@@ -285,6 +285,7 @@ mod tests {
             first_offset: 0,
             end_offset: end,
             incarnation: 7,
+            ..Default::default()
         });
         messages.iter().map(|message| message.offset).collect()
     }

@@ -140,7 +140,7 @@ mod tests {
     /// Restores it, and lets so much time pass.
     fn go_on(script: Script, ms: u64) -> State {
         let mut state = script.state;
-        state.take_over(77).unwrap();
+        state.take_over(77, 1).unwrap();
         let mut state = State::restore(state.rows()).unwrap();
         for second in 1..=ms / 1_000 {
             let stamps = Stamps {

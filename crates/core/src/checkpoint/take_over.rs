@@ -19,16 +19,18 @@ impl State {
     /// state, dead letters with their history, producers with what they stored and both clocks stay. Jobs wait until somebody
     /// resumes them: what they send or delete may be what the backup is restored for.
     /// Message ids go on far beyond those that the other cluster may give out after the backup.
+    /// `hash_seed` must be random, so that each restore gives other answers to [`State::stream_id`].
     ///
     /// # Errors
     /// [`Halt`] where the state belongs to no cluster, or is broken; it must not be used then.
-    pub fn take_over(&mut self, cluster_id: u128) -> Result<(), Halt> {
+    pub fn take_over(&mut self, cluster_id: u128, hash_seed: u64) -> Result<(), Halt> {
         let halt = |reason: &str| Halt {
             reason: String::from(reason),
         };
-        let Some((_, hash_seed)) = self.bootstrap else {
+        if self.bootstrap.is_none() {
             return Err(halt("the state belongs to no cluster yet"));
-        };
+        }
+        self.context.hash_seed = hash_seed;
         self.bootstrap = Some((cluster_id, hash_seed));
         for half in [cluster_id as u64, (cluster_id >> 64) as u64] {
             self.digest = digest::word(self.digest, half);
@@ -95,8 +97,27 @@ mod tests {
 
     /// The rows of a state after it was taken over; what a restored cluster begins with.
     fn taken_over(script: &mut Script) -> State {
-        script.state.take_over(NEW).unwrap();
+        script.state.take_over(NEW, SEED).unwrap();
         State::restore(script.state.rows()).unwrap()
+    }
+
+    #[test]
+    fn a_stream_has_another_id_after_each_restore_and_keeps_it_at_a_restart() {
+        let rows = Script::new().state.rows();
+        let id = |state: &State| state.stream_id(QueueId(1));
+        let mut seen = vec![id(&State::restore(rows.clone()).unwrap())];
+        assert_eq!(
+            seen,
+            [0],
+            "readers have stored ids that were computed in this way"
+        );
+        for seed in [1, 2] {
+            let mut state = State::restore(rows.clone()).unwrap();
+            state.take_over(NEW, seed).unwrap();
+            assert!(!seen.contains(&id(&state)));
+            assert_eq!(id(&State::restore(state.rows()).unwrap()), id(&state));
+            seen.push(id(&state));
+        }
     }
 
     #[test]
@@ -187,6 +208,6 @@ mod tests {
 
     #[test]
     fn a_state_without_a_cluster_cannot_be_taken_over() {
-        assert!(State::new().take_over(NEW).is_err());
+        assert!(State::new().take_over(NEW, SEED).is_err());
     }
 }

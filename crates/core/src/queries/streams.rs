@@ -2,13 +2,21 @@
 
 use alloc::vec::Vec;
 
-use crate::data::id::{BodyRef, MessageId, Offset, WallTime, saturating_u32};
+use crate::data::digest::word;
+use crate::data::id::{BodyRef, MessageId, Offset, QueueId, WallTime, saturating_u32};
 use crate::data::outcome::Rejection;
 use crate::data::view::{MessageState, Peeked};
 use crate::messages::Messages;
 use crate::state::State;
 
 impl State {
+    /// A number under which each offset of a stream means one message for ever. It is another one after a restore, and for a stream that
+    /// is created again. Readers store it, so it must never be computed differently.
+    #[must_use]
+    pub fn stream_id(&self, stream: QueueId) -> u64 {
+        word(word(0, self.context.hash_seed), stream.0)
+    }
+
     /// The offset of the first message that came to a stream at this time or later, or its end if there is none. It unpacks a few hundred
     /// runs at most, however many the stream keeps.
     ///

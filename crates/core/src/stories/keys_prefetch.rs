@@ -152,7 +152,7 @@ fn all_come_back_in_order_however_their_leases_end() {
         script.run(attach_several("q", 1, 9, 9));
         script.run(prefetch(1, 0));
         let Some(command) = command else {
-            script.state.take_over(9).unwrap();
+            script.state.take_over(9, 1).unwrap();
             assert_eq!(script.queue("q").counters.leases_expired, 3);
             assert_eq!(script.key_counts("q"), [2, 2, 0]);
             continue;

@@ -71,7 +71,7 @@ fn a_restart_keeps_the_rule() {
 fn the_rule_in_a_backup_stays_that_of_its_cluster() {
     let mut script = Script::newest();
     set(&mut script, CLUSTER, Require);
-    script.state.take_over(RESTORED).unwrap();
+    script.state.take_over(RESTORED, 1).unwrap();
     assert_eq!(script.state.tls_rule(), Some(rule(CLUSTER, Require, 1)));
 
     assert!(set(&mut script, RESTORED, Require));

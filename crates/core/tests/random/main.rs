@@ -455,7 +455,7 @@ fn restore_at_random_points(has_streams: bool, wanted: &str) {
             }
         }
         // A restored backup begins so.
-        state.take_over(2).expect("a cluster's state");
+        state.take_over(2, 1).expect("a cluster's state");
         check_survey(&mut state, seed, has_streams);
         let mut restored = State::restore(state.rows()).expect("rows of a state");
         check_survey(&mut restored, seed, has_streams);

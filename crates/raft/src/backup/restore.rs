@@ -69,7 +69,9 @@ pub fn restore_backup(
     if expired.keep {
         opened.state.keep_overdue(expired.now);
     }
-    let taken = opened.state.take_over(first_member.cluster_id);
+    // The id of the disk is random. That of the cluster may be given, and so be the same at each restore.
+    let hash_seed = first_member.disk.0 as u64;
+    let taken = opened.state.take_over(first_member.cluster_id, hash_seed);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
     begin(root)?;
     if let Err(error) = write(root, &opened, first_member) {

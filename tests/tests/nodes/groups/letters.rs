@@ -37,10 +37,10 @@ async fn dead_letters_belong_to_the_group_that_gave_them_up() {
         message_id = got[0].message_id;
     }
     letters_name_their_group(&cluster).await;
-    a_replacement_does_not_go_to_all_groups_unasked(&cluster).await;
     a_redrive_reaches_one_group(&cluster).await;
     parked_letters_are_worked_on_in_their_group(&cluster).await;
     events_name_their_group(&cluster, message_id).await;
+    a_letter_is_corrected_and_then_skipped_for_its_group_alone(&cluster).await;
 }
 
 fn from_group(group: &str) -> Option<v1::MessageFilter> {
@@ -88,17 +88,30 @@ async fn letters_name_their_group(cluster: &Cluster) {
     );
 }
 
-async fn a_replacement_does_not_go_to_all_groups_unasked(cluster: &Cluster) {
+async fn a_letter_is_corrected_and_then_skipped_for_its_group_alone(cluster: &Cluster) {
     let replace = v1::ReplaceDeadLetterRequest {
         queue: "late".to_owned(),
         offset: Some(0),
         message: Some(v1::Message::default()),
         ..Default::default()
     };
+    let message_id = ok(cluster.dead_letters(0).replace_dead_letter(replace).await).message_id;
+    assert_eq!(cluster.received("mails", 2).await, []);
+    let corrected = cluster.received("billing", 2).await;
+    assert_eq!(bodies(&corrected), [""]);
+    cluster.settled(&corrected, SettleKind::Nack).await;
+    let skip = |offset| v1::DeleteMessagesRequest {
+        queue: "orders".to_owned(),
+        group: "billing".to_owned(),
+        messages: vec![v1::MessageReference { offset, message_id }],
+        ..Default::default()
+    };
     invalid(
-        cluster.dead_letters(0).replace_dead_letter(replace).await,
-        "routing_key",
+        cluster.messages(0).delete_messages(skip(2)).await,
+        "messages",
     );
+    ok(cluster.messages(0).delete_messages(skip(0)).await);
+    assert_eq!(cluster.group(0, "billing").await.lag, 0);
     assert_eq!(cluster.stats(0, "orders").await.kept, 2);
 }
 

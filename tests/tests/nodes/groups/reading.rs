@@ -389,6 +389,27 @@ async fn a_purge_and_a_deletion_count_the_groups(cluster: &Cluster) {
         "QUEUE_NOT_FOUND",
         "",
     );
+    let from = async |stream_id: &str| {
+        let request = v1::ReadStreamRequest {
+            stream_id: stream_id.to_owned(),
+            ..read(at(Kind::Offset(0)))
+        };
+        cluster.streams(2).read_stream(request).await
+    };
+    let new = ok(cluster.streams(0).read_stream(read(EARLIEST)).await);
+    ok(from(&new.stream_id).await);
+    refused(
+        from(&old.stream_id).await,
+        Code::OutOfRange,
+        "POSITION_OUT_OF_RANGE",
+        "",
+    );
+    refused(
+        from("9f").await,
+        Code::InvalidArgument,
+        "INVALID_FIELD",
+        "stream_id",
+    );
     let groups = ok(cluster
         .streams(2)
         .list_groups(v1::ListGroupsRequest::default())

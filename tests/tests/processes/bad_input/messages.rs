@@ -78,6 +78,7 @@ async fn removals(watched: &Watched<'_>, node: &mut Clients, there: MessageRefer
         queue: queue.to_owned(),
         messages,
         to_queue: to_queue.to_owned(),
+        group: String::new(),
     };
     #[rustfmt::skip]
     let rows = [
@@ -92,6 +93,7 @@ async fn removals(watched: &Watched<'_>, node: &mut Clients, there: MessageRefer
         let answer = node.messages.move_messages(soon(request)).await;
         watched.refused(what, answer, expected).await;
         let request = DeleteMessagesRequest {
+            group: String::new(),
             namespace: String::new(),
             queue: queue.to_owned(),
             messages,

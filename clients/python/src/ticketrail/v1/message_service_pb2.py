@@ -16,21 +16,21 @@ from ticketrail.v1 import consumer_service_pb2 as ticketrail_dot_v1_dot_consumer
 from ticketrail.v1 import message_pb2 as ticketrail_dot_v1_dot_message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#ticketrail/v1/message_service.proto\x12\rticketrail.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\"\x99\x01\n\x15SearchMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x16\n\x0e\x61ll_namespaces\x18\x03 \x01(\x08\x12\x0c\n\x04text\x18\x04 \x01(\t\x12\x16\n\tpage_size\x18\x05 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x06 \x01(\tB\x0c\n\n_page_size\"\xcd\x01\n\x16SearchMessagesResponse\x12,\n\x07matches\x18\x01 \x03(\x0b\x32\x1b.ticketrail.v1.MessageMatch\x12\x19\n\x11searched_messages\x18\x02 \x01(\x04\x12\x1a\n\x12remaining_messages\x18\x03 \x01(\x04\x12\x18\n\x10remaining_queues\x18\x04 \x01(\r\x12\x1b\n\x13unreadable_messages\x18\x05 \x01(\x04\x12\x17\n\x0fnext_page_token\x18\x06 \x01(\t\"\xaf\x01\n\x0cMessageMatch\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12-\n\x07message\x18\x03 \x01(\x0b\x32\x1c.ticketrail.v1.PeekedMessage\x12(\n\x04part\x18\x04 \x01(\x0e\x32\x1a.ticketrail.v1.MatchedPart\x12\x0f\n\x07\x65xcerpt\x18\x05 \x01(\t\x12\x13\n\x0b\x64\x65\x61\x64_letter\x18\x06 \x01(\x08\"A\n\x18ListMessageEventsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\"\x9b\x01\n\x19ListMessageEventsResponse\x12+\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1b.ticketrail.v1.MessageEvent\x12\x0f\n\x07omitted\x18\x02 \x01(\x04\x12/\n\x0bknown_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07node_id\x18\x04 \x01(\x04\"\xe2\x02\n\x0cMessageEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\x04kind\x18\x02 \x01(\x0e\x32\x1f.ticketrail.v1.MessageEventKind\x12\r\n\x05queue\x18\x03 \x01(\t\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x16\n\x0e\x64\x65livery_count\x18\x05 \x01(\r\x12\x15\n\rconsumer_name\x18\x06 \x01(\t\x12\x0e\n\x06\x63lient\x18\x07 \x01(\t\x12\x30\n\x0c\x66\x61ilure_kind\x18\x08 \x01(\x0e\x32\x1a.ticketrail.v1.FailureKind\x12\x16\n\x0e\x66\x61ilure_reason\x18\t \x01(\t\x12\x30\n\x0c\x64\x65\x61th_reason\x18\n \x01(\x0e\x32\x1a.ticketrail.v1.DeathReason\x12\x10\n\x08to_queue\x18\x0b \x01(\t\x12\r\n\x05group\x18\x0c \x01(\t\"6\n\x10MessageReference\x12\x0e\n\x06offset\x18\x01 \x01(\x04\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\"l\n\x15\x44\x65leteMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x31\n\x08messages\x18\x03 \x03(\x0b\x32\x1f.ticketrail.v1.MessageReference\"z\n\x16\x44\x65leteMessagesResponse\x12/\n\x08outcomes\x18\x01 \x03(\x0e\x32\x1d.ticketrail.v1.RemovalOutcome\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"|\n\x13MoveMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x31\n\x08messages\x18\x03 \x03(\x0b\x32\x1f.ticketrail.v1.MessageReference\x12\x10\n\x08to_queue\x18\x04 \x01(\t\"x\n\x14MoveMessagesResponse\x12/\n\x08outcomes\x18\x01 \x03(\x0e\x32\x1d.ticketrail.v1.RemovalOutcome\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xa4\x01\n\x15ReplaceMessageRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12,\n\x03old\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.MessageReference\x12\'\n\x07message\x18\x04 \x01(\x0b\x32\x16.ticketrail.v1.Message\x12\x12\n\nkeep_times\x18\x05 \x01(\x08\"]\n\x16ReplaceMessageResponse\x12\x12\n\nmessage_id\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xae\x01\n\x0fListKeysRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\x12\x15\n\x08max_keys\x18\x04 \x01(\rH\x00\x88\x01\x01\x12&\n\x05order\x18\x05 \x01(\x0e\x32\x17.ticketrail.v1.KeyOrder\x12\x0b\n\x03key\x18\x06 \x01(\t\x12\x11\n\theld_only\x18\x07 \x01(\x08\x42\x0b\n\t_max_keys\"J\n\x10ListKeysResponse\x12\'\n\x04keys\x18\x01 \x03(\x0b\x32\x19.ticketrail.v1.WaitingKey\x12\r\n\x05total\x18\x02 \x01(\x04\"\x81\x01\n\nWaitingKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07waiting\x18\x02 \x01(\x04\x12)\n\x05since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12*\n\x04head\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.PeekedMessage*\xaf\x01\n\x0bMatchedPart\x12\x1c\n\x18MATCHED_PART_UNSPECIFIED\x10\x00\x12\x13\n\x0fMATCHED_PART_ID\x10\x01\x12\x1c\n\x18MATCHED_PART_ROUTING_KEY\x10\x02\x12\x1f\n\x1bMATCHED_PART_CORRELATION_ID\x10\x03\x12\x17\n\x13MATCHED_PART_HEADER\x10\x04\x12\x15\n\x11MATCHED_PART_BODY\x10\x05*\xe0\x02\n\x10MessageEventKind\x12\"\n\x1eMESSAGE_EVENT_KIND_UNSPECIFIED\x10\x00\x12 \n\x1cMESSAGE_EVENT_KIND_DELIVERED\x10\x01\x12#\n\x1fMESSAGE_EVENT_KIND_ACKNOWLEDGED\x10\x02\x12\x1d\n\x19MESSAGE_EVENT_KIND_FAILED\x10\x03\x12\x1f\n\x1bMESSAGE_EVENT_KIND_RELEASED\x10\x04\x12\x1d\n\x19MESSAGE_EVENT_KIND_PARKED\x10\x05\x12$\n MESSAGE_EVENT_KIND_DEAD_LETTERED\x10\x06\x12\x1e\n\x1aMESSAGE_EVENT_KIND_DROPPED\x10\x07\x12\x1c\n\x18MESSAGE_EVENT_KIND_MOVED\x10\x08\x12\x1e\n\x1aMESSAGE_EVENT_KIND_DELETED\x10\t*\xa8\x01\n\x0eRemovalOutcome\x12\x1f\n\x1bREMOVAL_OUTCOME_UNSPECIFIED\x10\x00\x12\x16\n\x12REMOVAL_OUTCOME_OK\x10\x01\x12\x1d\n\x19REMOVAL_OUTCOME_NOT_FOUND\x10\x02\x12\x1d\n\x19REMOVAL_OUTCOME_IN_FLIGHT\x10\x03\x12\x1f\n\x1bREMOVAL_OUTCOME_TARGET_FULL\x10\x04*^\n\x08KeyOrder\x12\x19\n\x15KEY_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n\x16KEY_ORDER_LONGEST_WAIT\x10\x01\x12\x1b\n\x17KEY_ORDER_MOST_MESSAGES\x10\x02\x32\xbb\x04\n\x0eMessageService\x12]\n\x0eSearchMessages\x12$.ticketrail.v1.SearchMessagesRequest\x1a%.ticketrail.v1.SearchMessagesResponse\x12\x66\n\x11ListMessageEvents\x12\'.ticketrail.v1.ListMessageEventsRequest\x1a(.ticketrail.v1.ListMessageEventsResponse\x12]\n\x0e\x44\x65leteMessages\x12$.ticketrail.v1.DeleteMessagesRequest\x1a%.ticketrail.v1.DeleteMessagesResponse\x12W\n\x0cMoveMessages\x12\".ticketrail.v1.MoveMessagesRequest\x1a#.ticketrail.v1.MoveMessagesResponse\x12]\n\x0eReplaceMessage\x12$.ticketrail.v1.ReplaceMessageRequest\x1a%.ticketrail.v1.ReplaceMessageResponse\x12K\n\x08ListKeys\x12\x1e.ticketrail.v1.ListKeysRequest\x1a\x1f.ticketrail.v1.ListKeysResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#ticketrail/v1/message_service.proto\x12\rticketrail.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\"\x99\x01\n\x15SearchMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x16\n\x0e\x61ll_namespaces\x18\x03 \x01(\x08\x12\x0c\n\x04text\x18\x04 \x01(\t\x12\x16\n\tpage_size\x18\x05 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x06 \x01(\tB\x0c\n\n_page_size\"\xcd\x01\n\x16SearchMessagesResponse\x12,\n\x07matches\x18\x01 \x03(\x0b\x32\x1b.ticketrail.v1.MessageMatch\x12\x19\n\x11searched_messages\x18\x02 \x01(\x04\x12\x1a\n\x12remaining_messages\x18\x03 \x01(\x04\x12\x18\n\x10remaining_queues\x18\x04 \x01(\r\x12\x1b\n\x13unreadable_messages\x18\x05 \x01(\x04\x12\x17\n\x0fnext_page_token\x18\x06 \x01(\t\"\xaf\x01\n\x0cMessageMatch\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12-\n\x07message\x18\x03 \x01(\x0b\x32\x1c.ticketrail.v1.PeekedMessage\x12(\n\x04part\x18\x04 \x01(\x0e\x32\x1a.ticketrail.v1.MatchedPart\x12\x0f\n\x07\x65xcerpt\x18\x05 \x01(\t\x12\x13\n\x0b\x64\x65\x61\x64_letter\x18\x06 \x01(\x08\"A\n\x18ListMessageEventsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\"\x9b\x01\n\x19ListMessageEventsResponse\x12+\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1b.ticketrail.v1.MessageEvent\x12\x0f\n\x07omitted\x18\x02 \x01(\x04\x12/\n\x0bknown_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07node_id\x18\x04 \x01(\x04\"\x90\x03\n\x0cMessageEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\x04kind\x18\x02 \x01(\x0e\x32\x1f.ticketrail.v1.MessageEventKind\x12\r\n\x05queue\x18\x03 \x01(\t\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x16\n\x0e\x64\x65livery_count\x18\x05 \x01(\r\x12\x15\n\rconsumer_name\x18\x06 \x01(\t\x12\x0e\n\x06\x63lient\x18\x07 \x01(\t\x12\x30\n\x0c\x66\x61ilure_kind\x18\x08 \x01(\x0e\x32\x1a.ticketrail.v1.FailureKind\x12\x16\n\x0e\x66\x61ilure_reason\x18\t \x01(\t\x12\x30\n\x0c\x64\x65\x61th_reason\x18\n \x01(\x0e\x32\x1a.ticketrail.v1.DeathReason\x12\x10\n\x08to_queue\x18\x0b \x01(\t\x12\r\n\x05group\x18\x0c \x01(\t\x12\x13\n\x0breplaced_by\x18\r \x01(\x04\x12\x17\n\x0fold_body_sha256\x18\x0e \x01(\t\"6\n\x10MessageReference\x12\x0e\n\x06offset\x18\x01 \x01(\x04\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\"{\n\x15\x44\x65leteMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x31\n\x08messages\x18\x03 \x03(\x0b\x32\x1f.ticketrail.v1.MessageReference\x12\r\n\x05group\x18\x04 \x01(\t\"z\n\x16\x44\x65leteMessagesResponse\x12/\n\x08outcomes\x18\x01 \x03(\x0e\x32\x1d.ticketrail.v1.RemovalOutcome\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\x8b\x01\n\x13MoveMessagesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x31\n\x08messages\x18\x03 \x03(\x0b\x32\x1f.ticketrail.v1.MessageReference\x12\x10\n\x08to_queue\x18\x04 \x01(\t\x12\r\n\x05group\x18\x05 \x01(\t\"x\n\x14MoveMessagesResponse\x12/\n\x08outcomes\x18\x01 \x03(\x0e\x32\x1d.ticketrail.v1.RemovalOutcome\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xa4\x01\n\x15ReplaceMessageRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12,\n\x03old\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.MessageReference\x12\'\n\x07message\x18\x04 \x01(\x0b\x32\x16.ticketrail.v1.Message\x12\x12\n\nkeep_times\x18\x05 \x01(\x08\"]\n\x16ReplaceMessageResponse\x12\x12\n\nmessage_id\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xae\x01\n\x0fListKeysRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\x12\x15\n\x08max_keys\x18\x04 \x01(\rH\x00\x88\x01\x01\x12&\n\x05order\x18\x05 \x01(\x0e\x32\x17.ticketrail.v1.KeyOrder\x12\x0b\n\x03key\x18\x06 \x01(\t\x12\x11\n\theld_only\x18\x07 \x01(\x08\x42\x0b\n\t_max_keys\"J\n\x10ListKeysResponse\x12\'\n\x04keys\x18\x01 \x03(\x0b\x32\x19.ticketrail.v1.WaitingKey\x12\r\n\x05total\x18\x02 \x01(\x04\"\x81\x01\n\nWaitingKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07waiting\x18\x02 \x01(\x04\x12)\n\x05since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12*\n\x04head\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.PeekedMessage*\xaf\x01\n\x0bMatchedPart\x12\x1c\n\x18MATCHED_PART_UNSPECIFIED\x10\x00\x12\x13\n\x0fMATCHED_PART_ID\x10\x01\x12\x1c\n\x18MATCHED_PART_ROUTING_KEY\x10\x02\x12\x1f\n\x1bMATCHED_PART_CORRELATION_ID\x10\x03\x12\x17\n\x13MATCHED_PART_HEADER\x10\x04\x12\x15\n\x11MATCHED_PART_BODY\x10\x05*\xe0\x02\n\x10MessageEventKind\x12\"\n\x1eMESSAGE_EVENT_KIND_UNSPECIFIED\x10\x00\x12 \n\x1cMESSAGE_EVENT_KIND_DELIVERED\x10\x01\x12#\n\x1fMESSAGE_EVENT_KIND_ACKNOWLEDGED\x10\x02\x12\x1d\n\x19MESSAGE_EVENT_KIND_FAILED\x10\x03\x12\x1f\n\x1bMESSAGE_EVENT_KIND_RELEASED\x10\x04\x12\x1d\n\x19MESSAGE_EVENT_KIND_PARKED\x10\x05\x12$\n MESSAGE_EVENT_KIND_DEAD_LETTERED\x10\x06\x12\x1e\n\x1aMESSAGE_EVENT_KIND_DROPPED\x10\x07\x12\x1c\n\x18MESSAGE_EVENT_KIND_MOVED\x10\x08\x12\x1e\n\x1aMESSAGE_EVENT_KIND_DELETED\x10\t*\xa8\x01\n\x0eRemovalOutcome\x12\x1f\n\x1bREMOVAL_OUTCOME_UNSPECIFIED\x10\x00\x12\x16\n\x12REMOVAL_OUTCOME_OK\x10\x01\x12\x1d\n\x19REMOVAL_OUTCOME_NOT_FOUND\x10\x02\x12\x1d\n\x19REMOVAL_OUTCOME_IN_FLIGHT\x10\x03\x12\x1f\n\x1bREMOVAL_OUTCOME_TARGET_FULL\x10\x04*^\n\x08KeyOrder\x12\x19\n\x15KEY_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n\x16KEY_ORDER_LONGEST_WAIT\x10\x01\x12\x1b\n\x17KEY_ORDER_MOST_MESSAGES\x10\x02\x32\xbb\x04\n\x0eMessageService\x12]\n\x0eSearchMessages\x12$.ticketrail.v1.SearchMessagesRequest\x1a%.ticketrail.v1.SearchMessagesResponse\x12\x66\n\x11ListMessageEvents\x12\'.ticketrail.v1.ListMessageEventsRequest\x1a(.ticketrail.v1.ListMessageEventsResponse\x12]\n\x0e\x44\x65leteMessages\x12$.ticketrail.v1.DeleteMessagesRequest\x1a%.ticketrail.v1.DeleteMessagesResponse\x12W\n\x0cMoveMessages\x12\".ticketrail.v1.MoveMessagesRequest\x1a#.ticketrail.v1.MoveMessagesResponse\x12]\n\x0eReplaceMessage\x12$.ticketrail.v1.ReplaceMessageRequest\x1a%.ticketrail.v1.ReplaceMessageResponse\x12K\n\x08ListKeys\x12\x1e.ticketrail.v1.ListKeysRequest\x1a\x1f.ticketrail.v1.ListKeysResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.message_service_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _MATCHEDPART._serialized_start=2464
-  _MATCHEDPART._serialized_end=2639
-  _MESSAGEEVENTKIND._serialized_start=2642
-  _MESSAGEEVENTKIND._serialized_end=2994
-  _REMOVALOUTCOME._serialized_start=2997
-  _REMOVALOUTCOME._serialized_end=3165
-  _KEYORDER._serialized_start=3167
-  _KEYORDER._serialized_end=3261
+  _MATCHEDPART._serialized_start=2541
+  _MATCHEDPART._serialized_end=2716
+  _MESSAGEEVENTKIND._serialized_start=2719
+  _MESSAGEEVENTKIND._serialized_end=3071
+  _REMOVALOUTCOME._serialized_start=3074
+  _REMOVALOUTCOME._serialized_end=3242
+  _KEYORDER._serialized_start=3244
+  _KEYORDER._serialized_end=3338
   _SEARCHMESSAGESREQUEST._serialized_start=155
   _SEARCHMESSAGESREQUEST._serialized_end=308
   _SEARCHMESSAGESRESPONSE._serialized_start=311
@@ -42,27 +42,27 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _LISTMESSAGEEVENTSRESPONSE._serialized_start=764
   _LISTMESSAGEEVENTSRESPONSE._serialized_end=919
   _MESSAGEEVENT._serialized_start=922
-  _MESSAGEEVENT._serialized_end=1276
-  _MESSAGEREFERENCE._serialized_start=1278
-  _MESSAGEREFERENCE._serialized_end=1332
-  _DELETEMESSAGESREQUEST._serialized_start=1334
-  _DELETEMESSAGESREQUEST._serialized_end=1442
-  _DELETEMESSAGESRESPONSE._serialized_start=1444
-  _DELETEMESSAGESRESPONSE._serialized_end=1566
-  _MOVEMESSAGESREQUEST._serialized_start=1568
-  _MOVEMESSAGESREQUEST._serialized_end=1692
-  _MOVEMESSAGESRESPONSE._serialized_start=1694
-  _MOVEMESSAGESRESPONSE._serialized_end=1814
-  _REPLACEMESSAGEREQUEST._serialized_start=1817
-  _REPLACEMESSAGEREQUEST._serialized_end=1981
-  _REPLACEMESSAGERESPONSE._serialized_start=1983
-  _REPLACEMESSAGERESPONSE._serialized_end=2076
-  _LISTKEYSREQUEST._serialized_start=2079
-  _LISTKEYSREQUEST._serialized_end=2253
-  _LISTKEYSRESPONSE._serialized_start=2255
-  _LISTKEYSRESPONSE._serialized_end=2329
-  _WAITINGKEY._serialized_start=2332
-  _WAITINGKEY._serialized_end=2461
-  _MESSAGESERVICE._serialized_start=3264
-  _MESSAGESERVICE._serialized_end=3835
+  _MESSAGEEVENT._serialized_end=1322
+  _MESSAGEREFERENCE._serialized_start=1324
+  _MESSAGEREFERENCE._serialized_end=1378
+  _DELETEMESSAGESREQUEST._serialized_start=1380
+  _DELETEMESSAGESREQUEST._serialized_end=1503
+  _DELETEMESSAGESRESPONSE._serialized_start=1505
+  _DELETEMESSAGESRESPONSE._serialized_end=1627
+  _MOVEMESSAGESREQUEST._serialized_start=1630
+  _MOVEMESSAGESREQUEST._serialized_end=1769
+  _MOVEMESSAGESRESPONSE._serialized_start=1771
+  _MOVEMESSAGESRESPONSE._serialized_end=1891
+  _REPLACEMESSAGEREQUEST._serialized_start=1894
+  _REPLACEMESSAGEREQUEST._serialized_end=2058
+  _REPLACEMESSAGERESPONSE._serialized_start=2060
+  _REPLACEMESSAGERESPONSE._serialized_end=2153
+  _LISTKEYSREQUEST._serialized_start=2156
+  _LISTKEYSREQUEST._serialized_end=2330
+  _LISTKEYSRESPONSE._serialized_start=2332
+  _LISTKEYSRESPONSE._serialized_end=2406
+  _WAITINGKEY._serialized_start=2409
+  _WAITINGKEY._serialized_end=2538
+  _MESSAGESERVICE._serialized_start=3341
+  _MESSAGESERVICE._serialized_end=3912
 # @@protoc_insertion_point(module_scope)

@@ -367,6 +367,8 @@ class MessageEvent(google.protobuf.message.Message):
     DEATH_REASON_FIELD_NUMBER: builtins.int
     TO_QUEUE_FIELD_NUMBER: builtins.int
     GROUP_FIELD_NUMBER: builtins.int
+    REPLACED_BY_FIELD_NUMBER: builtins.int
+    OLD_BODY_SHA256_FIELD_NUMBER: builtins.int
     kind: global___MessageEventKind.ValueType
     """Its kind."""
     queue: builtins.str
@@ -389,6 +391,10 @@ class MessageEvent(google.protobuf.message.Message):
     """For DEAD_LETTERED and MOVED, the queue that got the message."""
     group: builtins.str
     """The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0."""
+    replaced_by: builtins.int
+    """For DELETED, the id of the correction that replaced the message; otherwise 0. Since release 0.4.0."""
+    old_body_sha256: builtins.str
+    """With `replaced_by`, the SHA-256 of the replaced body, in hexadecimal. Empty for a user who may not peek."""
     @property
     def time(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """Its time (replicated UTC, milliseconds)."""
@@ -408,9 +414,11 @@ class MessageEvent(google.protobuf.message.Message):
         death_reason: ticketrail.v1.message_pb2.DeathReason.ValueType = ...,
         to_queue: builtins.str = ...,
         group: builtins.str = ...,
+        replaced_by: builtins.int = ...,
+        old_body_sha256: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["time", b"time"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["client", b"client", "consumer_name", b"consumer_name", "death_reason", b"death_reason", "delivery_count", b"delivery_count", "failure_kind", b"failure_kind", "failure_reason", b"failure_reason", "group", b"group", "kind", b"kind", "offset", b"offset", "queue", b"queue", "time", b"time", "to_queue", b"to_queue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client", b"client", "consumer_name", b"consumer_name", "death_reason", b"death_reason", "delivery_count", b"delivery_count", "failure_kind", b"failure_kind", "failure_reason", b"failure_reason", "group", b"group", "kind", b"kind", "offset", b"offset", "old_body_sha256", b"old_body_sha256", "queue", b"queue", "replaced_by", b"replaced_by", "time", b"time", "to_queue", b"to_queue"]) -> None: ...
 
 global___MessageEvent = MessageEvent
 
@@ -445,10 +453,15 @@ class DeleteMessagesRequest(google.protobuf.message.Message):
     NAMESPACE_FIELD_NUMBER: builtins.int
     QUEUE_FIELD_NUMBER: builtins.int
     MESSAGES_FIELD_NUMBER: builtins.int
+    GROUP_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The queue's namespace."""
     queue: builtins.str
     """Its name."""
+    group: builtins.str
+    """A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
+    stream keeps them. Since release 0.4.0.
+    """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___MessageReference]:
         """1..1,000 messages."""
@@ -459,8 +472,9 @@ class DeleteMessagesRequest(google.protobuf.message.Message):
         namespace: builtins.str = ...,
         queue: builtins.str = ...,
         messages: collections.abc.Iterable[global___MessageReference] | None = ...,
+        group: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["messages", b"messages", "namespace", b"namespace", "queue", b"queue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["group", b"group", "messages", b"messages", "namespace", b"namespace", "queue", b"queue"]) -> None: ...
 
 global___DeleteMessagesRequest = DeleteMessagesRequest
 
@@ -501,12 +515,17 @@ class MoveMessagesRequest(google.protobuf.message.Message):
     QUEUE_FIELD_NUMBER: builtins.int
     MESSAGES_FIELD_NUMBER: builtins.int
     TO_QUEUE_FIELD_NUMBER: builtins.int
+    GROUP_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The queue's namespace."""
     queue: builtins.str
     """Its name."""
     to_queue: builtins.str
     """The target: another queue of the same namespace."""
+    group: builtins.str
+    """A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
+    stream keeps them. Since release 0.4.0.
+    """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___MessageReference]:
         """1..1,000 messages."""
@@ -518,8 +537,9 @@ class MoveMessagesRequest(google.protobuf.message.Message):
         queue: builtins.str = ...,
         messages: collections.abc.Iterable[global___MessageReference] | None = ...,
         to_queue: builtins.str = ...,
+        group: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["messages", b"messages", "namespace", b"namespace", "queue", b"queue", "to_queue", b"to_queue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["group", b"group", "messages", b"messages", "namespace", b"namespace", "queue", b"queue", "to_queue", b"to_queue"]) -> None: ...
 
 global___MoveMessagesRequest = MoveMessagesRequest
 

@@ -168,8 +168,9 @@ class CreateGroupResponse(google.protobuf.message.Message):
     GROUP_FIELD_NUMBER: builtins.int
     ALREADY_EXISTED_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    TUNED_FIELD_NUMBER: builtins.int
     already_existed: builtins.bool
-    """It existed before, with these settings."""
+    """It existed before, with settings that fit."""
     @property
     def group(self) -> global___Group:
         """The group."""
@@ -178,15 +179,20 @@ class CreateGroupResponse(google.protobuf.message.Message):
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The commit position of the creation. If the group existed, a position at or after its creation."""
 
+    @property
+    def tuned(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.topology_service_pb2.SettingChange]:
+        """The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
         group: global___Group | None = ...,
         already_existed: builtins.bool = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        tuned: collections.abc.Iterable[ticketrail.v1.topology_service_pb2.SettingChange] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["group", b"group", "position", b"position"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed", "group", b"group", "position", b"position"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed", "group", b"group", "position", b"position", "tuned", b"tuned"]) -> None: ...
 
 global___CreateGroupResponse = CreateGroupResponse
 
@@ -419,7 +425,9 @@ class SeekGroupResponse(google.protobuf.message.Message):
     skipped: builtins.int
     """The number of messages that the group was not done with, and now does not get."""
     previous_offset: builtins.int
-    """The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call."""
+    """The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call. A seek to it is no undo:
+    it also repeats the later messages that the group was done with.
+    """
     @property
     def time(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time of the message at that offset. Absent at the end of the stream."""
@@ -503,6 +511,7 @@ class ReadStreamRequest(google.protobuf.message.Message):
     WAIT_FIELD_NUMBER: builtins.int
     WITHOUT_BODIES_FIELD_NUMBER: builtins.int
     INCARNATION_FIELD_NUMBER: builtins.int
+    STREAM_ID_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -516,6 +525,11 @@ class ReadStreamRequest(google.protobuf.message.Message):
     incarnation: builtins.int
     """The `incarnation` of an earlier response. The call fails with QUEUE_NOT_FOUND if the stream was deleted and created again since.
     If 0, it is not checked.
+    """
+    stream_id: builtins.str
+    """The `stream_id` of the response that the offset in `start` is from. If the stream has another one now, the call fails with
+    POSITION_OUT_OF_RANGE, and the metadata `stream_id` has the new one. If empty, it is not checked. Since release 0.4.0: an older node
+    does not check it, and returns none.
     """
     @property
     def start(self) -> ticketrail.v1.topology_service_pb2.StreamPosition:
@@ -535,9 +549,10 @@ class ReadStreamRequest(google.protobuf.message.Message):
         wait: google.protobuf.duration_pb2.Duration | None = ...,
         without_bodies: builtins.bool = ...,
         incarnation: builtins.int = ...,
+        stream_id: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "max_messages", b"max_messages", "start", b"start", "wait", b"wait"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "incarnation", b"incarnation", "max_messages", b"max_messages", "namespace", b"namespace", "start", b"start", "stream", b"stream", "wait", b"wait", "without_bodies", b"without_bodies"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "incarnation", b"incarnation", "max_messages", b"max_messages", "namespace", b"namespace", "start", b"start", "stream", b"stream", "stream_id", b"stream_id", "wait", b"wait", "without_bodies", b"without_bodies"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_max_messages", b"_max_messages"]) -> typing.Literal["max_messages"] | None: ...
 
 global___ReadStreamRequest = ReadStreamRequest
@@ -553,6 +568,7 @@ class ReadStreamResponse(google.protobuf.message.Message):
     FIRST_OFFSET_FIELD_NUMBER: builtins.int
     END_OFFSET_FIELD_NUMBER: builtins.int
     INCARNATION_FIELD_NUMBER: builtins.int
+    STREAM_ID_FIELD_NUMBER: builtins.int
     next_offset: builtins.int
     """The offset at which to go on."""
     first_offset: builtins.int
@@ -561,6 +577,10 @@ class ReadStreamResponse(google.protobuf.message.Message):
     """The offset that the next published message gets."""
     incarnation: builtins.int
     """The stream's incarnation."""
+    stream_id: builtins.str
+    """16 hexadecimal digits that change when the stream is created again or restored from a backup, since its offsets are then used
+    again. Store it with the offset. Our clients write both as `OFFSET@STREAM_ID`. Since release 0.4.0.
+    """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.consumer_service_pb2.PeekedMessage]:
         """In the order of their offsets, without a gap. Their `state` is KEPT."""
@@ -573,7 +593,8 @@ class ReadStreamResponse(google.protobuf.message.Message):
         first_offset: builtins.int = ...,
         end_offset: builtins.int = ...,
         incarnation: builtins.int = ...,
+        stream_id: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["end_offset", b"end_offset", "first_offset", b"first_offset", "incarnation", b"incarnation", "messages", b"messages", "next_offset", b"next_offset"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["end_offset", b"end_offset", "first_offset", b"first_offset", "incarnation", b"incarnation", "messages", b"messages", "next_offset", b"next_offset", "stream_id", b"stream_id"]) -> None: ...
 
 global___ReadStreamResponse = ReadStreamResponse

@@ -63,8 +63,8 @@ class StreamServiceServicer(object):
     """
 
     def CreateGroup(self, request, context):
-        """Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-        group at each start.
+        """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+        So a program may declare its group at each start.
 
         Errors:
 
@@ -101,7 +101,8 @@ class StreamServiceServicer(object):
 
     def SeekGroup(self, request, context):
         """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+        no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 
         All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 

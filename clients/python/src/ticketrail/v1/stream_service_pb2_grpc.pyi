@@ -40,8 +40,8 @@ class StreamServiceStub:
         ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         ticketrail.v1.stream_service_pb2.CreateGroupResponse,
     ]
-    """Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-    group at each start.
+    """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+    So a program may declare its group at each start.
 
     Errors:
 
@@ -76,7 +76,8 @@ class StreamServiceStub:
         ticketrail.v1.stream_service_pb2.SeekGroupResponse,
     ]
     """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+    no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 
     All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 
@@ -112,8 +113,8 @@ class StreamServiceAsyncStub:
         ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         ticketrail.v1.stream_service_pb2.CreateGroupResponse,
     ]
-    """Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-    group at each start.
+    """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+    So a program may declare its group at each start.
 
     Errors:
 
@@ -148,7 +149,8 @@ class StreamServiceAsyncStub:
         ticketrail.v1.stream_service_pb2.SeekGroupResponse,
     ]
     """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+    no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 
     All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 
@@ -186,8 +188,8 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.stream_service_pb2.CreateGroupResponse, collections.abc.Awaitable[ticketrail.v1.stream_service_pb2.CreateGroupResponse]]:
-        """Creates a group. If it exists with the same settings, the call returns it and does not move it. So a program may declare its
-        group at each start.
+        """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
+        So a program may declare its group at each start.
 
         Errors:
 
@@ -230,7 +232,8 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.stream_service_pb2.SeekGroupResponse, collections.abc.Awaitable[ticketrail.v1.stream_service_pb2.SeekGroupResponse]]:
         """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked.
+        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
+        no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
 
         All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
 

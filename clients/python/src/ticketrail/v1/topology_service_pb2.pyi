@@ -117,7 +117,9 @@ class _DeduplicationModeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapp
     DEDUPLICATION_MODE_UNSPECIFIED: _DeduplicationMode.ValueType  # 0
     """Means WINDOW."""
     DEDUPLICATION_MODE_WINDOW: _DeduplicationMode.ValueType  # 1
-    """For the `deduplication_window`, whatever happens to the message."""
+    """For the `deduplication_window`, unless the message is cancelled, deleted or purged before. The purge of a stream frees only the
+    ids of delayed messages.
+    """
     DEDUPLICATION_MODE_UNTIL_DONE: _DeduplicationMode.ValueType  # 2
     """While the message is ready, delayed or leased. A message that is parked or has left the queue frees its id. Only for work
     queues.
@@ -129,7 +131,9 @@ class DeduplicationMode(_DeduplicationMode, metaclass=_DeduplicationModeEnumType
 DEDUPLICATION_MODE_UNSPECIFIED: DeduplicationMode.ValueType  # 0
 """Means WINDOW."""
 DEDUPLICATION_MODE_WINDOW: DeduplicationMode.ValueType  # 1
-"""For the `deduplication_window`, whatever happens to the message."""
+"""For the `deduplication_window`, unless the message is cancelled, deleted or purged before. The purge of a stream frees only the
+ids of delayed messages.
+"""
 DEDUPLICATION_MODE_UNTIL_DONE: DeduplicationMode.ValueType  # 2
 """While the message is ready, delayed or leased. A message that is parked or has left the queue frees its id. Only for work
 queues.
@@ -464,9 +468,10 @@ class QueueSettings(google.protobuf.message.Message):
     """The queue gives up on a message after this many failed deliveries. The message moves to the `dead_letter` target, or is
     parked if there is none. 0 means no limit. The default is 10 with a `dead_letter` target, and no limit without one.
 
-    From half of this number on (from the fifth delivery if there is no limit), a message is delivered alone: its consumer has no
-    other message meanwhile. So a message that crashes its consumers cannot use up the deliveries of others. With 1 there is no
-    such protection: if a consumer crashes, the queue gives up on all its unsettled messages. Use `prefetch` 1 then.
+    When nearly half of this number of deliveries (4 if there is no limit) have ended without an answer, a message is delivered alone:
+    its consumer has no other message meanwhile. A nack does not count towards that. A crash uses up the last delivery only of a
+    message that was alone. With 1 there is no such protection: if a consumer crashes, the queue gives up on all its unsettled
+    messages. Use `prefetch` 1 then.
     """
     max_messages: builtins.int
     """The maximum number of messages: at least 1; by default no limit. Ready, delayed and in-flight messages count. Parked messages
@@ -1162,8 +1167,9 @@ class CreateQueueResponse(google.protobuf.message.Message):
     QUEUE_FIELD_NUMBER: builtins.int
     ALREADY_EXISTED_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    TUNED_FIELD_NUMBER: builtins.int
     already_existed: builtins.bool
-    """It existed before, with these settings."""
+    """It existed before, with settings that fit."""
     @property
     def queue(self) -> global___Queue:
         """The queue."""
@@ -1172,15 +1178,20 @@ class CreateQueueResponse(google.protobuf.message.Message):
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The commit position of the creation. If the object existed, a position at or after its creation."""
 
+    @property
+    def tuned(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettingChange]:
+        """The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
         queue: global___Queue | None = ...,
         already_existed: builtins.bool = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        tuned: collections.abc.Iterable[global___SettingChange] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["position", b"position", "queue", b"queue"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed", "position", b"position", "queue", b"queue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed", "position", b"position", "queue", b"queue", "tuned", b"tuned"]) -> None: ...
 
 global___CreateQueueResponse = CreateQueueResponse
 

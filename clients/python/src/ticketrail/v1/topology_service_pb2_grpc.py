@@ -198,8 +198,8 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def CreateQueue(self, request, context):
-        """Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-        refused.
+        """Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+        the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 
         Errors:
 

@@ -80,8 +80,8 @@ class TopologyServiceStub:
         ticketrail.v1.topology_service_pb2.CreateQueueRequest,
         ticketrail.v1.topology_service_pb2.CreateQueueResponse,
     ]
-    """Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-    refused.
+    """Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+    the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 
     Errors:
 
@@ -341,8 +341,8 @@ class TopologyServiceAsyncStub:
         ticketrail.v1.topology_service_pb2.CreateQueueRequest,
         ticketrail.v1.topology_service_pb2.CreateQueueResponse,
     ]
-    """Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-    refused.
+    """Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+    the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 
     Errors:
 
@@ -614,8 +614,8 @@ class TopologyServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.topology_service_pb2.CreateQueueRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.topology_service_pb2.CreateQueueResponse, collections.abc.Awaitable[ticketrail.v1.topology_service_pb2.CreateQueueResponse]]:
-        """Creates a queue. If it exists with the same settings, the call returns it. If it exists with other settings, the call is
-        refused.
+        """Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
+        the current one, the one before the queue's first change, or one that an earlier call has declared with success.
 
         Errors:
 

@@ -56,6 +56,8 @@ pub(crate) enum What {
     Dropped(DeathReason),
     Moved(QueueId),
     Deleted,
+    /// With the id of the correction, and the hash of the old body.
+    Replaced(MessageId, NoteId),
 }
 
 /// The place of a note in its block.

@@ -4,6 +4,7 @@
 //! block is sealed and never changes again, so a reader goes through it without a lock.
 
 mod block;
+mod corrections;
 mod names;
 
 use std::collections::VecDeque;
@@ -15,6 +16,8 @@ use ticketrail_raft::AppliedEntry;
 
 use self::block::{BLOCK_EVENTS, OpenBlock};
 pub(crate) use self::block::{Block, Event, What};
+pub(crate) use self::corrections::correction_detail;
+use self::corrections::{Correction, corrections};
 use self::names::{NAMES_BYTES_MAX, Names};
 use super::lock;
 use crate::input::limits::{EVENTS_BYTES_MAX, EVENTS_KEPT};
@@ -68,6 +71,9 @@ impl EventRing {
         for traced in applied.trace {
             ring.add(now, traced, applied.entry);
         }
+        for correction in corrections(applied) {
+            ring.add_correction(now, &correction);
+        }
         // Last, because a session may get messages and end in the same entry.
         for _ in 0..attached {
             ring.names.tidy(|session| state.session(session).is_some());
@@ -119,6 +125,23 @@ impl Ring {
             Happened::Deleted => What::Deleted,
         };
         self.open.push(now, traced, what);
+    }
+
+    /// The trace has told that the message is deleted, perhaps together with its neighbours. Readers let this event take the place of that one.
+    fn add_correction(&mut self, now: WallTime, correction: &Correction<'_>) {
+        if !self.open.takes(now) {
+            self.seal();
+        }
+        let traced = Traced {
+            queue: correction.old.queue,
+            first_offset: correction.old.offset,
+            count: 1,
+            first_message_id: Some(correction.old.message),
+            what: Happened::Deleted,
+        };
+        let hash = self.open.note(shortened(correction.old_body_sha256), None);
+        self.open
+            .push(now, &traced, What::Replaced(correction.new, hash));
     }
 
     #[cold]

@@ -44,7 +44,7 @@ pub(crate) use settle::{
 };
 pub(crate) use target::{target, target_to_proto};
 pub(crate) use time::{duration, duration_to_proto, millis};
-pub(crate) use topology::{topology, topology_change, topology_to_proto};
+pub(crate) use topology::{setting_changes, topology, topology_change, topology_to_proto};
 
 use ticketrail_proto::error::Problem;
 

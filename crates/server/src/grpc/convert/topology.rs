@@ -1,6 +1,8 @@
 use prost::Message as _;
 use ticketrail_broker::check::new_name;
-use ticketrail_broker::{ChangeKind, DeclaredGroup, DeclaredTopology, Subject, TopologyChange};
+use ticketrail_broker::{
+    ChangeKind, DeclaredGroup, DeclaredTopology, SettingChange, Subject, TopologyChange,
+};
 use ticketrail_core::{Labels, QueueKind, QueueSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1;
@@ -214,19 +216,22 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
             v1::topology_change::Subject::Binding(binding_to_proto(&binding))
         }
     };
-    let settings = change.settings.into_iter();
-    let settings = settings.map(|setting| v1::SettingChange {
+    v1::TopologyChange {
+        kind: kind as i32,
+        subject: Some(subject),
+        settings: setting_changes(change.settings),
+        messages: change.messages,
+        group,
+    }
+}
+
+pub(crate) fn setting_changes(changes: Vec<SettingChange>) -> Vec<v1::SettingChange> {
+    let changes = changes.into_iter().map(|setting| v1::SettingChange {
         name: setting.name,
         before: setting.before,
         after: setting.after,
     });
-    v1::TopologyChange {
-        kind: kind as i32,
-        subject: Some(subject),
-        settings: settings.collect(),
-        messages: change.messages,
-        group,
-    }
+    changes.collect()
 }
 
 #[cfg(test)]

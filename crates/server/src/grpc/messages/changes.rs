@@ -22,11 +22,12 @@ pub(super) async fn delete(
         namespace,
         queue,
         messages,
+        group,
     } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let name = check::queue_or_group(&namespace, &queue, &group)?;
     let messages = references(&messages)?;
-    let mut removal = removal.of(&namespace, Some(&queue));
-    let deleting = broker.remove_messages(&namespace, &queue, messages, None, deadline);
+    let mut removal = removal.of(&namespace, Some(&queue)).in_group(&group);
+    let deleting = broker.remove_messages(&namespace, &name, messages, None, deadline);
     let written = removal.outcome(deleting).await?;
     let deleted = written.value.iter().filter(|one| **one == Removed::Done);
     removal.tell_messages(deleted.count() as u64);
@@ -46,8 +47,9 @@ pub(super) async fn move_to(
         queue,
         messages,
         to_queue,
+        group,
     } = request;
-    check::queue(&namespace, &queue, "queue")?;
+    let name = check::queue_or_group(&namespace, &queue, &group)?;
     let messages = references(&messages)?;
     check::name(&to_queue, "to_queue")?;
     if to_queue == queue {
@@ -55,7 +57,7 @@ pub(super) async fn move_to(
         return Err(Problem::invalid_field("to_queue", must));
     }
     let written = broker
-        .remove_messages(&namespace, &queue, messages, Some(to_queue), deadline)
+        .remove_messages(&namespace, &name, messages, Some(to_queue), deadline)
         .await?;
     Ok(v1::MoveMessagesResponse {
         outcomes: written.value.into_iter().map(outcome).collect(),

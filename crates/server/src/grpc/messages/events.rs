@@ -80,6 +80,10 @@ fn event_to_proto(event: MessageEvent) -> v1::MessageEvent {
             v1::MessageEventKind::Moved
         }
         MessageEventKind::Deleted => v1::MessageEventKind::Deleted,
+        MessageEventKind::Replaced(by, hash) => {
+            (wire.replaced_by, wire.old_body_sha256) = (by.0, hash);
+            v1::MessageEventKind::Deleted
+        }
     };
     wire.set_kind(kind);
     wire

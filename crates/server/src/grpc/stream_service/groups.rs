@@ -37,10 +37,18 @@ pub(super) async fn create(
     let start = convert::position(start, "start")?;
     let settings = convert::group_settings(settings.as_ref())?;
     let written = broker
-        .create_group(&namespace, &stream, &name, start, settings, deadline)
+        .create_group(
+            &namespace,
+            &stream,
+            &name,
+            start,
+            settings.clone(),
+            deadline,
+        )
         .await?;
     let (group, at) = look(&broker, &namespace, &joined)?;
     Ok(v1::CreateGroupResponse {
+        tuned: convert::setting_changes(broker.tuned(&namespace, &joined, &settings)),
         group: Some(group),
         already_existed: !written.value,
         position: Some(written.position.map_or(at, convert::commit_position)),

@@ -41,6 +41,7 @@ pub(super) async fn read(
         first_offset: page.first_offset.0,
         end_offset: page.end_offset.0,
         incarnation: page.stream.0,
+        stream_id: format!("{:016x}", page.stream_id),
     };
     Ok(AnswerShare::with(answer, page.share))
 }
@@ -58,8 +59,21 @@ fn checked(request: &v1::ReadStreamRequest) -> Checked<ReadStream<'_>> {
         namespace: &request.namespace,
         stream: &request.stream,
         incarnation: (request.incarnation != 0).then_some(QueueId(request.incarnation)),
+        stream_id: stream_id(&request.stream_id)?,
         start,
         max_messages: max_messages as usize,
         wait: wait.unwrap_or_default(),
     })
+}
+
+fn stream_id(text: &str) -> Checked<Option<u64>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let id = u64::from_str_radix(text, 16)
+        .ok()
+        .filter(|_| text.len() == 16);
+    let must = "the 16 hexadecimal digits that an earlier read returned";
+    id.map(Some)
+        .ok_or_else(|| Problem::invalid_field("stream_id", must))
 }

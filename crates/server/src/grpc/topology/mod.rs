@@ -93,11 +93,12 @@ impl TopologyService for Topology {
         let creation = Creation::Queue(CreateQueue {
             namespace: namespace.clone(),
             queue: name.clone(),
-            settings,
+            settings: settings.clone(),
         });
         let written = broker.declare(creation, labels, deadline).await?;
         let (queue, at) = self.look(&namespace, &name)?;
         Ok(Response::new(v1::CreateQueueResponse {
+            tuned: convert::setting_changes(broker.tuned(&namespace, &name, &settings)),
             queue: Some(queue),
             already_existed: !written.value,
             position: Some(written.position.map_or(at, convert::commit_position)),

@@ -17,6 +17,7 @@ pub(super) async fn run(mut client: Client) {
             namespace: NAMESPACE,
             stream: STREAM,
             incarnation: None,
+            stream_id: None,
             start: match from {
                 Some(offset) => Place::At(StreamPosition::Offset(offset)),
                 None => client.some_place(),
