@@ -72,15 +72,14 @@ export function keysSection(of) {
 function keyRow(of, key, free) {
   const { head } = key;
   const [age, behind, state] = [h("td", { class: "whole" }), h("td", { class: "number" }), h("span")];
-  const href = head && messageLink(of.namespace, of.queue, head.message_id, head.offset);
+  const href = head && messageLink(of.namespace, of.queue, head.message_id, head.offset, of.group);
   const giveUp = async () => {
     const question = [of.group ? `Skip message ${head.message_id} in this group?` : `Delete message ${head.message_id} for good?`, " The key ", named(key.key), " goes on without it."];
     if (await confirmed(question, "Go on without it")) await free("letters/delete", key, of.group ? "is skipped" : "is deleted");
   };
   const refused = lacks("operate", of);
-  // The link leads to the stream's message, which does not change. A group's is corrected at a terminal.
   const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place"), { refused: lacks("redrive", of) }),
-    !of.group && h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger", refused }));
+    h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger", refused }));
   return {
     element: h("tr", {}, h("td", {}, h("b", {}, named(key.key))), age, behind, h("td", {}, head && h("a", { href }, `message ${head.message_id}`), " ", state, ways)),
     /** @param {Key} now */

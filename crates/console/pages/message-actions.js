@@ -2,6 +2,7 @@
 
 import { action, confirmed, field, fill, form, h, named, path } from "./dom.js";
 import { many, pairs } from "./format.js";
+import { readerLink, readerName } from "./forms.js";
 import { live, queueOf } from "./live.js";
 import { queueLink } from "./message-list.js";
 import { lacks } from "./rights.js";
@@ -22,18 +23,19 @@ const SUGGESTED_MAX = 200;
  */
 export function messageActions(of, { message, is_dead_letter: isLetter, holders }, done) {
   const placed = { ...of, id: message.message_id, offset: message.offset };
-  if (message.state === "kept") return h("p", { class: "note" }, "A stream's message cannot be changed or deleted by itself. To deliver it again, move a group to its offset.");
+  if (message.state === "kept") return h("p", { class: "note" }, "A stream's message cannot be changed or deleted by itself. To skip or correct it for one group, open it from that group's page. To deliver it again, move a group to its offset.");
   if (holders) return [h("h2", { id: "change", tabindex: -1 }, "End its lease"), endLease(placed, holders, done)];
   return [
-    h("h2", { id: "change", tabindex: -1 }, isLetter ? "Correct it and send it again" : "Correct it"), correct(placed, message, isLetter, done),
+    h("h2", { id: "change", tabindex: -1 }, isLetter ? "Correct it and send it again" : "Correct it"),
+    of.group && !isLetter ? h("p", {}, "A group's message can be corrected once the group has given it up.") : correct(placed, message, isLetter, done),
     h("h2", {}, "Move it"), move(placed, done),
-    h("h2", {}, "Delete it"), remove(placed, done),
+    of.group ? [h("h2", {}, "Skip it"), skip(placed, message, done)] : [h("h2", {}, "Delete it"), remove(placed, done)],
   ];
 }
 
 /** @param {Placed} placed @param {{client: string | null, messages: number}} holders @param {Done} done */
 function endLease(placed, { client, messages }, done) {
-  const who = client ? `The consumer at ${client} holds ${many(messages, "message")} of this queue.`
+  const who = client ? `The consumer at ${client} holds ${many(messages, "message")} of this ${placed.group ? "group" : "queue"}.`
     : `The cluster cannot tell which consumer holds it. All of them together hold ${many(messages, "message")}.`;
   const end = async () => {
     const { ended } = await post("message/end-lease", { ...placed, client });
@@ -42,7 +44,7 @@ function endLease(placed, { client, messages }, done) {
   return h("div", {}, h("p", {}, who, messages === 1 ? " It is" : " Their leases end together. They are",
     " then ready again, and this delivery does not count. The consumer may still be at work, so the work may be done twice."),
   h("p", { class: "note" }, "A message in flight cannot be corrected, moved or deleted. To keep it from the next consumer, pause ",
-    queueLink(placed.namespace, placed.queue), " first."),
+    readerLink(placed.namespace, placed.queue, placed.group), " first."),
   action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end, { refused: lacks("pause", placed) }));
 }
 
@@ -57,9 +59,8 @@ function correct(placed, message, isLetter, done) {
   }));
   const added = h("input", { placeholder: "customer=12, city=Bern" });
   const to = isLetter ? queueChoice(placed.namespace, "send-to", { placeholder: message.source_group ? "" : message.source_queue }) : null;
-  const hint = message.source_group ? "a group gave it up: in that stream, all groups would get the corrected message" : "empty: back to the one that gave it up";
+  const hint = message.source_group ? "empty: back to the group that gave it up, and to no other" : "empty: back to the one that gave it up";
   const send = async () => {
-    if (to && message.source_group && !to.input.value) throw new Error("name the queue that gets it");
     const changed = headers.filter((one) => one.isChanged() && !one.removed.checked).map((one) => [one.key, one.element.value]);
     const correction = {
       ...placed, body: body.isChanged() ? { text: body.element.value } : null, keep_line_ends: true,
@@ -67,6 +68,9 @@ function correct(placed, message, isLetter, done) {
     };
     const sent = to ? await post("letters/replace", { ...correction, to: to.input.value || null }) : await post("message/replace", correction);
     const queue = to ? to.input.value || message.source_queue : placed.queue;
+    if (to && !to.input.value && message.source_group) {
+      return done(`It was corrected and sent as message ${sent.message_id} to `, readerLink(placed.namespace, queue, message.source_group), " alone. The stream keeps the original.");
+    }
     done("It was corrected and sent as ", h("a", { href: path("queues", placed.namespace, queue, "messages", sent.message_id) }, `message ${sent.message_id}`),
       " to ", named(queue), ". This one is gone.");
   };
@@ -75,7 +79,9 @@ function correct(placed, message, isLetter, done) {
     headers.map((one) => h("div", { class: "header" }, field(one.key, one.element, one.type === "text" ? undefined : `${one.type}; anything else is sent as text`),
       h("label", { class: "tick" }, one.removed, "remove"))),
     field("More headers", added), to && [field("To the queue", to.input, hint), to.list]),
-  h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
+  isLetter && message.source_group ? h("p", {}, "The corrected message gets a new id, and takes the place of the original in ", readerName(message.source_queue, message.source_group),
+    ". If you name a queue, it goes to the end of that one instead; in a stream, all groups then get it.")
+  : h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
     message.group_key && message.state === "parked" && " If this one holds its key and the queue stays the same, the corrected one is the next of that key."),
   action(isLetter ? "Send it again" : "Replace it", send, { class: "primary", refused: lacks("operate", placed) }));
 }
@@ -85,7 +91,7 @@ function move(placed, done) {
   const effect = h("p");
   const say = () => {
     const target = queueOf(placed.namespace, input.value);
-    fill(effect, "It leaves ", named(placed.queue), " and is ready at once at the end of ", input.value ? named(input.value) : "that queue",
+    fill(effect, "It leaves ", readerName(placed.queue, placed.group), " and is ready at once at the end of ", input.value ? named(input.value) : "that queue",
       target ? `, behind ${many(target.ready, "message")}` : "", ". It keeps its id.", target?.consumers === 0 ? " Nobody works on that queue now." : "");
   };
   const { input, list } = queueChoice(placed.namespace, "move-to", { oninput: say }, placed.queue);
@@ -107,6 +113,17 @@ function remove(placed, done) {
     done("It was deleted.");
   };
   return h("div", {}, h("p", {}, "It is removed from ", named(placed.queue), " for good. Its copies in other queues stay."), action("Delete it", send, { class: "danger", refused: lacks("operate", placed) }));
+}
+
+/** @param {Placed} placed @param {any} message @param {Done} done */
+function skip(placed, { group_key: key }, done) {
+  const send = async () => {
+    if (!await confirmed([`Skip message ${placed.id} in `, readerName(placed.queue, placed.group), "?"], "Go on without it")) return;
+    await post("message/delete", placed);
+    done("It was skipped.");
+  };
+  return h("div", {}, h("p", {}, "This group does not get it again. The stream keeps it for the other groups.", key && [" The key ", named(key), " goes on without it."]),
+    action("Skip it", send, { class: "danger", refused: lacks("operate", placed) }));
 }
 
 /**

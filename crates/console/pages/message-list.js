@@ -72,9 +72,9 @@ export async function nextPage(list, filter, token) {
   return page;
 }
 
-/** The address of a message in a queue. @param {string} namespace @param {string} queue @param {Exact} id @param {Exact} offset */
-export function messageLink(namespace, queue, id, offset) {
-  return `${path("queues", namespace, queue, "messages", id)}?offset=${offset}`;
+/** The address of a message in a queue or a group. @param {string} namespace @param {string} queue @param {Exact} id @param {Exact} offset @param {string} [group] */
+export function messageLink(namespace, queue, id, offset, group) {
+  return `${path("queues", namespace, queue, "messages", id)}?offset=${offset}${group ? `&${new URLSearchParams({ group })}` : ""}`;
 }
 
 /** A queue's name that leads to it. @param {string} namespace @param {string} queue */
@@ -91,7 +91,7 @@ export function queueLink(namespace, queue) {
 export function messageItem(of, message, withQueue = false) {
   const headers = message.header_texts.map((/** @type {Header} */ { key, text }) => `${key}=${text}`).join(" ");
   const tries = message.delivery_count > 0 ? `, delivered ${many(message.delivery_count, "time")}` : "";
-  return h("li", {}, h("a", { href: messageLink(of.namespace, of.queue, message.message_id, message.offset) }, `message ${message.message_id}`),
+  return h("li", {}, h("a", { href: messageLink(of.namespace, of.queue, message.message_id, message.offset, of.group) }, `message ${message.message_id}`),
     withQueue && [" in ", queueLink(of.namespace, of.queue)],
     h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}`,
       message.group_key && [", group key ", named(message.group_key)],

@@ -1,7 +1,7 @@
 // What happened to a message, as a line of time. It joins two memories: the events that a node remembers, and what the message itself
 // carries.
 
-import { h, named } from "./dom.js";
+import { h, named, path } from "./dom.js";
 import { howItFailed, quoted } from "./failures.js";
 import { about, clock, count, death, many } from "./format.js";
 import { readerLink, readerName } from "./forms.js";
@@ -12,7 +12,7 @@ import { queueLink } from "./message-list.js";
  * @property {string} time @property {string} kind @property {string} queue @property {string | null} group @property {number | string} offset
  * @property {number | null} delivery_count @property {string | null} consumer_name @property {string | null} client
  * @property {string | null} failure_kind @property {string | null} failure_reason @property {string | null} reason
- * @property {string | null} to_queue
+ * @property {string | null} to_queue @property {number | string | null} replaced_by @property {string | null} old_body_sha256
  */
 /** What a node remembers; with `error` it could not be asked. @typedef {{events: MessageEvent[], omitted?: number, known_since?: string, node_id?: number, error?: string}} Past */
 /** @typedef {{time: string, kind?: string, words: any[]}} Line */
@@ -84,7 +84,10 @@ export function eventWords(namespace, event) {
     case "dead_lettered": return [...givenUp, "moved to ", target];
     case "dropped": return [...givenUp, "deleted"];
     case "moved": return event.to_queue === event.queue ? ["sent back, or parked again, by an operator"] : ["moved to ", target, " by an operator"];
-    case "deleted": return ["deleted or replaced by an operator"];
+    case "deleted":
+      if (!event.replaced_by) return [`${event.group ? "skipped" : "deleted"} or replaced by an operator`];
+      return ["replaced by an operator with ", h("a", { href: path("messages", namespace, event.replaced_by) }, `message ${event.replaced_by}`),
+        event.old_body_sha256 && ["; its body had the SHA-256 ", h("code", {}, event.old_body_sha256)]];
     default: return ["something happened that this console does not know"];
   }
 }

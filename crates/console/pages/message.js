@@ -4,6 +4,7 @@ import { bodyView } from "./body.js";
 import { action, fill, h, named, path } from "./dom.js";
 import { couldSayWhy, failureWords, howToSayWhy } from "./failures.js";
 import { clock, many } from "./format.js";
+import { readerLink } from "./forms.js";
 import { messageActions } from "./message-actions.js";
 import { messageItem, queueLink } from "./message-list.js";
 import { eventWords, eventsOfCopy, memory, timeline } from "./message-past.js";
@@ -19,17 +20,19 @@ const LAST_EVENTS = new Set(["acknowledged", "dropped", "deleted"]);
 /**
  * A message in its queue.
  * @param {string} namespace @param {string} queue @param {string} id
- * @param {URLSearchParams} params `offset` chooses among copies
+ * @param {URLSearchParams} params `offset` chooses among copies, and `group` shows it as that group of the stream has it
  */
 export function messagePage(namespace, queue, id, params) {
-  const of = { namespace, queue };
+  const of = { namespace, queue, group: params.get("group") ?? undefined };
   const [said, content] = [h("p", { class: "outcome", role: "status" }), h("div", {}, "…")];
 
   async function look(/** @type {boolean} */ wasChanged = false) {
     const past = pastOf(namespace, id);
     try {
       const found = await get("message", { ...of, id, offset: params.get("offset") });
-      fill(content, whole(of, found, await past, () => look()), messageActions(of, found, done));
+      const isAhead = of.group !== undefined && found.message.delivery_count === 0 && found.message.offset >= (await get("group", of)).next_offset;
+      const ahead = h("p", { id: "change", class: "note" }, "The group has not reached this message, so it cannot skip it alone yet.");
+      fill(content, whole(of, found, await past, () => look()), isAhead ? ahead : messageActions(of, found, done));
     } catch (error) {
       const hasLeft = error.reason === "MESSAGE_NOT_FOUND" || error.reason === "QUEUE_NOT_FOUND";
       const choice = error.field === "offset" && [h("h2", {}, "Messages with this id"), h("ul", { class: "messages" }, error.copies.map((/** @type {any} */ copy) => messageItem(of, copy)))];
@@ -45,7 +48,7 @@ export function messagePage(namespace, queue, id, params) {
   }
 
   look();
-  const element = h("section", {}, h("h1", {}, `Message ${id} `, h("small", {}, "in ", queueLink(namespace, queue))), said, content);
+  const element = h("section", {}, h("h1", {}, `Message ${id} `, h("small", {}, "in ", readerLink(namespace, queue, of.group))), said, content);
   return { title: `Message ${id}`, element, close: () => {} };
 }
 
@@ -83,7 +86,7 @@ async function everywhere(namespace, id, asked) {
 /** @param {QueueName} of @param {any} found @param {Past} past @param {() => Promise<void>} again */
 function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, again) {
   const { failures } = message;
-  const events = eventsOfCopy(past.events, of.queue, message);
+  const events = eventsOfCopy(past.events, of.queue, message).filter((event) => !of.group || !event.group || event.group === of.group);
   const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
   const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
     ["group key", message.group_key], ["deduplication id", message.deduplication_id]];
@@ -93,7 +96,7 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
     failures && !failures.reason && couldSayWhy(failures.kind) ? howToSayWhy() : null,
     h("h2", {}, "What happened to it"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
     h("p", { class: "bar" }, action("Look again", again),
-      message.state !== "kept" && h("a", { href: "#change" }, holders ? "End its lease" : "Correct, move or delete it"),
+      message.state !== "kept" && h("a", { href: "#change" }, holders ? "End its lease" : of.group ? "Change it for this group" : "Correct, move or delete it"),
       others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
     h("h2", {}, "Which way it went"), way(of.namespace, message, route),
     h("h2", {}, "Body"), bodyView(message),

@@ -162,7 +162,7 @@ function address({ kind, namespace = "", queue, group, exchange, message }) {
   if (kind === "quota") return `/topology?${new URLSearchParams({ namespace })}`;
   if (exchange !== undefined) return path("exchanges", namespace, exchange);
   if (queue === undefined) return "/cluster";
-  if (message) return messageLink(namespace, queue, message.id, message.offset);
+  if (message) return messageLink(namespace, queue, message.id, message.offset, group);
   if (kind === "dead_letters") return lettersLink({ namespace, queue, group }, {});
   const page = group === undefined ? path(kind === "fills_disk" ? "streams" : "queues", namespace, queue) : groupPath(namespace, queue, group);
   return kind === "held_keys" ? `${page}#keys` : page;

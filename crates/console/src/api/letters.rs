@@ -172,11 +172,12 @@ async fn replace(
     let of = new.correction.of.clone();
     let client = shared.of(&of.namespace);
     let (letter, message) = new.correction.old_and_new(&client).await?;
-    // An empty name is the queue that gave it up.
+    // An empty name is the queue or group that gave it up.
     let to = new.to.unwrap_or_default();
     let publication = Publication::to_queue(to, Message::from(message));
-    let published = client
-        .correct_dead_letter(&of.queue, &letter, publication)
+    let published = shared
+        .group(&of)
+        .correct_dead_letter(&letter, publication)
         .await?;
     let told = json!({ "message_id": published.message_id, "queues": published.queues });
     Ok(Json(with_exact_ids(told)))

@@ -132,17 +132,17 @@ struct One {
 }
 
 async fn show(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<One>) -> Answer {
-    let (client, queue) = (shared.of(&one.of.namespace), &one.of.queue);
-    let found = find(&client, queue, one.id.0, one.offset.map(u64::from)).await?;
+    let (client, of) = (shared.of(&one.of.namespace), &one.of);
+    let found = find(&client, of, one.id.0, one.offset.map(u64::from)).await?;
     let content = Message::from(found.message.clone().unwrap_or_default());
     let way = Publication::to_exchange(&found.exchange, &found.routing_key, content);
     // The exchange may be gone since.
     let way = client.explain_route(&way).await.ok();
     let way = way.map(|way| route::json(&found.exchange, &found.routing_key, &way));
-    let holders = lease::Holders::of(&client, queue, &found).await?;
+    let holders = lease::Holders::of(&client, of, &found).await?;
     Ok(Json(json!({
         "message": whole(&found),
-        "is_dead_letter": is_dead_letter(&client, queue, &found).await?,
+        "is_dead_letter": is_dead_letter(&client, of, &found).await?,
         "holders": holders.as_ref().map(lease::Holders::json),
         "route": way,
     })))
@@ -151,7 +151,7 @@ async fn show(Extension(shared): Extension<Arc<Shared>>, Query(one): Query<One>)
 /// A history does not tell: a message that was sent back keeps it.
 async fn is_dead_letter(
     client: &Client,
-    queue: &str,
+    of: &QueueName,
     found: &PeekedMessage,
 ) -> Result<bool, Refused> {
     if found.deaths.is_empty() {
@@ -162,7 +162,8 @@ async fn is_dead_letter(
         page_size: Some(1),
         without_bodies: true,
         dead_letters_only: true,
-        ..by_id(queue, found.message_id, None)
+        group: of.group.clone(),
+        ..by_id(&of.queue, found.message_id, None)
     };
     let page = client.peek(request).await?;
     Ok(page.messages.iter().any(|one| one.offset == found.offset))
@@ -172,25 +173,25 @@ async fn is_dead_letter(
 /// refusal offers those that are there.
 async fn find(
     client: &Client,
-    queue: &str,
+    of: &QueueName,
     id: u64,
     offset: Option<u64>,
 ) -> Result<PeekedMessage, Refused> {
-    let mut found = copies(client, queue, id, offset).await?;
+    let mut found = copies(client, of, id, offset).await?;
     let mut refused = match found.len() {
         1 => return Ok(found.remove(0)),
         0 => {
             let place = offset.map_or_else(String::new, |offset| format!(" at offset {offset}"));
             let text = format!(
-                "message {id} is not in `{queue}`{place} any more: it was acknowledged, moved or removed"
+                "message {id} is not in {of}{place} any more: it was acknowledged, moved or removed"
             );
             if offset.is_some() {
-                found = copies(client, queue, id, None).await?;
+                found = copies(client, of, id, None).await?;
             }
             Refused::new(StatusCode::NOT_FOUND, "MESSAGE_NOT_FOUND", &text)
         }
         _ => {
-            let text = format!("several messages in `{queue}` have the id {id}: choose one");
+            let text = format!("several messages in {of} have the id {id}: choose one");
             Refused::field("offset", &text)
         }
     };
@@ -200,11 +201,12 @@ async fn find(
 
 async fn copies(
     client: &Client,
-    queue: &str,
+    of: &QueueName,
     id: u64,
     offset: Option<u64>,
 ) -> Result<Vec<PeekedMessage>, Refused> {
-    let mut request = by_id(queue, id, offset);
+    let mut request = by_id(&of.queue, id, offset);
+    request.group.clone_from(&of.group);
     let most = if offset.is_some() { 1 } else { COPIES_MAX };
     let mut found = Vec::new();
     while found.len() < most {

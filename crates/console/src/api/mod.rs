@@ -20,6 +20,7 @@ mod streams;
 mod topology;
 pub(crate) mod users;
 
+use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Query};
@@ -84,6 +85,15 @@ pub(crate) struct QueueName {
     /// A consumer group of that stream, in calls that take one. Empty means the queue itself.
     #[serde(default)]
     pub(crate) group: String,
+}
+
+impl fmt::Display for QueueName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.group.is_empty() {
+            write!(f, "group `{}` of ", self.group)?;
+        }
+        write!(f, "`{}`", self.queue)
+    }
 }
 
 /// Names a namespace.

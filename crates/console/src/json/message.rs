@@ -73,6 +73,8 @@ pub fn event_json(event: &MessageEvent) -> Value {
         "failure_reason": text(&event.failure_reason),
         "reason": (event.death_reason != 0).then(|| reason(event.death_reason())),
         "to_queue": text(&event.to_queue),
+        "replaced_by": (event.replaced_by != 0).then_some(event.replaced_by),
+        "old_body_sha256": text(&event.old_body_sha256),
     })
 }
 

@@ -1,4 +1,4 @@
-//! What an operator does with one message of any queue: correct it, move it, delete it.
+//! What an operator does with one message of any queue or group: correct it, move it, delete it.
 
 use std::sync::Arc;
 
@@ -43,28 +43,28 @@ impl Placed {
 
     /// Why it was not deleted or moved, if it was not.
     fn answer(&self, outcome: Option<RemovalOutcome>) -> Answer {
-        let (id, queue) = (self.id.0, &self.of.queue);
+        let (id, queue) = (self.id.0, &self.of);
         let (code, reason, text) = match outcome.unwrap_or_default() {
             RemovalOutcome::Ok => return done(),
             RemovalOutcome::NotFound => (
                 StatusCode::NOT_FOUND,
                 "MESSAGE_NOT_FOUND",
-                format!("message {id} is not at its place in `{queue}` any more"),
+                format!("message {id} is not at its place in {queue} any more"),
             ),
             RemovalOutcome::InFlight => (
                 StatusCode::CONFLICT,
                 "MESSAGE_IN_FLIGHT",
-                format!("a consumer holds message {id} now: pause `{queue}` and end the lease"),
+                format!("a consumer holds message {id} now: pause {queue} and end the lease"),
             ),
             RemovalOutcome::TargetFull => (
                 StatusCode::CONFLICT,
                 "QUEUE_FULL",
-                format!("the target is full, so message {id} stays in `{queue}`"),
+                format!("the target is full, so message {id} stays in {queue}"),
             ),
             RemovalOutcome::Unspecified => (
                 StatusCode::BAD_GATEWAY,
                 "OUTCOME_UNKNOWN",
-                format!("this console does not know the cluster's answer: look at `{queue}` again"),
+                format!("this console does not know the cluster's answer: look at {queue} again"),
             ),
         };
         Err(Refused::new(code, reason, &text))
@@ -104,6 +104,7 @@ async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<M
     let Move { message, to } = wanted;
     let request = MoveMessagesRequest {
         queue: message.of.queue.clone(),
+        group: message.of.group.clone(),
         messages: vec![message.reference()],
         to_queue: to,
         ..MoveMessagesRequest::default()
@@ -116,6 +117,7 @@ async fn move_to(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<M
 async fn delete(Extension(shared): Extension<Arc<Shared>>, Json(message): Json<Placed>) -> Answer {
     let request = DeleteMessagesRequest {
         queue: message.of.queue.clone(),
+        group: message.of.group.clone(),
         messages: vec![message.reference()],
         ..DeleteMessagesRequest::default()
     };

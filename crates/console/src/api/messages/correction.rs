@@ -39,7 +39,7 @@ impl Correction {
         client: &Client,
     ) -> Result<(PeekedMessage, proto::Message), Refused> {
         let offset = self.offset.map(u64::from);
-        let found = find(client, &self.of.queue, self.id.0, offset).await?;
+        let found = find(client, &self.of, self.id.0, offset).await?;
         let old = found.message.clone().unwrap_or_default();
         if self.keep_line_ends {
             self.restore_line_ends(&Message::from(old.clone()));

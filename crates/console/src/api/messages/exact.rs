@@ -27,9 +27,9 @@ impl From<Exact> for u64 {
     }
 }
 
-/// The object with its `message_id` and its `offset` as text, if a browser would round them.
+/// The object with its ids and its `offset` as text, if a browser would round them.
 pub(in crate::api) fn with_exact_ids(mut object: Value) -> Value {
-    for name in ["message_id", "offset"] {
+    for name in ["message_id", "replaced_by", "offset"] {
         if let Some(value) = object.get_mut(name)
             && let Some(number) = value.as_u64()
             && number > BROWSER_INTEGER_MAX

@@ -13,7 +13,7 @@ use ticketrail_client::{Client, LeasesOf, MessageState};
 use super::changes::Placed;
 use super::find;
 use crate::Shared;
-use crate::api::{Answer, Refused};
+use crate::api::{Answer, QueueName, Refused};
 
 pub(super) fn routes() -> Router {
     Router::new().route("/api/message/end-lease", post(end))
@@ -33,19 +33,24 @@ impl Holders {
     /// None if the message is not in flight.
     pub(super) async fn of(
         client: &Client,
-        queue: &str,
+        of: &QueueName,
         message: &PeekedMessage,
     ) -> Result<Option<Self>, Refused> {
         if message.state() != MessageState::InFlight {
             return Ok(None);
         }
-        let all = client.lease_holders(queue).await?.holders;
+        let all = client
+            .group(&of.queue, &of.group)
+            .lease_holders()
+            .await?
+            .holders;
         // A node may have forgotten the delivery, or be too old to know events.
         let past = client.message_events(message.message_id).await;
         let mut events = past.unwrap_or_default().events.into_iter();
         let delivery = events.rfind(|event| {
             event.kind() == MessageEventKind::Delivered
-                && (event.queue.as_str(), event.offset) == (queue, message.offset)
+                && (&event.queue, &event.group, event.offset)
+                    == (&of.queue, &of.group, message.offset)
         });
         let address = delivery.map(|event| event.client).unwrap_or_default();
         Ok(Some(Self::among(&all, &address)))
@@ -97,15 +102,15 @@ struct End {
 async fn end(Extension(shared): Extension<Arc<Shared>>, Json(wanted): Json<End>) -> Answer {
     let Placed { of, id, offset } = wanted.message;
     let client = shared.of(&of.namespace);
-    let found = find(&client, &of.queue, id.0, Some(offset.0)).await?;
-    let holders = Holders::of(&client, &of.queue, &found).await?;
+    let found = find(&client, &of, id.0, Some(offset.0)).await?;
+    let holders = Holders::of(&client, &of, &found).await?;
     let Some(holders) = holders.filter(|holders| holders.client == wanted.client) else {
         let text = "that lease has ended meanwhile: look at the message again";
         return Err(Refused::new(StatusCode::CONFLICT, "LEASE_ENDED", text));
     };
     let mut ended = 0;
     for leases in holders.leases {
-        ended += client.end_leases(&of.queue, leases).await?;
+        ended += shared.group(&of).end_leases(leases).await?;
     }
     Ok(Json(json!({ "ended": ended })))
 }
