@@ -103,6 +103,11 @@ export function settingChange({ name, before, after }) {
   return [`${label}: `, words(before), " → ", words(after)];
 }
 
+/** Where something that exists differs from the form. @param {{name: string, before: string, after: string}[]} tuned */
+export function tunedWords(tuned) {
+  return tuned.length > 0 && [" It keeps what an operator has changed.", tuned.map((one) => [" ", settingChange(one), "."])];
+}
+
 /**
  * The form that changes a queue, a stream or a group. It says what would change before it does.
  * @param {{namespace: string, queue: string, group?: string}} of
@@ -159,7 +164,7 @@ export function newQueueForm(namespace, owner = "queue") {
     fill(made);
     const queue = name.value;
     const created = await post("queue/create", { namespace, queue, stream: owner === "stream", settings: settings.read() });
-    fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? " was there already, with these settings." : " is created.");
+    fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? [" was there already", created.tuned.length > 0 ? "." : ", with these settings.", tunedWords(created.tuned)] : " is created.");
   };
   return form(null, h("div", { class: "form" }, field(`Name of the ${owner}`, name)), settings.element, action(`Create the ${owner}`, create, { class: "primary", refused: lacks("configure", { namespace }) }), made);
 }

@@ -14,7 +14,7 @@ import { positionControl } from "./position.js";
 import { publishForm } from "./publish.js";
 import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
-import { newSettings, retention, settingsForm } from "./settings.js";
+import { newSettings, retention, settingsForm, tunedWords } from "./settings.js";
 
 /** @typedef {{namespace: string, queue: string}} QueueName */
 
@@ -78,9 +78,9 @@ function newGroupForm(of) {
   const [start, settings, made] = [positionControl("It begins at", "earliest"), newSettings(of.namespace, "group"), h("p", { role: "status" })];
   const create = async () => {
     fill(made);
-    const { group, already_existed: existed } = await post("group/create", { ...of, group: name.value, start: start.read(), settings: settings.read() });
+    const { group, tuned, already_existed: existed } = await post("group/create", { ...of, group: name.value, start: start.read(), settings: settings.read() });
     fill(made, "The group ", h("a", { href: groupPath(of.namespace, of.queue, group.name) }, named(group.name)),
-      existed ? " was there already, and was not moved." : ` is created, at offset ${count(group.next_offset)}.`);
+      existed ? [" was there already, and was not moved.", tunedWords(tuned)] : ` is created, at offset ${count(group.next_offset)}.`);
   };
   return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary", refused: lacks("operate", { ...of, group: null }) }), made);
 }

@@ -91,7 +91,9 @@ async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>)
     settings::change(&mut wanted, &new.settings)?;
     let client = shared.of(&new.of.namespace);
     let created = client.create_queue(&new.of.queue, wanted).await?;
-    Ok(Json(json!({ "already_existed": created.already_existed })))
+    Ok(Json(
+        json!({ "already_existed": created.already_existed, "tuned": change::settings(&created.tuned) }),
+    ))
 }
 
 async fn change_settings(

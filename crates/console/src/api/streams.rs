@@ -16,7 +16,7 @@ use super::messages::beginning;
 use super::messages::exact::Exact;
 use super::{Answer, QueueName, Refused, done, settings};
 use crate::Shared;
-use crate::json::group;
+use crate::json::{change, group};
 
 /// So many messages are on a page.
 const PAGE_SIZE: u32 = 50;
@@ -125,6 +125,7 @@ async fn create(Extension(shared): Extension<Arc<Shared>>, Json(new): Json<New>)
     Ok(Json(json!({
         "group": created.group.as_ref().map(group::json),
         "already_existed": created.already_existed,
+        "tuned": change::settings(&created.tuned),
     })))
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use ticketrail_client::proto::topology_change::Subject;
-use ticketrail_client::proto::{ChangeKind, TopologyChange};
+use ticketrail_client::proto::{ChangeKind, SettingChange, TopologyChange};
 
 use super::{binding, text};
 
@@ -21,19 +21,22 @@ pub fn json(change: &TopologyChange) -> Value {
         Some(Subject::Binding(binding)) => ("binding", binding::json(binding)),
         None => ("unknown", Value::Null),
     };
-    let settings = change.settings.iter().map(
-        |setting| json!({ "name": setting.name, "before": setting.before, "after": setting.after }),
-    );
     json!({
         "change": kind,
         subject: value,
         "group": text(&change.group),
-        "settings": settings.collect::<Vec<_>>(),
+        "settings": settings(&change.settings),
         "messages": change.messages,
     })
 }
 
-/// The same for a page, with a [`binding::exact`] binding.
+pub(crate) fn settings(changes: &[SettingChange]) -> Value {
+    let one =
+        |one: &SettingChange| json!({ "name": one.name, "before": one.before, "after": one.after });
+    changes.iter().map(one).collect()
+}
+
+/// A change for a page, with a [`binding::exact`] binding.
 pub(crate) fn exact(change: &TopologyChange) -> Value {
     let mut object = json(change);
     if let Some(Subject::Binding(binding)) = &change.subject {
