@@ -11,6 +11,9 @@ import { table } from "./table.js";
 
 /** @typedef {import("./live.js").Queue} Queue */
 
+/** A queue counts as stuck only after about so many looks, and a user's looks begin at the login. */
+const LOOKS_TO_JUDGE = 25;
+
 /** All queues but those of playgrounds. */
 export function realQueues() {
   return [...live.queues.values()].filter((queue) => !isPlayed(queue));
@@ -28,7 +31,8 @@ export function overviewPage(params) {
     const [queues, readers] = [realQueues(), [...live.groups.values()].filter((group) => !isPlayed(group))];
     const { lines, more, more_aside } = live.needs;
     const isKnown = live.connected && live.cluster.nodes.length > 0 && !outage();
-    const well = lines.length > 0 ? "Nothing needs you now." : "All is well: nothing grows, is stuck, fails or gets lost.";
+    const well = live.version < LOOKS_TO_JUDGE ? "Nothing so far. A queue that grows or is stuck shows after about half a minute."
+      : lines.length > 0 ? "Nothing needs you now." : "All is well: nothing grows, is stuck, fails or gets lost.";
     needs.show(lines, { more: more + more_aside, well: isKnown ? well : undefined });
     refill(totals, totalsOf([...queues, ...readers]));
     refill(nodes, live.cluster.nodes.map(nodeItem));

@@ -144,6 +144,8 @@ impl History {
         let own_from = own.first().map_or(look.at, |first| first.0);
         let mut samples = match incarnation {
             _ if own_from.saturating_add(span_ms) <= look.at => Vec::new(),
+            // The list of queues is an old one, so it must not open newer samples.
+            _ if own.is_empty() && look.cluster.error.is_some() => Vec::new(),
             None => record.sum_of(watched, span_ms),
             Some(id) if watched.any(|queue| queue.id == id) => record.over(incarnation, span_ms),
             Some(_) => Vec::new(),
