@@ -194,6 +194,10 @@ impl Client {
             producer: Some(sequence),
             ..self.publish_request(batch)
         };
+        let end = first_sequence.saturating_add(request.items.len() as u64);
+        if end > producer.last_sequence + 1 {
+            producer.claims.claim();
+        }
         self.send_batch(Repeat::Always, request).await
     }
 

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
+use super::claim::Claim;
 use super::setbacks::Counters;
 use super::window::{Progress, Window};
 use super::{Command, OpenedProducer, Reply};
@@ -42,6 +43,9 @@ const END_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Driver {
     client: Client,
     opened: OpenedProducer,
+    /// `None` if the program has chosen the sequences.
+    claim: Option<Claim>,
+    has_had_stream: bool,
     give_up_after: Duration,
     commands: mpsc::Receiver<Command>,
     failure: Arc<OnceLock<Error>>,
@@ -62,6 +66,8 @@ struct Session {
     endpoint: String,
     /// `host:port` of the leader, where it is another node.
     leader_address: String,
+    /// The last stored sequence when the stream was opened.
+    last_sequence: u64,
     credit_messages: usize,
     credit_bytes: usize,
     /// The largest body that the node takes.
@@ -94,19 +100,23 @@ impl Driver {
     pub(super) fn new(
         client: Client,
         opened: OpenedProducer,
-        first_sequence: u64,
+        first_sequence: Option<u64>,
         (give_up_after, strict): (Duration, bool),
         commands: mpsc::Receiver<Command>,
         (failure, setbacks): (&Arc<OnceLock<Error>>, &Arc<Counters>),
     ) -> Self {
+        let claim = opened.claims.claim();
+        let first = first_sequence.unwrap_or(opened.last_sequence + 1).max(1);
         Self {
             client,
             opened,
+            claim: first_sequence.is_none().then_some(claim),
+            has_had_stream: false,
             give_up_after,
             commands,
             failure: failure.clone(),
             setbacks: setbacks.clone(),
-            window: Window::new(first_sequence, strict),
+            window: Window::new(first, strict),
             stuck_since: None,
             closing: false,
             outage: Outage::default(),
@@ -204,6 +214,9 @@ impl Driver {
                 let mut session = self.towards_leader(session).await;
                 index = session.index;
                 tracing::debug!(endpoint = session.endpoint, "publish stream opened");
+                if !std::mem::replace(&mut self.has_had_stream, true) && self.claim.is_some() {
+                    self.window.continue_after(session.last_sequence);
+                }
                 self.window.restart(session.body_max);
                 self.drive(&mut session, backoff).await
             }
@@ -291,6 +304,7 @@ impl Driver {
                         inbound,
                         endpoint,
                         leader_address: opened.leader_address,
+                        last_sequence: opened.last_sequence,
                         credit_messages: opened.credit_messages as usize,
                         credit_bytes: usize::try_from(opened.credit_bytes).unwrap_or(usize::MAX),
                         body_max: match opened.body_bytes_max {
@@ -318,6 +332,11 @@ impl Driver {
             if self.window.is_empty() && self.closing {
                 drop(outbound);
                 return self.end(session).await;
+            }
+            if !self.window.is_empty()
+                && let Some(Err(error)) = self.claim.as_ref().map(Claim::check)
+            {
+                return End::Fatal(error);
             }
             if self.is_stuck_for_too_long() && !self.awaits_last_answer(session) {
                 let error = session.last_refusal.take();

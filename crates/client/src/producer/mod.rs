@@ -1,5 +1,6 @@
 //! Publishing many messages, each stored once: a handle, and a task that owns the stream.
 
+mod claim;
 mod driver;
 mod names;
 mod setbacks;
@@ -21,6 +22,7 @@ use crate::client::Client;
 use crate::error::{Error, Result};
 use crate::message::Message;
 use crate::publish::{Publication, Published};
+use claim::Claims;
 use driver::Driver;
 use setbacks::Counters;
 pub use setbacks::Setbacks;
@@ -36,6 +38,7 @@ pub struct OpenedProducer {
     pub(crate) id: Bytes,
     pub(crate) epoch: u32,
     pub(crate) last_sequence: u64,
+    pub(crate) claims: Claims,
 }
 
 impl OpenedProducer {
@@ -117,6 +120,9 @@ impl ProducerBuilder {
     }
 
     /// Uses a producer that [`Client::open_producer`] gave, which looked at what was [`expected`](Self::expected).
+    ///
+    /// It may have been used before: without a [`first_sequence`](Self::first_sequence), the producer continues after the last message
+    /// that is stored by then. It ends with `PRODUCER_FENCED` when a clone of `opened` is used for new messages.
     #[must_use]
     pub fn opened(mut self, opened: OpenedProducer) -> Self {
         self.opened = Some(opened);
@@ -167,10 +173,6 @@ impl ProducerBuilder {
                 opening.await?
             }
         };
-        let first = self
-            .first_sequence
-            .unwrap_or(opened.last_sequence + 1)
-            .max(1);
         let (commands, queue) = mpsc::channel(QUEUED_MAX);
         let failure = Arc::new(OnceLock::new());
         let behaviour = (self.give_up_after, self.strict);
@@ -178,7 +180,7 @@ impl ProducerBuilder {
         let driver = Driver::new(
             self.client,
             opened.clone(),
-            first,
+            self.first_sequence,
             behaviour,
             queue,
             (&failure, &setbacks),

@@ -3,7 +3,7 @@
 use ticketrail_api::Reason;
 use ticketrail_api::v1::{self, ProducerExpectation};
 
-use super::OpenedProducer;
+use super::{Claims, OpenedProducer};
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::error::{Error, Result};
@@ -46,6 +46,7 @@ impl Client {
             id: response.producer_id,
             epoch: response.epoch,
             last_sequence: response.last_sequence,
+            claims: Claims::default(),
         };
         as_expected(&name, expected, &opened)?;
         Ok(opened)
@@ -138,6 +139,7 @@ mod tests {
             id: bytes::Bytes::new(),
             epoch: 1,
             last_sequence,
+            claims: Claims::default(),
         };
         use ProducerExpectation::{Known, New, Unspecified};
         for (expected, last_sequence, reason) in [

@@ -139,6 +139,11 @@ impl<R> Window<R> {
         }
     }
 
+    /// Numbers the messages from the sequence after this one. None may have been sent.
+    pub(super) fn continue_after(&mut self, last_sequence: u64) {
+        self.first = self.first.max(last_sequence + 1);
+    }
+
     pub(super) fn len(&self) -> usize {
         self.entries.len()
     }

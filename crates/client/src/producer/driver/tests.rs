@@ -42,6 +42,7 @@ fn session_with_full_queue(client: &Client, delay: Duration) -> Session {
     let body = EncodeBody::new_client(codec.encoder(), answers, None, None);
     Session {
         index: 0,
+        last_sequence: 0,
         outbound,
         inbound: Streaming::new_request(codec.decoder(), body, None, None),
         endpoint: "node".into(),
@@ -66,10 +67,11 @@ async fn given_up(delay: Duration) -> (Error, Duration) {
         id: Bytes::new(),
         epoch: 1,
         last_sequence: 0,
+        claims: Default::default(),
     };
     let (_handle, commands) = mpsc::channel(1);
     let shared = (&Arc::default(), &Arc::default());
-    let mut driver = Driver::new(client, opened, 1, (PATIENCE, false), commands, shared);
+    let mut driver = Driver::new(client, opened, None, (PATIENCE, false), commands, shared);
     let item = v1::PublishItem {
         message: Some(Message::new("body").into()),
         ..Default::default()
