@@ -223,7 +223,8 @@ impl ConsumerBuilder {
     ///
     /// | the transaction | the worker |
     /// | --- | --- |
-    /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease |
+    /// | has no answer, or a queue is full | repeats it for as long as it takes, and keeps the lease; that does not count for the [`job_timeout`](Self::job_timeout) |
+    /// | drops a result for its [`deduplication_id`](crate::Message::deduplication_id) | logs a warning |
     /// | is refused because the lease was lost | counts the message as [`lost`](crate::WorkSummary::lost); nothing is published |
     /// | is refused for good, such as with `UNROUTABLE` | gives the message back as failed, with the refusal as the reason |
     ///

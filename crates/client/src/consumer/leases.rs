@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use foldhash::HashMap;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -31,12 +32,22 @@ struct Held {
     end: Instant,
     /// Made when somebody wants to know.
     lost: Option<CancellationToken>,
+    /// See [`Leases::watch_revocation`].
+    revoked: Option<oneshot::Sender<()>>,
 }
 
 impl Leases {
     pub(super) fn add(&mut self, receipt: Bytes, key: Key, end: Instant) {
-        let lost = None;
-        self.held.insert(receipt, Held { key, end, lost });
+        let (lost, revoked) = (None, None);
+        self.held.insert(
+            receipt,
+            Held {
+                key,
+                end,
+                lost,
+                revoked,
+            },
+        );
     }
 
     /// How long leases of the current stream last.
@@ -83,8 +94,8 @@ impl Leases {
 
     /// It ended on the server.
     pub(super) fn lose(&mut self, receipt: &Receipt) {
-        if let Some(held) = self.held.remove(receipt.as_bytes()) {
-            held.tell();
+        if let Some(mut held) = self.held.remove(receipt.as_bytes()) {
+            held.lose(&self.renewals);
         }
     }
 
@@ -93,7 +104,7 @@ impl Leases {
         self.held.retain(|_, held| {
             let keep = !lost.contains(&held.key);
             if !keep {
-                held.tell();
+                held.lose(&self.renewals);
             }
             keep
         });
@@ -121,6 +132,13 @@ impl Leases {
         (held.lost.get_or_insert_default().clone(), earlier)
     }
 
+    /// Gets a value if the cluster ends the lease before its time, and not with its session. `None` if it is not held.
+    pub(super) fn watch_revocation(&mut self, receipt: &Receipt) -> Option<oneshot::Receiver<()>> {
+        let (revoked, watcher) = oneshot::channel();
+        self.held.get_mut(receipt.as_bytes())?.revoked = Some(revoked);
+        Some(watcher)
+    }
+
     /// Tells those whose lease should be over by now, as far as is known here; when to ask again. Such a lease is
     /// still held: it may last longer than is known, and then its settlement still counts.
     pub(super) fn overdue(&mut self, now: Instant) -> Option<Instant> {
@@ -138,6 +156,16 @@ impl Held {
     fn end(&self, renewals: &Renewals) -> Instant {
         let renewed = renewals.end(self.key);
         renewed.map_or(self.end, |end| end.max(self.end))
+    }
+
+    fn lose(&mut self, renewals: &Renewals) {
+        self.tell();
+        if let Some(revoked) = self.revoked.take()
+            && Instant::now() < self.end(renewals)
+        {
+            // The handler may have ended.
+            let _ = revoked.send(());
+        }
     }
 
     fn tell(&self) {
@@ -185,6 +213,18 @@ mod tests {
         assert!(!leases.is_held(&receipt("a")) && !leases.is_held(&receipt("b")));
         let (late, _) = leases.watch(&receipt("a"));
         assert!(late.is_cancelled(), "who asks late hears it at once");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_that_expires_or_ends_with_its_session_is_not_revoked() {
+        let mut leases = held(Instant::now());
+        leases.add(Bytes::from("c"), 3, Instant::now() + 3 * SECOND);
+        let watchers = ["a", "b", "c"].map(|name| leases.watch_revocation(&receipt(name)));
+        tokio::time::advance(2 * SECOND).await;
+        leases.lose_keys(&HashSet::from([1, 2]));
+        leases.lose_all();
+        let revoked = watchers.map(|watcher| watcher.unwrap().try_recv().is_ok());
+        assert_eq!(revoked, [false, true, false]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The lease of a delivery that a handler works on.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ticketrail_api::v1::SettleOutcome;
 use tokio::sync::oneshot;
@@ -59,6 +60,28 @@ impl Worked {
         }
         let extended = self.lease.settle_soon(Settlement::Extend(lease), "");
         matches!(extended.await, Ok(SettleOutcome::Ok))
+    }
+
+    /// Waits for the end of the lease. `true`, after `grace` more, if an operator or a seek has taken the message away.
+    pub(crate) async fn is_revoked(&self, grace: Duration) -> bool {
+        let watcher = self
+            .shared()
+            .lock()
+            .ledger
+            .leases()
+            .watch_revocation(self.receipt());
+        if let Some(watcher) = watcher
+            && watcher.await.is_err()
+        {
+            return false;
+        }
+        tokio::time::sleep(grace).await;
+        // The stream also reports a lease that the handler has settled by its receipt. An extension tells the two apart.
+        let extended = self.lease.settle_soon(Settlement::Extend(grace), "").await;
+        matches!(
+            extended,
+            Ok(SettleOutcome::LeaseLost | SettleOutcome::NotFound)
+        )
     }
 
     /// Lets go of a lease that had ended before its handler was called.

@@ -18,8 +18,11 @@ use crate::consumer::Worked;
 use crate::convert::millis;
 use crate::delivery::Delivery;
 use crate::error::Error;
-use crate::publish::Publication;
+use crate::publish::{Publication, Published};
 use crate::receive::Settlement;
+
+/// How long a handler may go on after its message was taken away. A healthy one gets to its end, or notices `Job::lease_lost`.
+const REVOKED_GRACE: Duration = Duration::from_secs(2);
 
 /// The program's function, and what its calls need.
 pub(super) struct Handler<H> {
@@ -81,7 +84,16 @@ where
         let called = async { (self.function)(job).await.map(O::publications) };
         let called = AssertUnwindSafe(called).catch_unwind();
         let job_timeout = self.job_timeout;
-        let ended = timeout(job_timeout, called).await.unwrap_or_else(|_| {
+        let ended = tokio::select! {
+            biased;
+            ended = timeout(job_timeout, called) => ended,
+            true = worked.is_revoked(REVOKED_GRACE) => {
+                about.revoked();
+                worked.settle(Settlement::Release, "", false);
+                return false;
+            }
+        };
+        let ended = ended.unwrap_or_else(|_| {
             let why = format!("it did not end within {job_timeout:?} (`job_timeout`)");
             Ok(Err(Failure::without_location(why)))
         });
@@ -109,10 +121,13 @@ where
     async fn commit(&self, output: Vec<Publication>, worked: Worked, about: About) -> bool {
         worked.begin_transaction();
         let committed = output::commit(&self.client, &about.queue, worked.receipt(), output).await;
-        let Err(error) = committed else {
-            worked.end_transaction(Ok(SettleOutcome::Ok));
-            about.handled(true);
-            return true;
+        let error = match committed {
+            Ok(published) => {
+                about.committed(&published);
+                worked.end_transaction(Ok(SettleOutcome::Ok));
+                return true;
+            }
+            Err(error) => error,
         };
         if error.refused_settlements().is_empty() {
             fail(&Failure::without_location(error.to_string()), worked, about);
@@ -167,6 +182,33 @@ impl About {
                 "handled after the lease was lost: it counts if nobody else got the message"
             ),
         }
+    }
+
+    fn committed(&self, published: &[Published]) {
+        let (queue, message_id) = (&*self.queue, self.message_id);
+        // The results of a repeated transaction have the queues that stored them.
+        for dropped in published
+            .iter()
+            .filter(|one| one.duplicate && one.queues == 0)
+        {
+            let duplicate_of = dropped.message_id;
+            tracing::warn!(
+                queue,
+                message_id,
+                duplicate_of,
+                "a result is not stored: it has the `deduplication_id` of an earlier message"
+            );
+        }
+        self.handled(true);
+    }
+
+    fn revoked(&self) {
+        let (queue, message_id) = (&*self.queue, self.message_id);
+        tracing::warn!(
+            queue,
+            message_id,
+            "the lease was ended, and the handler still runs: it is dropped"
+        );
     }
 
     fn output_dropped(&self, error: &Error) {

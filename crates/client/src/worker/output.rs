@@ -6,7 +6,7 @@ use tonic::Code;
 use crate::client::Client;
 use crate::delivery::Receipt;
 use crate::error::{Error, Result};
-use crate::publish::Publication;
+use crate::publish::{Publication, Published};
 use crate::random_id::random_id;
 use crate::retry::Backoff;
 use crate::transaction::Transaction;
@@ -37,13 +37,14 @@ pub(super) async fn commit(
     queue: &str,
     receipt: &Receipt,
     publications: Vec<Publication>,
-) -> Result<()> {
+) -> Result<Vec<Published>> {
     let ack = Transaction::new().ack(receipt).request_id(random_id());
     let transaction = publications.into_iter().fold(ack, Transaction::publish);
     let (mut backoff, mut has_warned, mut is_unknown) = (Backoff::default(), false, false);
     loop {
-        let Err(error) = client.transact(transaction.clone()).await else {
-            return Ok(());
+        let error = match client.transact(transaction.clone()).await {
+            Ok(done) => return Ok(done.published),
+            Err(error) => error,
         };
         is_unknown |= error.is_outcome_unknown();
         if !may_succeed_later(&error) {
