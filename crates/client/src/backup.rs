@@ -44,7 +44,7 @@ impl Client {
         let pool = &self.shared.pool;
         let pick = pool.pick(Instant::now());
         match Self::backup_at(pick.clone()).await {
-            Err(error) if pool.has_new_login(&pick, &error) => {
+            Err(error) if pool.has_new_login(&pick, &error).await => {
                 Self::backup_at(pool.pick(Instant::now())).await
             }
             answer => answer,

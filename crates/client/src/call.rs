@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use ticketrail_api::Reason;
 use ticketrail_api::unary::{AnyCodec, Outgoing, Unary, decode};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
@@ -161,7 +161,8 @@ impl Client {
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
                 Err(_) => Error::timed_out(&pick.endpoint, timeout),
             };
-            if !is_login_renewed && self.shared.pool.has_new_login(&pick, &error) {
+            let renewal = || self.shared.pool.has_new_login(&pick, &error);
+            if !is_login_renewed && timeout_at(attempts.deadline, renewal()).await == Ok(true) {
                 is_login_renewed = true;
                 continue;
             }

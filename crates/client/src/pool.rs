@@ -115,11 +115,11 @@ impl Pool {
         self.endpoints().any(endpoints::is_socket)
     }
 
-    /// Whether the login of this attempt was refused, and the token's file has another one by now.
-    pub(crate) fn has_new_login(&self, pick: &Pick, error: &Error) -> bool {
+    /// Whether the login of this attempt was refused, and the token's file has another one now or soon.
+    pub(crate) async fn has_new_login(&self, pick: &Pick, error: &Error) -> bool {
         match (self.way.authorization(), &pick.authorization) {
             (Some(authorization), Some(sent)) => {
-                error.is(Reason::NotLoggedIn) && authorization.renew(sent)
+                error.is(Reason::NotLoggedIn) && authorization.renew(sent).await
             }
             _ => false,
         }
@@ -227,6 +227,9 @@ impl Pool {
     }
 
     pub(crate) fn succeeded(&self, index: usize) {
+        if let Some(authorization) = self.way.authorization() {
+            authorization.accepted();
+        }
         self.change(index, |health| {
             health.failures = 0;
             health.avoid_until = None;

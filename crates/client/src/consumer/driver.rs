@@ -166,10 +166,9 @@ impl Driver {
         }
         let pick = self.options.client.shared.pool.pick(Instant::now());
         let end = self.stream_at(pick.clone(), backoff, down_since).await;
+        let pool = &self.options.client.shared.pool;
         match end {
-            End::Fatal(error) if self.options.client.shared.pool.has_new_login(&pick, &error) => {
-                End::Left
-            }
+            End::Fatal(error) if pool.has_new_login(&pick, &error).await => End::Left,
             end => end,
         }
     }

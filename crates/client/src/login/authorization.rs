@@ -1,14 +1,21 @@
 //! The metadata `authorization` of a client's calls.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{PoisonError, RwLock};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use tokio::time::{Instant, sleep};
 use tonic::metadata::AsciiMetadataValue;
 
 use super::{Login, invalid, secret_file};
 use crate::error::Result;
+
+/// How long the file of a token that has ended may take to get the new one, and how often it is read meanwhile.
+const ROTATION_MAX: Duration = Duration::from_secs(5);
+const READ_EVERY: Duration = Duration::from_millis(100);
 
 /// A value of `authorization`. It is marked as sensitive, so `Debug` does not show it.
 pub(crate) type Header = AsciiMetadataValue;
@@ -17,6 +24,8 @@ pub(crate) type Header = AsciiMetadataValue;
 pub(crate) struct Authorization {
     header: RwLock<Header>,
     token_file: Option<PathBuf>,
+    /// The cluster has accepted a call since the last vain wait for a new token.
+    has_worked: AtomicBool,
 }
 
 impl Authorization {
@@ -24,12 +33,20 @@ impl Authorization {
     pub(crate) fn of(login: &Login) -> Result<Option<Self>> {
         let (header, token_file) = match login {
             Login::Token(token) => (bearer(token, "the token")?, None),
-            Login::TokenFile(path) => (bearer_in(path)?, Some(path.clone())),
+            Login::TokenFile(path) => {
+                // The program may change its folder.
+                let full = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+                (bearer_in(path)?, Some(full))
+            }
             Login::Password { user, password } => (basic(user, password)?, None),
             Login::Certificate { .. } => return Ok(None),
         };
         let header = RwLock::new(header);
-        Ok(Some(Self { header, token_file }))
+        Ok(Some(Self {
+            header,
+            token_file,
+            has_worked: AtomicBool::new(false),
+        }))
     }
 
     pub(crate) fn header(&self) -> Header {
@@ -37,16 +54,34 @@ impl Authorization {
         header.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    pub(crate) fn accepted(&self) {
+        self.has_worked.store(true, Relaxed);
+    }
+
     /// Reads the token's file again. Says whether the token is another one now than that which was refused.
-    pub(crate) fn renew(&self, refused: &Header) -> bool {
+    ///
+    /// A rotation may end the old token before it writes the file. So if the token has worked, this waits for the file.
+    pub(crate) async fn renew(&self, refused: &Header) -> bool {
         let Some(path) = &self.token_file else {
             return false;
         };
-        match bearer_in(path) {
-            Ok(new) => *self.header.write().unwrap_or_else(PoisonError::into_inner) = new,
-            Err(error) => tracing::warn!(%error, "the token was refused, and there is no new one"),
+        let deadline = Instant::now() + ROTATION_MAX;
+        loop {
+            let read = bearer_in(path).map(|new| {
+                *self.header.write().unwrap_or_else(PoisonError::into_inner) = new;
+            });
+            if self.header() != *refused {
+                return true;
+            }
+            if !self.has_worked.load(Relaxed) || Instant::now() >= deadline {
+                self.has_worked.store(false, Relaxed);
+                if let Err(error) = read {
+                    tracing::warn!(%error, "the token was refused, and there is no new one");
+                }
+                return false;
+            }
+            sleep(READ_EVERY).await;
         }
-        self.header() != *refused
     }
 }
 

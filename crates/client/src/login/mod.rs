@@ -31,6 +31,7 @@ pub enum Login {
     /// A token, as `ticketrail user create` prints it.
     Token(String),
     /// A file with a token. It is read again when the cluster refuses the token, so a running program follows a rotation.
+    /// If the token had worked, the client waits up to 5 s for a new one.
     TokenFile(PathBuf),
     /// A user's name and password.
     Password {

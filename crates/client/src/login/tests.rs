@@ -166,3 +166,25 @@ async fn a_token_file_is_read_again_after_a_refusal() {
     assert_eq!(sent, ["Bearer old", "Bearer new"]);
     assert!(answer.is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_file_of_a_token_that_has_worked_is_waited_for_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("token");
+    std::fs::write(&path, "old\n").unwrap();
+    let client = client(Login::TokenFile(path.clone()), LOOPBACK).unwrap();
+    assert!(attempts(&client, "Bearer old").await.1.is_ok());
+    let rotation = async {
+        for text in ["", "new\n"] {
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            std::fs::write(&path, text).unwrap();
+        }
+    };
+    let ((sent, _), ()) = tokio::join!(attempts(&client, "Bearer new"), rotation);
+    assert_eq!(sent, ["Bearer old", "Bearer new"]);
+    for seconds in [5, 0] {
+        let begun = tokio::time::Instant::now();
+        assert!(attempts(&client, "Bearer third").await.1.is_err());
+        assert_eq!(begun.elapsed().as_secs(), seconds);
+    }
+}

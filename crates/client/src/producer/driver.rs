@@ -224,7 +224,7 @@ impl Driver {
         };
         let pool = &self.client.shared.pool;
         match &end {
-            End::Broken(error) | End::Fatal(error) if pool.has_new_login(&pick, error) => {
+            End::Broken(error) | End::Fatal(error) if pool.has_new_login(&pick, error).await => {
                 return End::Left;
             }
             End::Broken(error) if error.is_about_access() => {}
