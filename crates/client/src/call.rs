@@ -266,7 +266,14 @@ impl<'a> Attempts<'a> {
             self.unreachable.insert(pick.index);
         } else {
             self.unreachable.remove(&pick.index);
-            self.answered = Some(error.clone());
+            // The last attempt is often cut off before the node says the same again.
+            let has_no_leader = self
+                .answered
+                .as_ref()
+                .is_some_and(|last| last.is(Reason::NoLeader));
+            if !(has_no_leader && error.is_connection()) {
+                self.answered = Some(error.clone());
+            }
         }
 
         // A node that is not there, or stops, costs nothing: ask the next one at once.

@@ -383,6 +383,7 @@ mod delivery;
 mod endpoints;
 mod environment;
 mod error;
+mod failed_streams;
 mod failure_reason;
 mod health;
 mod jobs;

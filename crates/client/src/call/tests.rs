@@ -326,3 +326,10 @@ async fn names_all_endpoints_when_none_answers() {
         "{text}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_leader_is_reported_although_the_last_node_gave_no_answer() {
+    let (result, _) = fails_first(Repeat::IfNothingDone, vec![no_leader(), broken()]).await;
+    let error = result.unwrap_err();
+    assert!(error.is(Reason::NoLeader) && error.is_outcome_unknown());
+}

@@ -21,13 +21,12 @@ use super::session::{SILENCE_MAX, Session, Stopped, ended};
 use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
 use crate::error::{Error, Result};
+use crate::failed_streams::FailedStreams;
 use crate::outage::Outage;
 use crate::pool::Pick;
 use crate::retry::{Backoff, TurnedAway};
 use crate::tls::TlsFailures;
 
-/// How long opening a stream may take before another node is asked.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long settling by receipt may hold up taking the session over, whose grace is limited.
 const SETTLE_FIRST_MAX: Duration = Duration::from_secs(2);
 /// How long the settlements of a call that reached no node wait for the next attempt.
@@ -49,6 +48,7 @@ pub(super) struct Driver {
     /// Settlements by receipt that are on their way.
     by_receipt: JoinSet<()>,
     outage: Outage,
+    failed: FailedStreams,
     tls_failures: TlsFailures,
 }
 
@@ -81,6 +81,7 @@ impl Driver {
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
             outage: Outage::default(),
+            failed: FailedStreams::default(),
             tls_failures: TlsFailures::default(),
         }
     }
@@ -115,10 +116,11 @@ impl Driver {
                 }
             };
             self.shared.lock().ledger.stream_broke();
-            if down_since.elapsed() >= self.patience(&error) {
-                let error = match error.is_connection() {
-                    true => self.options.client.none_answered(error),
-                    false => error,
+            let cause = self.failed.cause(&error);
+            if down_since.elapsed() >= self.patience(&cause) {
+                let error = match cause.is_connection() {
+                    true => self.options.client.none_answered(cause),
+                    false => cause,
                 };
                 return self.finish(Some(error)).await;
             }
@@ -132,7 +134,7 @@ impl Driver {
                 true => Duration::ZERO,
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };
-            self.note_outage(&error, pause);
+            self.note_outage(&cause, pause);
             tokio::time::sleep(pause).await;
         }
     }
@@ -179,14 +181,15 @@ impl Driver {
         backoff: &mut Backoff,
         down_since: &mut Instant,
     ) -> End {
-        let opening = tokio::time::timeout(OPEN_TIMEOUT, self.open(pick.clone())).await;
-        let opening =
-            opening.unwrap_or_else(|_| Err(Error::timed_out(&pick.endpoint, OPEN_TIMEOUT)));
+        let limit = self.failed.open_timeout(&self.options.client);
+        let opening = tokio::time::timeout(limit, self.open(pick.clone())).await;
+        let opening = opening.unwrap_or_else(|_| Err(Error::timed_out(&pick.endpoint, limit)));
         let (mut session, opened) = match opening {
             Ok(opened) => opened,
             Err(error) => return self.open_failed(&pick, error),
         };
         self.options.client.shared.pool.succeeded(pick.index);
+        self.failed = FailedStreams::default();
         self.begin(&mut session, opened);
         let end = self.drive(&mut session, backoff).await;
         *down_since = Instant::now();

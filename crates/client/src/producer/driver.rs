@@ -20,6 +20,7 @@ use super::{Command, OpenedProducer, Reply};
 use crate::client::Client;
 use crate::convert::millis;
 use crate::error::{Error, Result};
+use crate::failed_streams::FailedStreams;
 use crate::outage::Outage;
 use crate::pool::{Pick, StreamCount};
 use crate::publish::Published;
@@ -29,8 +30,6 @@ use crate::retry::{Backoff, TurnedAway};
 const UNCONFIRMED_MAX: usize = 1_024;
 /// Frames between the driver and the connection.
 const FRAMES_MAX: usize = 4;
-/// How long opening a stream may take before another node is asked.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the leader may take to open the stream that another node has opened already.
 const LEADER_OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long sent messages may go without any frame from the server before another node is asked.
@@ -55,6 +54,7 @@ pub(super) struct Driver {
     stuck_since: Option<Instant>,
     closing: bool,
     outage: Outage,
+    failed: FailedStreams,
 }
 
 /// One open stream.
@@ -120,6 +120,7 @@ impl Driver {
             stuck_since: None,
             closing: false,
             outage: Outage::default(),
+            failed: FailedStreams::default(),
         }
     }
 
@@ -146,8 +147,9 @@ impl Driver {
                     continue;
                 }
             };
+            let cause = self.failed.cause(&error);
             if self.is_stuck_for_too_long() || !error_invites_retry(&error) {
-                return self.fail(error);
+                return self.fail(cause);
             }
             self.setbacks.note(&error);
             let shared = &self.client.shared;
@@ -156,7 +158,7 @@ impl Driver {
                 false => backoff.next_within(&shared.stream_budget, error.retry_after()),
             };
             let pause = pause.min(self.give_up_after);
-            self.note_outage(&error, pause);
+            self.note_outage(&cause, pause);
             tokio::time::sleep(pause).await;
         }
     }
@@ -204,7 +206,7 @@ impl Driver {
     async fn session(&mut self, backoff: &mut Backoff) -> End {
         let pick = self.client.shared.pool.pick(Instant::now());
         let mut index = pick.index;
-        let limit = OPEN_TIMEOUT.min(self.patience());
+        let limit = self.failed.open_timeout(&self.client).min(self.patience());
         let opened = match tokio::time::timeout(limit, self.open(pick.clone())).await {
             Ok(opened) => opened,
             Err(_) => Err(Error::timed_out(&pick.endpoint, limit)),
@@ -213,6 +215,7 @@ impl Driver {
             Ok(session) => {
                 let mut session = self.towards_leader(session).await;
                 index = session.index;
+                self.failed = FailedStreams::default();
                 tracing::debug!(endpoint = session.endpoint, "publish stream opened");
                 if !std::mem::replace(&mut self.has_had_stream, true) && self.claim.is_some() {
                     self.window.continue_after(session.last_sequence);
@@ -232,6 +235,9 @@ impl Driver {
             End::Broken(error) if error.names_others() => pool.note(index, error, Instant::now()),
             End::Broken(_) => pool.failed(index, Instant::now()),
             End::Left | End::Closed | End::Fatal(_) => {}
+        }
+        if let End::Broken(error) = &end {
+            self.failed.note(index, error);
         }
         end
     }

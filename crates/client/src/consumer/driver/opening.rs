@@ -41,6 +41,7 @@ impl Driver {
         if let End::Broken(error) = &end
             && !error.is(Reason::SessionNotFound)
         {
+            self.failed.note(pick.index, error);
             self.stream_failed(pick, error);
         }
         end

@@ -1,0 +1,81 @@
+//! What a producer or consumer has learned from its failed attempts since its last stream.
+
+use std::time::Duration;
+
+use crate::client::Client;
+use crate::error::{CONNECT_FAILED, Error, TIMED_OUT, TLS_FAILED};
+
+/// How long opening a stream may take before another node is asked.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same with a TLS handshake, which a busy node lets wait for 5 s.
+const BUSY_OPEN_TIMEOUT: Duration = Duration::from_secs(8);
+
+#[derive(Debug, Default)]
+pub(crate) struct FailedStreams {
+    /// The last failure at a node that is running, with the index of that node.
+    answer: Option<(usize, Error)>,
+    has_timed_out: bool,
+}
+
+impl FailedStreams {
+    pub(crate) fn note(&mut self, index: usize, error: &Error) {
+        self.has_timed_out |= error.reason() == TIMED_OUT;
+        if !is_silence(error) {
+            self.answer = Some((index, error.clone()));
+        } else if error.reason() == CONNECT_FAILED {
+            self.answer.take_if(|(node, _)| *node == index);
+        }
+    }
+
+    /// What to report for the last error. One node's answer says more than another's silence.
+    pub(crate) fn cause(&self, last: &Error) -> Error {
+        match &self.answer {
+            Some((_, answer)) if is_silence(last) => answer.clone(),
+            _ => last.clone(),
+        }
+    }
+
+    /// The first silent node is left soon, since it may be frozen. The next ones get the time that a busy node needs.
+    pub(crate) fn open_timeout(&self, client: &Client) -> Duration {
+        match self.has_timed_out && client.is_encrypted() {
+            true => client.timeout.clamp(OPEN_TIMEOUT, BUSY_OPEN_TIMEOUT),
+            false => OPEN_TIMEOUT,
+        }
+    }
+}
+
+fn is_silence(error: &Error) -> bool {
+    error.is_connection() && error.reason() != TLS_FAILED
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dead_node_does_not_hide_what_a_running_one_says() {
+        let mut failed = FailedStreams::default();
+        for (index, reason, cause) in [
+            (0, CONNECT_FAILED, CONNECT_FAILED),
+            (1, "NO_LEADER", "NO_LEADER"),
+            (0, CONNECT_FAILED, "NO_LEADER"),
+            (1, TIMED_OUT, "NO_LEADER"),
+            (1, TLS_FAILED, TLS_FAILED),
+            (0, CONNECT_FAILED, TLS_FAILED),
+            (1, CONNECT_FAILED, CONNECT_FAILED),
+        ] {
+            let error = Error::new(tonic::Code::Unavailable, reason, "");
+            failed.note(index, &error);
+            assert_eq!(failed.cause(&error).reason(), cause);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_handshake_gets_more_time_after_a_timeout() {
+        let client = Client::connect_lazy("https://127.0.0.1:1").unwrap();
+        let mut failed = FailedStreams::default();
+        assert_eq!(failed.open_timeout(&client), OPEN_TIMEOUT);
+        failed.note(0, &Error::timed_out("a", OPEN_TIMEOUT));
+        assert_eq!(failed.open_timeout(&client), BUSY_OPEN_TIMEOUT);
+    }
+}
