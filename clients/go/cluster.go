@@ -118,7 +118,7 @@ func Connect(options Options) (*Cluster, error) {
 	}
 	return &Cluster{
 		options:      options,
-		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, settings: settingsTimeout},
+		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, lastCommit: lastCommitTimeout, settings: settingsTimeout},
 		handshakes:   known.handshakes,
 		login:        login,
 		conn:         conn,

@@ -23,6 +23,7 @@ func (s *session) read(response *pb.ConsumeResponse) {
 	case *pb.ConsumeResponse_Settled:
 		s.patience = s.worker.cluster.limits.silence
 		s.excepted(frame.Settled.Exceptions)
+		s.settledAt = now
 		for _, one := range s.stream.answer(frame.Settled.ThroughSettlement) {
 			s.jobs.confirm(one)
 		}
@@ -77,7 +78,16 @@ func (s *session) excepted(exceptions []*pb.SettleException) {
 }
 
 func (s *session) lose(isLost func(*job) bool) {
-	if running := s.jobs.lose(isLost); len(running) > 0 {
+	var running []*Delivery
+	for _, one := range s.jobs.lose(isLost) {
+		running = append(running, one.delivery)
+		// After an outage or a pause of the process, a handler is not at fault.
+		mayHaveExpired := time.Since(s.settledAt) > s.stream.lease*2/3 && time.Since(one.arrivedAt) > s.stream.lease*2/3
+		if one.deliveryID != 0 && !mayHaveExpired {
+			s.jobs.revoked[one] = time.Now()
+		}
+	}
+	if len(running) > 0 {
 		s.logger.Printf("the lease of %s ended while its handler runs: the work may be done twice", andMore(running))
 	}
 }

@@ -2,6 +2,7 @@ package ticketrail
 
 import (
 	"bytes"
+	"sync/atomic"
 	"time"
 
 	pb "ticketrail.example/ticketrail/v1"
@@ -15,9 +16,13 @@ type job struct {
 	// See keyOrder.keyOf.
 	groupKey string
 	// Of its newest delivery. The id is 0 if that came on an earlier stream.
-	receipt    []byte
-	deliveryID uint64
-	isBegun    bool
+	receipt       []byte
+	deliveryID    uint64
+	deliveryCount int
+	isBegun       bool
+	slot          slot
+	// Whoever sets it hands the result to the session: the handler's goroutine, or the session when it abandons that.
+	hasResult atomic.Bool
 	// Nil until its handler has ended, or it is given back.
 	outcome *outcome
 	// Its outcome is in jobs.unsent.
@@ -38,6 +43,8 @@ type jobs struct {
 	// With an outcome that the present stream was not given.
 	unsent []*job
 	order  keyOrder
+	// Running jobs whose leases an operator or a seek has ended, and since when.
+	revoked map[*job]time.Time
 }
 
 // take adds a delivery, unless its message is here already: then only its receipt is new. What was given back comes for its next try,
@@ -54,6 +61,10 @@ func (j *jobs) take(delivery *Delivery, now time.Time) {
 		known = &job{delivery: delivery, key: key, arrivedAt: now, groupKey: j.order.keyOf(delivery)}
 		j.all[key], j.waiting = known, append(j.waiting, known)
 	}
+	if delivery.DeliveryCount() > known.deliveryCount {
+		delete(j.revoked, known) // its lease had expired
+	}
+	known.deliveryCount = delivery.DeliveryCount()
 	known.receipt, known.deliveryID = sent.Receipt, sent.DeliveryId
 	known.delivery.leaseLost.Store(false)
 	j.send(known)
@@ -119,14 +130,14 @@ func (j *jobs) confirm(one *job) {
 	}
 }
 
-// lose takes note of leases that have ended. What waits is forgotten. It returns the deliveries whose handlers go on.
-func (j *jobs) lose(isLost func(*job) bool) (running []*Delivery) {
+// lose takes note of leases that have ended. What waits is forgotten. It returns the jobs whose handlers go on.
+func (j *jobs) lose(isLost func(*job) bool) (running []*job) {
 	for _, one := range j.all {
 		if isLost(one) {
 			j.order.doubt(one) // the later leases of its key may be named in the next frame
 		}
 		if one.isBegun && one.outcome == nil && isLost(one) && !one.delivery.leaseLost.Swap(true) {
-			running = append(running, one.delivery)
+			running = append(running, one)
 		}
 	}
 	var kept []*job

@@ -123,3 +123,19 @@ func TestATransformWaitsForRoomAndPublishesEachResultOnce(t *testing.T) {
 	f.ok(worker.Stop(f.ctx))
 	f.equal([]any{f.stats("orders").Acknowledged, f.stats("bills").Published, f.log.count("failed")}, []any{uint64(5), uint64(5), 1})
 }
+
+func TestAFullTargetNeitherFailsATransformNorHoldsUpItsStop(t *testing.T) {
+	f := newFixture(t)
+	f.queue("orders", ticketrail.QueueSettings{MaxDeliveries: 1}, "a", "a", "b")
+	f.queue("bills", ticketrail.QueueSettings{MaxMessages: 1})
+	var calls atomic.Int32
+	// The stop takes longer than the Timeout.
+	worker := f.start(f.connectWithUsualLimits(endpoints(t)), ticketrail.Consumer{Queue: "orders", Timeout: 4 * time.Second,
+		Transform: func(_ context.Context, order *ticketrail.Delivery) ([]ticketrail.Outgoing, error) {
+			calls.Add(1)
+			return []ticketrail.Outgoing{ticketrail.ToQueue("bills", ticketrail.Message{DeduplicationID: order.Text()})}, nil
+		}})
+	f.until("the result that finds no room", func() bool { return calls.Load() == 3 })
+	f.ok(worker.Stop(f.ctx))
+	f.equal([]int{f.receive("orders").DeliveryCount(), f.log.count("is released"), f.log.count("it has the DeduplicationID of")}, []int{1, 1, 1})
+}

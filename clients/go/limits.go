@@ -57,6 +57,10 @@ const (
 	// A stopping worker waits so long for the cluster after its last handler has ended, or after its time limit.
 	lastSettlementsTimeout = 30 * time.Second
 	lastReleasesTimeout    = 2 * time.Second
+	// A stopping worker waits so long to publish the results of a Transformer.
+	lastCommitTimeout = 5 * time.Second
+	// A handler may go on so long after its message was taken away. A healthy one gets to its end.
+	revokedGrace = 2 * time.Second
 	// The settings of a queue and the losses of a group are read so often for the log, and waited for so long.
 	settingsInterval = 30 * time.Second
 	settingsTimeout  = 2 * time.Second
@@ -69,7 +73,7 @@ const (
 
 // timeLimits are those limits that a stall of some seconds passes. Tests raise them.
 type timeLimits struct {
-	silence, lastReleases, settings time.Duration
+	silence, lastReleases, lastCommit, settings time.Duration
 }
 
 // A prefetch that follows the work.

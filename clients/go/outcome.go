@@ -45,6 +45,8 @@ type outcome struct {
 	reason string
 	// The delay of a release, or the lease of an extension.
 	time time.Duration
+	// What a Transformer returned, until it is committed.
+	results []Outgoing
 }
 
 // outcomeOf reads what a handler returned.

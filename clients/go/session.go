@@ -29,12 +29,15 @@ type session struct {
 	// How long an open stream may owe an answer.
 	patience time.Duration
 	tick     *time.Ticker
+	// When a settlement or an extension was last answered.
+	settledAt time.Time
 	// Not nil while results wait for others.
 	linger <-chan time.Time
 
 	handlers       context.Context
 	cancelHandlers context.CancelFunc
 	running        int
+	freeSlots      []slot
 	// Has room for every running handler.
 	results chan result
 
@@ -49,8 +52,8 @@ func newSession(worker *Worker, consumer Consumer) *session {
 		Consumer: consumer, worker: worker, logger: options.Logger,
 		fates:    &fates{cluster: worker.cluster, source: consumer.source()},
 		outage:   outage{logger: options.Logger, source: consumer.source(), endpoints: options.Endpoints},
-		prefetch: newPrefetch(consumer), jobs: jobs{all: map[jobKey]*job{}, order: newKeyOrder(consumer)}, patience: worker.cluster.limits.silence,
-		results: make(chan result, consumer.Concurrency),
+		prefetch: newPrefetch(consumer), jobs: jobs{all: map[jobKey]*job{}, order: newKeyOrder(consumer), revoked: map[*job]time.Time{}},
+		patience: worker.cluster.limits.silence, results: make(chan result, consumer.Concurrency),
 	}
 }
 
@@ -134,12 +137,17 @@ func (s *session) begin() {
 			return
 		}
 		s.running++
+		next.slot = s.takeSlot()
 		go s.work(next)
 	}
 }
 
 func (s *session) finish(ended result) {
 	s.running--
+	if free := ended.job.slot; free.ctx.Err() == nil {
+		s.freeSlots = append(s.freeSlots, free)
+	}
+	delete(s.jobs.revoked, ended.job)
 	s.prefetch.observe(ended.took)
 	s.jobs.end(ended.job, ended.outcome)
 	s.jobs.order.end(ended.job, ended.outcome)
@@ -166,6 +174,7 @@ func (s *session) interrupt() {
 
 // watch does what time brings about.
 func (s *session) watch(now time.Time) {
+	s.abandonRevoked(now)
 	switch current := s.stream; {
 	case current == nil:
 		if !s.isRefused && now.After(s.reopenAt) {

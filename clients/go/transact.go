@@ -2,7 +2,6 @@ package ticketrail
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	pb "ticketrail.example/ticketrail/v1"
@@ -67,37 +66,31 @@ func (c *Cluster) Transact(ctx context.Context, transaction Transaction) (Transa
 	}
 	request.Namespace = c.options.Namespace // spares the connection a copy of the bodies
 	answer, err := c.transactions.Transact(ctx, request)
+	if err == nil {
+		for _, deliveries := range transaction.settled() {
+			for _, delivery := range deliveries {
+				delivery.isTransacted.Store(true)
+			}
+		}
+	}
 	return Transacted{Confirms: confirmsOf(answer.GetResults()), Duplicate: answer.GetDuplicate()}, err
 }
 
 // Transformer is a [Handler] that returns what is to be published. The worker publishes that and acknowledges the message in one
 // transaction. So the results of a message are stored once, although the function may run again after a crash.
 //
-// The worker waits while a target is full, which counts for the consumer's Timeout. Any other refusal of a result fails the message.
-// With an error, nothing is published.
+// The worker waits while a target is full, which does not count for the consumer's Timeout. A worker that stops waits 5 s more, and then
+// releases the message. Any other refusal of a result fails the message. With an error, nothing is published.
 type Transformer func(ctx context.Context, delivery *Delivery) ([]Outgoing, error)
 
-// committing makes a handler that returns nil only after the commit. The worker then acknowledges the message once more, on its stream.
-// That changes nothing in the queue, and lets the node forget the delivery.
-func (c *Cluster) committing(transform Transformer) Handler {
-	return func(ctx context.Context, delivery *Delivery) error {
-		results, err := transform(ctx, delivery)
-		if chosen := delivery.chosen.Load(); err != nil || chosen != nil && chosen.kind != ack {
-			return err
-		}
-		_, err = c.Transact(ctx, Transaction{Ack: []*Delivery{delivery}, Publish: results})
-		if refused := (*Error)(nil); errors.As(err, &refused) && len(refused.Settlements) > 0 {
-			c.options.Logger.Printf("the lease of %v ended before its handler did: this result is not published", delivery)
-			return NotNow(0)
-		}
-		return err
-	}
+func (t Transaction) settled() [][]*Delivery {
+	return [][]*Delivery{t.Ack, t.Nack, t.Reject, t.Release}
 }
 
 func (t Transaction) proto() (*pb.TransactRequest, error) {
 	request := &pb.TransactRequest{RequestId: firstSet(t.RequestID, NewID())}
 	kinds := []pb.SettleKind{ack, nack, reject, release}
-	for index, deliveries := range [][]*Delivery{t.Ack, t.Nack, t.Reject, t.Release} {
+	for index, deliveries := range t.settled() {
 		for _, delivery := range deliveries {
 			request.Settlements = append(request.Settlements, outcome{kind: kinds[index]}.item(delivery.proto.Receipt))
 		}

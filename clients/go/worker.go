@@ -16,7 +16,8 @@ import (
 // Nil acknowledges the message. An error or a panic fails it, and it is delivered again after the queue's backoff. Operators see the text of
 // the error, so keep secrets out of it. [Reject] and [NotNow] make errors with other effects.
 //
-// The context ends at the consumer's Timeout, at the time limit of [Worker.Stop], or when the queue is deleted.
+// The context ends at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, or 2 s after
+// `ticketrail lease end` or a seek has taken the message away.
 type Handler func(ctx context.Context, delivery *Delivery) error
 
 // Consumer is the work on one queue, or on one group of a stream. Queue is required, and either Handler or Transform.
@@ -197,26 +198,30 @@ func (w *Worker) prepare(ctx context.Context) ([]*session, error) {
 		if err := consumer.check(); err != nil {
 			return nil, err
 		}
-		if consumer.Transform != nil {
-			consumer.Handler = w.cluster.committing(consumer.Transform)
-		}
 		sessions = append(sessions, newSession(w, consumer))
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := w.untilStopped(ctx, 0)
 	defer cancel()
-	go func() {
-		select {
-		case <-w.stopping.Done():
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	for _, one := range sessions {
 		if err := one.findQueue(ctx); err != nil {
 			return nil, fmt.Errorf("the worker cannot start on %s: %w", one.source().title(), err)
 		}
 	}
 	return sessions, nil
+}
+
+// untilStopped ends a context when the grace has passed in a stopping worker.
+func (w *Worker) untilStopped(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-w.stopping.Done():
+			sleep(ctx, grace)
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
 }
 
 func (c Consumer) source() source {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ticketrail.example/ticketrail"
+	pb "ticketrail.example/ticketrail/v1"
 )
 
 func TestEachQueueHasItsOwnHandlers(t *testing.T) {
@@ -247,4 +248,53 @@ func TestAResultOfAnOutageIsSettledAfterIt(t *testing.T) {
 	link.mend()
 	f.ok(worker.Stop(f.ctx))
 	f.equal([]any{f.stats("orders").Acknowledged, holder.begun.count("slow")}, []any{uint64(1), 1})
+}
+
+func TestEndingALeaseFreesTheMessageAndTheWorkerFromAHungHandler(t *testing.T) {
+	t.Parallel()
+	for name, consumer := range map[string]ticketrail.Consumer{
+		"alone": {}, "beside a free handler": {Concurrency: 2, Timeout: time.Hour}, "with its key": {KeyPrefetch: 2}, "another takes it": {},
+	} {
+		name, consumer := name, consumer
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.queue("orders", ticketrail.QueueSettings{MaxDeliveries: 1})
+			f.publishWithKey("orders", "ann", "first", "second")
+			var calls atomic.Int32
+			hung := make(chan context.Context, 1)
+			consumer.Queue, consumer.Handler = "orders", func(ctx context.Context, _ *ticketrail.Delivery) error {
+				if calls.Add(1) == 1 {
+					hung <- ctx
+					<-f.ctx.Done()
+				}
+				return ctx.Err()
+			}
+			worker := f.start(f.Cluster, consumer)
+			f.until("the handler", func() bool { return len(hung) == 1 })
+			if name == "another takes it" {
+				f.start(f.Cluster, consumer)
+				f.until("the other worker", func() bool { return f.stats("orders").Consumers == 2 })
+			}
+			everybody := &pb.EndLeasesRequest{Queue: "orders", Holder: &pb.EndLeasesRequest_Everybody{Everybody: true}}
+			_, err := pb.NewQueueAdminServiceClient(f.Conn()).EndLeases(f.ctx, everybody)
+			f.ok(err)
+			f.acknowledged("orders", 2)
+			f.logs("it is cancelled")
+			f.ok(worker.Stop(f.ctx))
+			f.equal([]any{calls.Load(), (<-hung).Err()}, []any{int32(3), context.Canceled})
+		})
+	}
+}
+
+func TestAHandlerThatSettlesByATransactionRunsToItsEnd(t *testing.T) {
+	f := newFixture(t)
+	f.queue("orders", plain, "tea")
+	worker := f.start(f.Cluster, ticketrail.Consumer{Queue: "orders", Handler: func(ctx context.Context, order *ticketrail.Delivery) error {
+		_, err := f.Transact(ctx, ticketrail.Transaction{Ack: []*ticketrail.Delivery{order}})
+		time.Sleep(3 * time.Second) // the work takes longer than the grace of an ended lease
+		return err
+	}})
+	f.acknowledged("orders", 1)
+	f.ok(worker.Stop(f.ctx))
+	f.equal(f.log.count("it is cancelled"), 0)
 }
