@@ -113,12 +113,18 @@ func (s *session) flush() {
 		s.linger = nil
 		frames = append(frames, current.settlements(s.jobs.results())...)
 	}
-	if len(unasked) > 0 || now.Sub(current.extendedAt) >= clamp(current.lease/3, 0, extendInterval) {
+	if now.Sub(current.extendedAt) >= clamp(current.lease/3, 0, extendInterval) {
 		current.extendedAt = now
 		frames = append(frames, current.settlements(s.jobs.extensions(current.lease), nil)...)
+	} else if len(unasked) > 0 {
+		var items []*pb.SettleItem
+		for _, one := range unasked {
+			items = append(items, one.extension(current.lease))
+		}
+		frames = append(frames, current.settlements(items, nil)...)
 	}
 	for _, one := range unasked {
-		s.jobs.order.asked[one] = current.answered + uint64(len(current.unanswered))
+		s.jobs.order.asked[one.groupKey] = current.answered + uint64(len(current.unanswered))
 	}
 	if current.isDrained && len(s.jobs.all) == 0 {
 		current.isClosed, current.heardAt = true, now

@@ -117,7 +117,7 @@ func (j *jobs) results() (items []*pb.SettleItem, sent []*job) {
 func (j *jobs) extensions(lease time.Duration) (items []*pb.SettleItem) {
 	for _, one := range j.all {
 		if one.outcome == nil && !one.delivery.LeaseLost() {
-			items = append(items, outcome{kind: extend, time: lease}.item(one.receipt))
+			items = append(items, one.extension(lease))
 		}
 	}
 	return items
@@ -133,10 +133,11 @@ func (j *jobs) confirm(one *job) {
 // lose takes note of leases that have ended. What waits is forgotten. It returns the jobs whose handlers go on.
 func (j *jobs) lose(isLost func(*job) bool) (running []*job) {
 	for _, one := range j.all {
-		if isLost(one) {
-			j.order.doubt(one) // the later leases of its key may be named in the next frame
+		if !isLost(one) {
+			continue
 		}
-		if one.isBegun && one.outcome == nil && isLost(one) && !one.delivery.leaseLost.Swap(true) {
+		j.order.doubt(one) // the later leases of its key may be named in the next frame
+		if one.isBegun && one.outcome == nil && !one.delivery.leaseLost.Swap(true) {
 			running = append(running, one)
 		}
 	}
@@ -164,6 +165,10 @@ func (j *jobs) reopen() {
 // isReplayedBy says whether a seek has brought the message again. After a lease that merely ended, its count would be higher.
 func (j *job) isReplayedBy(again *Delivery) bool {
 	return again.group != "" && j.isBegun && !bytes.Equal(again.proto.Receipt, j.receipt) && again.DeliveryCount() <= j.delivery.DeliveryCount()
+}
+
+func (j *job) extension(lease time.Duration) *pb.SettleItem {
+	return outcome{kind: extend, time: lease}.item(j.receipt)
 }
 
 func (j *job) isGivenBack() bool {

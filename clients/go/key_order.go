@@ -6,19 +6,19 @@ import "time"
 //
 // When a lease ends without an ack, the cluster ends the later leases of its key. Those messages must not begin. Some may still be on their
 // way, and look like the new deliveries that follow them. So the key is doubted: its messages wait until the cluster has extended the lease
-// of one of them. An extension is sent after the settlement, so it fails for each of the old leases.
+// of the first one. An extension is sent after the settlement, so it fails for each of the old leases.
 type keyOrder struct {
 	isKept bool
 	// The keys of the jobs that run.
 	busy map[string]bool
 	// Since when.
 	doubted map[string]time.Time
-	// Waiting jobs of doubted keys, with the number of the frame that extends them.
-	asked map[*job]uint64
+	// Doubted keys, with the number of the frame that extends their first waiting job.
+	asked map[string]uint64
 }
 
 func newKeyOrder(consumer Consumer) keyOrder {
-	return keyOrder{isKept: consumer.KeyPrefetch > 1, busy: map[string]bool{}, doubted: map[string]time.Time{}, asked: map[*job]uint64{}}
+	return keyOrder{isKept: consumer.KeyPrefetch > 1, busy: map[string]bool{}, doubted: map[string]time.Time{}, asked: map[string]uint64{}}
 }
 
 // keyOf is empty for a message that waits for no other.
@@ -53,11 +53,7 @@ func (k *keyOrder) doubt(one *job) {
 		return
 	}
 	k.doubted[one.groupKey] = time.Now()
-	for other := range k.asked {
-		if other.groupKey == one.groupKey {
-			delete(k.asked, other)
-		}
-	}
+	delete(k.asked, one.groupKey)
 }
 
 func (k *keyOrder) isDoubted(one *job) bool {
@@ -65,13 +61,15 @@ func (k *keyOrder) isDoubted(one *job) bool {
 	return is
 }
 
-// unasked are those of the waiting jobs that need an extension now.
+// unasked are those of the waiting jobs that need an extension now: one for each doubted key.
 func (k *keyOrder) unasked(waiting []*job) (found []*job) {
-	if len(k.doubted) == 0 {
+	if len(k.doubted) == len(k.asked) {
 		return nil
 	}
+	isFound := map[string]bool{}
 	for _, one := range waiting {
-		if k.isDoubted(one) && k.asked[one] == 0 {
+		if k.isDoubted(one) && k.asked[one.groupKey] == 0 && !isFound[one.groupKey] {
+			isFound[one.groupKey] = true
 			found = append(found, one)
 		}
 	}
@@ -80,10 +78,10 @@ func (k *keyOrder) unasked(waiting []*job) (found []*job) {
 
 // answered is for the frames up to this one. The jobs that they name as lost were doubted before, and are no longer asked for.
 func (k *keyOrder) answered(through uint64) {
-	for one, frame := range k.asked {
+	for key, frame := range k.asked {
 		if frame <= through {
-			delete(k.asked, one)
-			delete(k.doubted, one.groupKey)
+			delete(k.asked, key)
+			delete(k.doubted, key)
 		}
 	}
 }
@@ -97,6 +95,7 @@ func (k *keyOrder) forgetOldDoubts(waiting []*job, now time.Time) {
 	}
 	for key, since := range k.doubted {
 		if now.Sub(since) > keyDoubtedMax {
+			delete(k.asked, key)
 			delete(k.doubted, key)
 		}
 	}
@@ -104,7 +103,7 @@ func (k *keyOrder) forgetOldDoubts(waiting []*job, now time.Time) {
 
 // reopen is for a new stream, on which the settlements may come only now.
 func (k *keyOrder) reopen(now time.Time) {
-	k.asked = map[*job]uint64{}
+	k.asked = map[string]uint64{}
 	for key := range k.doubted {
 		k.doubted[key] = now
 	}

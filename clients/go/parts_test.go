@@ -177,3 +177,21 @@ func TestTheChannelIsThatOfThePage(t *testing.T) {
 		t.Errorf("proto/README.md has %v, channel.go has %v", page, code)
 	}
 }
+
+func TestAFailureOfAKeyExtendsOneLease(t *testing.T) {
+	s := newSession(&Worker{cluster: &Cluster{}}, Consumer{Concurrency: 2, KeyPrefetch: 100})
+	s.stream = &stream{isOpen: true, isWritable: true, lease: time.Minute, extendedAt: time.Now().Add(time.Hour), outgoing: make(chan []*pb.ConsumeRequest, 1)}
+	for offset := uint64(0); offset < 200; offset++ {
+		message, _ := Message{GroupKey: []string{"ann", "ben"}[offset%2]}.proto()
+		s.jobs.take(&Delivery{StoredMessage: StoredMessage{proto: &pb.Delivery{Offset: offset, Message: message}}}, time.Now())
+	}
+	s.jobs.order.end(s.jobs.next(), outcome{kind: nack})
+	s.flush()
+	extended := 0
+	for _, frame := range <-s.stream.outgoing {
+		extended += len(frame.GetSettlement().GetItems())
+	}
+	if extended != 1 {
+		t.Errorf("%d leases are extended", extended)
+	}
+}
