@@ -274,3 +274,24 @@ func TestAckTakesAnyNumberOfDeliveries(t *testing.T) {
 	f.ok(f.Ack(f.ctx, append(many, f.receive("orders"))...))
 	f.equal(f.stats("orders").Acknowledged, uint64(1001))
 }
+
+func TestAProducerCatchesUpAfterALostAnswer(t *testing.T) {
+	f := newFixture(t)
+	f.queue("orders", plain)
+	link := f.link()
+	producer, err := f.connect(link.address).OpenProducer(f.ctx, "web")
+	f.ok(err)
+	link.mute()
+	ctx, end := context.WithCancel(f.ctx)
+	defer end()
+	ended := make(chan error)
+	go func() { _, err := producer.Publish(ctx, "orders", 1, messages("a", "b")...); ended <- err }()
+	f.until("the messages", func() bool { return f.stats("orders").Published == 2 })
+	end()
+	f.fails(<-ended, context.Canceled, "")
+	link.cut(false)
+
+	_, err = producer.Publish(f.ctx, "orders", producer.LastSequence()+1, messages("c")...)
+	f.fails(err, ticketrail.ErrReused, "")
+	f.equal(producer.LastSequence(), uint64(2))
+}

@@ -2,6 +2,7 @@ package ticketrail
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	pb "ticketrail.example/ticketrail/v1"
@@ -32,6 +33,9 @@ func (c *Cluster) OpenProducer(ctx context.Context, name string) (*Producer, err
 }
 
 // LastSequence is that of the last message that is known to be stored, or 0. Continue with the next one.
+//
+// After [ErrUnavailable] more may be stored: publish the same again. If you publish something else and get [ErrReused], LastSequence has
+// caught up with the cluster.
 func (p *Producer) LastSequence() uint64 {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
@@ -56,11 +60,34 @@ func (p *Producer) publish(ctx context.Context, to publication, sequence uint64,
 	}
 	to.producer = &pb.ProducerSequence{ProducerId: p.id, Epoch: p.epoch, FirstSequence: sequence}
 	confirms, err := p.cluster.publish(ctx, to, messages)
+	var last uint64
+	if len(confirms) > 0 {
+		last = sequence - 1 + uint64(len(confirms))
+	}
+	if errors.Is(err, ErrReused) {
+		if stored := p.storedSequence(ctx); stored > last {
+			last = stored
+		}
+	}
 
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	if last := sequence - 1 + uint64(len(confirms)); len(confirms) > 0 && last > p.lastSequence {
+	if last > p.lastSequence {
 		p.lastSequence = last
 	}
 	return confirms, err
+}
+
+// storedSequence asks the cluster, and is 0 without an answer. Opening the name again would tell it, too, but would fence its newer user.
+func (p *Producer) storedSequence(ctx context.Context) uint64 {
+	ctx, end := context.WithTimeout(ctx, attemptTimeout)
+	defer end()
+	stream, err := p.cluster.publisher.PublishStream(ctx)
+	if err != nil {
+		return 0
+	}
+	open := &pb.PublishOpen{ProducerId: p.id, Epoch: p.epoch}
+	_ = stream.Send(&pb.PublishStreamRequest{Frame: &pb.PublishStreamRequest_Open{Open: open}})
+	answer, _ := stream.Recv()
+	return answer.GetOpened().GetLastSequence()
 }
