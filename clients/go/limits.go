@@ -44,6 +44,9 @@ const (
 // A file with a token or a password: above the longest password in UTF-16.
 const secretFileBytesMax = 4096
 
+// The file of a token that has ended may take so long to get the new one.
+const rotationMax = 5 * time.Second
+
 // Workers.
 const (
 	// Leases are extended so often, or three times in a lease if that is shorter. The answers show that the node is alive.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/grpc"
@@ -27,6 +28,8 @@ type login struct {
 	// The metadata of each call. Nil for a certificate.
 	authorization atomic.Pointer[string]
 	tokenFile     string
+	// The cluster has accepted a call since the last vain wait for a new token.
+	hasWorked atomic.Bool
 	// The files of a certificate and of its key, and what they had when they could last be read.
 	certificateFile, keyFile string
 	certificate              atomic.Pointer[tls.Certificate]
@@ -107,33 +110,50 @@ func (l *login) current() string {
 }
 
 // isRenewed says whether a call was refused for the token that it sent, and the token's file has another one by now.
-func (l *login) isRenewed(sent string, err error) bool {
+//
+// A rotation may end the old token before it writes the file. So if the token has worked, this waits for the file.
+func (l *login) isRenewed(ctx context.Context, sent string, err error) bool {
 	if l.tokenFile == "" || status.Code(err) != codes.Unauthenticated {
 		return false
 	}
-	if err := l.readToken(); err != nil {
-		l.logger.Printf("the token was refused, and there is no new one: %v", err)
+	for began := time.Now(); ; {
+		err := l.readToken()
+		if l.current() != sent {
+			return true
+		}
+		if time.Since(began) > rotationMax {
+			l.hasWorked.Store(false)
+		}
+		if !l.hasWorked.Load() || !sleep(ctx, retryPause) {
+			if err != nil {
+				l.logger.Printf("the token was refused, and there is no new one: %v", err)
+			}
+			return false
+		}
 	}
-	return l.current() != sent
 }
 
 func (l *login) call(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	sent := l.current()
 	err := call(authorized(ctx, sent), method, request, answer, conn, options...)
-	if l.isRenewed(sent, err) {
-		return call(authorized(ctx, l.current()), method, request, answer, conn, options...)
+	if l.isRenewed(ctx, sent, err) {
+		err = call(authorized(ctx, l.current()), method, request, answer, conn, options...)
+	}
+	if err == nil {
+		l.hasWorked.Store(true)
 	}
 	return err
 }
 
 func (l *login) open(ctx context.Context, description *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := open(authorized(ctx, l.current()), description, conn, method, options...)
+	sent := l.current()
+	stream, err := open(authorized(ctx, sent), description, conn, method, options...)
 	if err != nil || l.tokenFile == "" {
 		return stream, err
 	}
-	return renewingStream{stream, l}, nil
+	return renewingStream{stream, func(err error) { l.isRenewed(ctx, sent, err) }}, nil
 }
 
 // clientCertificate serves crypto/tls. It shows what the files have now, or what they had while they are being replaced.
@@ -208,12 +228,12 @@ func (l *login) readSecret(path string) (string, error) {
 // renewingStream reads the token's file again when it is refused, for the next stream.
 type renewingStream struct {
 	grpc.ClientStream
-	login *login
+	renew func(error)
 }
 
 func (s renewingStream) RecvMsg(frame any) error {
 	err := s.ClientStream.RecvMsg(frame)
-	s.login.isRenewed("", err)
+	s.renew(err)
 	return err
 }
 

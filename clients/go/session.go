@@ -239,7 +239,7 @@ func (s *session) streamEnded(failure *Error) {
 		// Away for too long: what we held is delivered again by itself. Or the queue is gone, which the next stream is told.
 		s.id = nil
 		s.openStream()
-	case s.worker.cluster.login.isRenewed(sent, failure):
+	case failure.Code == codes.Unauthenticated && s.worker.cluster.login.current() != sent:
 		s.openStream()
 	case s.isRefusal(failure):
 		s.isRefused = true

@@ -69,7 +69,7 @@ func TestANodeOfInitSecure(t *testing.T) {
 	f.fails(err, ticketrail.ErrTLSFailed, "correct `TICKETRAIL_SERVER_NAME`")
 }
 
-// workersFollowTheirLogin rotates the token of a running worker, and then takes its right.
+// workersFollowTheirLogin ends the token of a running worker before its file has the new one, and then takes its right.
 func (f *fixture) workersFollowTheirLogin(endpoint, ca string) {
 	users, newToken := pb.NewUserServiceClient(f.Conn()), &pb.NewSecret{Kind: &pb.NewSecret_Token{Token: true}}
 	rights := []*pb.Permission{{Right: pb.Right_RIGHT_CONSUME, Name: "orders"}}
@@ -87,10 +87,10 @@ func (f *fixture) workersFollowTheirLogin(endpoint, ca string) {
 
 	added, err := users.AddSecret(f.ctx, &pb.AddSecretRequest{User: "billing", Secret: newToken})
 	f.ok(err)
-	f.ok(os.WriteFile(file, []byte(added.Token), 0o600))
 	_, err = users.EndSecret(f.ctx, &pb.EndSecretRequest{User: "billing", SecretId: created.User.Secrets[0].Id})
 	f.ok(err)
 	f.publish("orders", "9")
+	f.ok(os.WriteFile(file, []byte(added.Token), 0o600))
 	f.acknowledged("orders", 3)
 
 	_, err = users.UpdateUser(f.ctx, &pb.UpdateUserRequest{Name: "billing", Disallow: rights})
