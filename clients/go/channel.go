@@ -11,9 +11,9 @@ import (
 
 // dial opens one channel to all nodes. proto/README.md explains its options.
 func dial(options Options, known *nodes, login *login) (*grpc.ClientConn, error) {
-	transport := []grpc.DialOption{grpc.WithInsecure()}
+	transport, timeout := []grpc.DialOption{grpc.WithInsecure()}, connectTimeout
 	if known.handshakes != nil {
-		transport = known.handshakes.dialOptions()
+		transport, timeout = known.handshakes.dialOptions(), connectTimeout+handshakeTimeout
 	}
 	ours, calls := namespace(options.Namespace), &repeater{options: options, handshakes: known.handshakes}
 	conn, err := grpc.Dial("nodes:///ticketrail", append(transport, grpc.WithResolvers(known.resolver), grpc.WithUserAgent(program),
@@ -24,7 +24,7 @@ func dial(options Options, known *nodes, login *login) (*grpc.ClientConn, error)
 		// A frozen node is left after both times together; 10 s are the least that the first one may be.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second, PermitWithoutStream: true}),
 		// A node that comes back after hours is used at once; unset, that takes up to two minutes.
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 3 * time.Second,
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: timeout,
 			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second}}),
 		// For the largest message that there can be, and so that gRPC repeats requests over 256 KiB.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax), grpc.MaxRetryRPCBufferSize(frameBytesMax)))...)

@@ -43,7 +43,8 @@ var (
 	ErrLeaseLost = errors.New("the lease is lost")
 	// ErrOutOfRange means that the stream has cut this position, or has not reached it. The text says what the stream keeps.
 	ErrOutOfRange = errors.New("the stream does not have the position")
-	// ErrTLSFailed means that no node has a certificate that this client accepts, or that none speaks TLS. It matches ErrUnavailable, too.
+	// ErrTLSFailed means that no node has a certificate that this client accepts, that none accepts the client's, or that none speaks TLS.
+	// It matches ErrUnavailable, too.
 	ErrTLSFailed = errors.New("TLS has failed with all nodes")
 	// ErrNotLoggedIn means that the token, password or certificate is wrong or has ended. Or there is none, and the cluster asks for one.
 	ErrNotLoggedIn = errors.New("not logged in")

@@ -2,11 +2,14 @@ package ticketrail
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -20,6 +23,8 @@ type handshakes struct {
 	verifier *verifier
 	nodes    []*node
 	logger   Logger
+	// The number of handshakes that run, for each node.
+	underWay []atomic.Int32
 
 	mutex sync.Mutex
 	// For each node, by its addresses.
@@ -41,10 +46,36 @@ type dialed struct {
 	address string
 }
 
+// unconfirmed tells how its first read ends. In TLS 1.3 the refusal of a client's certificate comes only then.
+type unconfirmed struct {
+	net.Conn
+	first sync.Once
+	tell  func(error)
+}
+
+func (u *unconfirmed) Read(data []byte) (int, error) {
+	count, err := u.Conn.Read(data)
+	u.first.Do(func() { u.tell(err) })
+	return count, err
+}
+
+// Write looks for the refusal if it fails, since gRPC then closes the connection unread.
+func (u *unconfirmed) Write(data []byte) (int, error) {
+	count, err := u.Conn.Write(data)
+	if err != nil {
+		u.first.Do(func() {
+			_ = u.SetReadDeadline(time.Now().Add(retryPause))
+			_, cause := u.Conn.Read(make([]byte, 1))
+			u.tell(cause)
+		})
+	}
+	return count, err
+}
+
 func newHandshakes(verifier *verifier, nodes []*node, logger Logger) *handshakes {
 	return &handshakes{
 		TransportCredentials: credentials.NewTLS(nil), verifier: verifier, nodes: nodes, logger: logger,
-		verdicts: make([]map[string]verdict, len(nodes)), allRefused: make(chan struct{}),
+		verdicts: make([]map[string]verdict, len(nodes)), allRefused: make(chan struct{}), underWay: make([]atomic.Int32, len(nodes)),
 	}
 }
 
@@ -68,9 +99,17 @@ func (h *handshakes) ClientHandshake(ctx context.Context, authority string, plai
 		plain, address = own.Conn, own.address
 	}
 	config := h.verifier.config(h.nodes[index].host)
+	h.underWay[index].Add(1)
+	defer h.underWay[index].Add(-1)
 	encrypted, info, err := credentials.NewTLS(config).ClientHandshake(ctx, config.ServerName, plain)
 	if err == nil {
-		h.note(index, address, verdict{isTrusted: true})
+		encrypted = &unconfirmed{Conn: encrypted, tell: func(err error) {
+			if err == nil {
+				h.note(index, address, verdict{isTrusted: true})
+			} else if !errors.Is(err, net.ErrClosed) {
+				h.note(index, address, verdict{refusal: h.verifier.refusal(err)})
+			}
+		}}
 	} else if ctx.Err() != context.Canceled {
 		h.note(index, address, verdict{refusal: h.verifier.refusal(err)})
 	}
@@ -78,7 +117,7 @@ func (h *handshakes) ClientHandshake(ctx context.Context, authority string, plai
 }
 
 func (h *handshakes) dial(ctx context.Context, address string) (net.Conn, error) {
-	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	connection, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		return dialed{connection, address}, nil
 	}

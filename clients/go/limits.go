@@ -20,6 +20,8 @@ const (
 
 // Calls.
 const (
+	// For a connection, without its TLS handshake.
+	connectTimeout = 3 * time.Second
 	// For one attempt: a node that has lost the others answers no sooner.
 	attemptTimeout = 10 * time.Second
 	// For the one attempt of a call that must not be repeated: time for a large queue.
@@ -35,8 +37,10 @@ const (
 
 // TLS.
 const (
-	pemBytesMax  = 4 << 20
-	pathBytesMax = 1000
+	// A busy node lets a handshake wait for 5 s.
+	handshakeTimeout = 10 * time.Second
+	pemBytesMax      = 4 << 20
+	pathBytesMax     = 1000
 	// Of the names of a certificate or the CAs of a file, in one sentence.
 	namesToldMax = 8
 )

@@ -33,7 +33,9 @@ type login struct {
 	// The files of a certificate and of its key, and what they had when they could last be read.
 	certificateFile, keyFile string
 	certificate              atomic.Pointer[tls.Certificate]
-	logger                   Logger
+	// Their last reading failed, and the log has said so.
+	isUnreadable atomic.Bool
+	logger       Logger
 }
 
 // loginSetting is an option or a variable.
@@ -154,23 +156,6 @@ func (l *login) open(ctx context.Context, description *grpc.StreamDesc, conn *gr
 		return stream, err
 	}
 	return renewingStream{stream, func(err error) { l.isRenewed(ctx, sent, err) }}, nil
-}
-
-// clientCertificate serves crypto/tls. It shows what the files have now, or what they had while they are being replaced.
-func (l *login) clientCertificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	if l.certificateFile == "" {
-		return &tls.Certificate{}, nil
-	}
-	_ = l.readCertificate()
-	return l.certificate.Load(), nil
-}
-
-func (l *login) readCertificate() error {
-	pair, err := tls.LoadX509KeyPair(l.certificateFile, l.keyFile)
-	if err == nil {
-		l.certificate.Store(&pair)
-	}
-	return err
 }
 
 func (l *login) readToken() error {

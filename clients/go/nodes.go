@@ -27,6 +27,7 @@ type node struct {
 	host, port string
 	ips        []string // as they were last found
 	isMissed   bool     // the log has said that the name is not found
+	renewals   int
 }
 
 func (n *node) String() string {
@@ -38,7 +39,6 @@ type nodes struct {
 	all      []*node
 	resolver *manual.Resolver
 	told     []resolver.Address
-	renewals int
 	logger   Logger
 	// Nil without TLS.
 	handshakes *handshakes
@@ -86,7 +86,12 @@ func (n *nodes) follow(connection *grpc.ClientConn) {
 		case connectivity.Shutdown:
 			return
 		case connectivity.TransientFailure:
-			n.renewals++
+			for index, one := range n.all {
+				// A handshake that waits at a busy node would lose its place.
+				if n.handshakes == nil || n.handshakes.underWay[index].Load() == 0 {
+					one.renewals++
+				}
+			}
 		}
 		if addresses := n.lookUp(); !reflect.DeepEqual(addresses, n.told) {
 			n.told = addresses
@@ -108,9 +113,9 @@ func (n *nodes) lookUp() (addresses []resolver.Address) {
 			own = append(own, net.JoinHostPort(ip, one.port))
 		}
 		// To gRPC an address with another ServerName is another address.
-		name := fmt.Sprint("ticketrail-", n.renewals)
+		name := fmt.Sprint("ticketrail-", one.renewals)
 		if n.handshakes != nil {
-			name = fmt.Sprintf(encryptedNodeName, n.renewals, index)
+			name = fmt.Sprintf(encryptedNodeName, one.renewals, index)
 			n.handshakes.expect(index, own)
 		}
 		for _, address := range own {

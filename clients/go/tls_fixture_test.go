@@ -75,11 +75,16 @@ func (f *fixture) front(certificate *tls.Certificate) *front {
 	front := &front{}
 	front.certificate.Store(certificate)
 	shown := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return front.certificate.Load(), nil }
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{GetCertificate: shown, NextProtos: []string{"h2"}})
-	f.ok(err)
-	front.link = f.linkAt(listener)
+	front.link = f.linkWith(&tls.Config{GetCertificate: shown})
 	_, front.port, _ = net.SplitHostPort(front.address)
 	return front
+}
+
+func (f *fixture) linkWith(config *tls.Config) *link {
+	config.NextProtos = []string{"h2"}
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	f.ok(err)
+	return f.linkAt(listener)
 }
 
 func (f *fixture) connectWith(options ticketrail.Options) *ticketrail.Cluster {

@@ -2,12 +2,16 @@ package ticketrail_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/connectivity"
 
 	"ticketrail.example/ticketrail"
 	pb "ticketrail.example/ticketrail/v1"
@@ -106,7 +110,8 @@ func TestACAIsReadAsPeopleKeepIt(t *testing.T) {
 	node, windows := f.front(f.issue(ca, "ticketrail", time.Hour)), strings.ReplaceAll(ca.text(), "\n", "\r\n")
 	wide := strings.Join(strings.Split(windows, ""), "\x00")
 	for _, form := range []string{
-		f.file("\ufeff" + windows), f.file("\xff\xfe" + wide + "\x00"), f.file("\xfe\xff\x00" + wide),
+		f.file("\ufeff" + windows), f.file("\xff\xfe" + wide + "\x00"), f.file("\xfe\xff\x00" + wide), f.file(wide + "\x00"),
+		strings.TrimSpace(f.authority("Theirs").text()) + ca.text(),
 		strings.ReplaceAll(ca.text(), "\n", "\n   "), "# ours\n" + f.authority("Theirs").text() + ca.text(),
 	} {
 		_, err := f.connectWith(ticketrail.Options{Endpoints: node.address, CA: form}).Stats(f.ctx, "orders")
@@ -139,6 +144,52 @@ func TestBadSettingsOfTLSAreNamedAndNoKeyIsShown(t *testing.T) {
 		"`Options.ServerName` is no DNS name": {Endpoints: node, ServerName: "a.test:7400"},
 	} {
 		_, err := ticketrail.Connect(options)
+		f.fails(err, ticketrail.ErrInvalid, words)
+	}
+}
+
+func TestAHandshakeMayWaitAtABusyNode(t *testing.T) {
+	f := newFixture(t)
+	f.queue("orders", plain)
+	ca := f.authority("Ours")
+	certificate := f.issue(ca, "ticketrail", time.Hour)
+	busy := f.linkWith(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		time.Sleep(5 * time.Second)
+		return certificate, nil
+	}})
+	// After a failure, the client also replaces its connections every 2 s.
+	busy.cut(true)
+	cluster := f.connectWith(ticketrail.Options{Endpoints: busy.address, CA: ca.text()})
+	f.until("a failure", func() bool { return cluster.Conn().GetState() == connectivity.TransientFailure })
+	busy.mend()
+	_, err := cluster.Stats(f.ctx, "orders")
+	f.ok(err)
+}
+
+func TestAProblemOfTheClientsCertificateIsNamed(t *testing.T) {
+	f := newFixture(t)
+	ca, own := f.authority("Ours"), f.authority("ada")
+	strict := f.linkWith(&tls.Config{
+		Certificates: []tls.Certificate{*f.issue(ca, "ticketrail", time.Hour)}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool(),
+	})
+	options := ticketrail.Options{Endpoints: strict.address, CA: ca.text()}
+	_, err := f.connectWith(options).Stats(f.ctx, "orders")
+	f.fails(err, ticketrail.ErrTLSFailed, "it asks for a client certificate")
+
+	der, err := x509.MarshalECPrivateKey(own.key)
+	f.ok(err)
+	key := string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
+	options.Certificate, options.Key = f.file("\ufeff"+own.text()), f.file("\xfe\xff\x00"+strings.Join(strings.Split(key, ""), "\x00"))
+	_, err = f.connectWith(options).Stats(f.ctx, "orders")
+	f.fails(err, ticketrail.ErrTLSFailed, "it does not accept this client's certificate")
+
+	options.Certificate = f.file(ca.text() + own.text())
+	for words, text := range map[string]string{
+		"is not that of the first certificate": key, "is binary": string(der), "is incomplete": key[:80],
+		"has a passphrase": string(pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("secret")})),
+	} {
+		options.Key = f.file(text)
+		_, err = ticketrail.Connect(options)
 		f.fails(err, ticketrail.ErrInvalid, words)
 	}
 }

@@ -20,6 +20,8 @@ const clusterName = "ticketrail"
 
 var dnsName = regexp.MustCompile(`^([\w-]{1,63}\.)*[\w-]{1,63}\.?$`)
 
+var certificateAlert = regexp.MustCompile(`remote error: tls: .*(certificate|error decrypting)`)
+
 // verifier has the rule of trust: a trusted CA has issued the certificate for the node's host or for clusterName, or else for serverName.
 type verifier struct {
 	trust      atomic.Pointer[trust]
@@ -144,6 +146,11 @@ func checkIssuer(known *trust, chain []*x509.Certificate) error {
 			nameText(flawed.Cert.Subject), timeText(flawed.Cert.NotBefore), timeText(flawed.Cert.NotAfter), timeText(now))
 	case errors.As(err, &flawed) && flawed.Reason == x509.IncompatibleUsage:
 		return refuse("is a client's (`%s`); give the node one for server authentication", nameText(leaf.Subject))
+	case strings.Contains(err.Error(), "insecure algorithm"):
+		// Go reports this and the next as an unknown authority, with the cause only in the text.
+		return refuse("or that of a CA is signed with SHA-1 or MD5; issue it again with SHA-256")
+	case strings.Contains(err.Error(), "cannot sign this kind"):
+		return refuse("was issued by a certificate that is no CA; give the issuer `CA:TRUE` and `keyCertSign`")
 	case errors.As(err, &x509.UnknownAuthorityError{}), errors.As(err, &x509.SystemRootsError{}):
 		issuer := nameText(chain[len(chain)-1].Issuer)
 		return refuse("was issued by `%s`, %s; give the cluster's CA, such as `ticketrail-ca.pem`, as Options.CA or in TICKETRAIL_CA",
@@ -158,6 +165,15 @@ func (v *verifier) refusal(err error) string {
 	switch {
 	case errors.As(err, &certificate):
 		return certificate.Error()
+	case errors.Is(err, errKeyNotSupported):
+		return err.Error()
+	case certificateAlert.MatchString(err.Error()) && v.login.certificateFile == "":
+		return fmt.Sprintf("it asks for a client certificate (%v); give Options.Certificate and Options.Key", err)
+	case certificateAlert.MatchString(err.Error()):
+		return fmt.Sprintf("it does not accept this client's certificate in %s (%v); check its dates, its issuer, the size of its key, and that it has X.509 version 3",
+			v.login.certificateFile, err)
+	case strings.Contains(err.Error(), "failed to parse certificate"):
+		return fmt.Sprintf("Go cannot read its certificate (%v); give the node a new one", err)
 	case errors.As(err, &tls.RecordHeaderError{}):
 		return "it does not speak TLS; give the node a certificate, or connect without " + v.askedBy
 	case strings.Contains(err.Error(), "no application protocol"):
