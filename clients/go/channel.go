@@ -7,18 +7,30 @@ import (
 	"google.golang.org/grpc/backoff"
 	_ "google.golang.org/grpc/health" // does what the service config says of it
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/resolver"
 )
 
-// dial opens one channel to all nodes. proto/README.md explains its options.
-func dial(options Options, known *nodes, login *login) (*grpc.ClientConn, error) {
-	transport, timeout := []grpc.DialOption{grpc.WithInsecure()}, connectTimeout
-	if known.handshakes != nil {
-		transport, timeout = known.handshakes.dialOptions(), connectTimeout+handshakeTimeout
+// dial opens the channel of a cluster.
+func dial(calls *repeater, known *nodes, login *login) (*grpc.ClientConn, error) {
+	ours := namespace(calls.options.Namespace)
+	conn, err := openChannel(known.resolver, known.handshakes,
+		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat, login.call), grpc.WithChainStreamInterceptor(ours.open, login.open))
+	if err != nil {
+		return nil, err
 	}
-	ours, calls := namespace(options.Namespace), &repeater{options: options, handshakes: known.handshakes}
-	conn, err := grpc.Dial("nodes:///ticketrail", append(transport, grpc.WithResolvers(known.resolver), grpc.WithUserAgent(program),
+	go known.follow(conn)
+	go calls.diagnosis.follow(conn, known, login)
+	return conn, nil
+}
+
+// openChannel opens one channel to all nodes. proto/README.md explains its options.
+func openChannel(addresses resolver.Builder, handshakes *handshakes, more ...grpc.DialOption) (*grpc.ClientConn, error) {
+	transport, timeout := []grpc.DialOption{grpc.WithInsecure()}, connectTimeout
+	if handshakes != nil {
+		transport, timeout = handshakes.dialOptions(), connectTimeout+handshakeTimeout
+	}
+	return grpc.Dial("nodes:///ticketrail", append(append(transport, more...), grpc.WithResolvers(addresses), grpc.WithUserAgent(program),
 		grpc.WithDefaultServiceConfig(serviceConfig),
-		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat, login.call), grpc.WithChainStreamInterceptor(ours.open, login.open),
 		// Else HTTPS_PROXY gets the connections.
 		grpc.WithNoProxy(),
 		// A frozen node is left after both times together; 10 s are the least that the first one may be.
@@ -28,11 +40,6 @@ func dial(options Options, known *nodes, login *login) (*grpc.ClientConn, error)
 			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second}}),
 		// For the largest message that there can be, and so that gRPC repeats requests over 256 KiB.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax), grpc.MaxRetryRPCBufferSize(frameBytesMax)))...)
-	if err != nil {
-		return nil, err
-	}
-	go known.follow(conn)
-	return conn, nil
 }
 
 // How calls are spread over the nodes, and which ones gRPC repeats. A test compares it with proto/retry-service-config.json.

@@ -70,7 +70,7 @@ type Logger interface {
 type Cluster struct {
 	options      Options
 	limits       timeLimits
-	handshakes   *handshakes
+	calls        *repeater
 	login        *login
 	conn         *grpc.ClientConn
 	publisher    pb.PublisherServiceClient
@@ -112,14 +112,15 @@ func Connect(options Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dial(options, known, login)
+	calls := &repeater{options: options, handshakes: known.handshakes}
+	conn, err := dial(calls, known, login)
 	if err != nil {
 		return nil, err
 	}
 	return &Cluster{
 		options:      options,
 		limits:       timeLimits{silence: silenceMax, lastReleases: lastReleasesTimeout, lastCommit: lastCommitTimeout, settings: settingsTimeout},
-		handshakes:   known.handshakes,
+		calls:        calls,
 		login:        login,
 		conn:         conn,
 		publisher:    pb.NewPublisherServiceClient(conn),

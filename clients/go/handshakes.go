@@ -17,7 +17,7 @@ import (
 )
 
 // handshakes makes the connections of a cluster with TLS, and remembers how the last one to each address ended: gRPC tells a call only of one.
-// Without TLS it is nil, on which explained works, too.
+// Without TLS it is nil, on which explained and isAnyTrusted work, too.
 type handshakes struct {
 	credentials.TransportCredentials
 	verifier *verifier
@@ -170,6 +170,15 @@ func (h *handshakes) record(index int, address string, latest verdict) (lines []
 		}
 	}
 	return lines
+}
+
+func (h *handshakes) isAnyTrusted() bool {
+	if h == nil {
+		return true
+	}
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	return h.sumUp()
 }
 
 // sumUp needs the mutex. An address that does not answer does not count: `localhost` may have one on which no node listens.

@@ -33,6 +33,9 @@ const (
 	// A call is logged when it has been repeated for longer than an election takes. All calls together log one line in the interval.
 	repeatLoggedAfter = time.Second
 	repeatLogInterval = 15 * time.Second
+	// When no node has served for so long, one is asked why. Each further pause is twice as long.
+	diagnosisAfter       = 500 * time.Millisecond
+	diagnosisIntervalMax = 8 * time.Second
 )
 
 // TLS.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -38,7 +39,7 @@ func (n *node) String() string {
 type nodes struct {
 	all      []*node
 	resolver *manual.Resolver
-	told     []resolver.Address
+	told     atomic.Pointer[[]resolver.Address]
 	logger   Logger
 	// Nil without TLS.
 	handshakes *handshakes
@@ -72,8 +73,9 @@ func newNodes(text string, verifier *verifier, login *login, logger Logger) (*no
 	} else if err := login.checkPlain(n.all); err != nil {
 		return nil, err
 	}
-	n.told = n.lookUp()
-	n.resolver.InitialState(resolver.State{Addresses: n.told})
+	addresses := n.lookUp()
+	n.told.Store(&addresses)
+	n.resolver.InitialState(resolver.State{Addresses: addresses})
 	return n, nil
 }
 
@@ -93,8 +95,8 @@ func (n *nodes) follow(connection *grpc.ClientConn) {
 				}
 			}
 		}
-		if addresses := n.lookUp(); !reflect.DeepEqual(addresses, n.told) {
-			n.told = addresses
+		if addresses := n.lookUp(); !reflect.DeepEqual(addresses, *n.told.Load()) {
+			n.told.Store(&addresses)
 			n.resolver.UpdateState(resolver.State{Addresses: addresses})
 		}
 	}

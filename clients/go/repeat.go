@@ -19,6 +19,7 @@ import (
 type repeater struct {
 	options    Options
 	handshakes *handshakes
+	diagnosis  diagnosis
 	mutex      sync.Mutex
 	loggedAt   time.Time
 }
@@ -46,6 +47,7 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 	// A receipt settles once, so it protects its transaction for ever.
 	isKnownByID := publish.GetRequestId() != "" || transaction.GetRequestId() != "" && len(transaction.Settlements) == 0
 	var forgottenAt time.Time
+	var refusal *Error
 	for began := time.Now(); ; {
 		var trailer metadata.MD
 		sentAt := time.Now()
@@ -63,7 +65,12 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		if isInterrupted && failure.Code == codes.Canceled {
 			failure = unavailable("no node answers")
 		}
-		failure = r.handshakes.explained(failure)
+		failure = r.explained(failure)
+		if failure.Reason != "" {
+			refusal = failure
+		} else if refusal != nil && ctx.Err() != nil {
+			failure.Message += "; an earlier attempt got: " + refusal.Error()
+		}
 		if !failure.isTemporary() || once && failure.mayBeDone() || failure.Is(ErrTLSFailed) && !goesOn(request) || isSingleAttempt(options) {
 			return failure.endedBy(ctx)
 		}
@@ -80,6 +87,11 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 			r.log(path.Base(method), failure)
 		}
 	}
+}
+
+// explained adds what is known of the nodes to an error that none of them gave.
+func (r *repeater) explained(failure *Error) *Error {
+	return r.diagnosis.explained(r.handshakes.explained(failure))
 }
 
 func (r *repeater) log(call string, failure *Error) {

@@ -246,7 +246,7 @@ func (s *session) streamEnded(failure *Error) {
 		s.cancelHandlers()
 		s.fail(failure)
 	default:
-		s.outage.continues(s.worker.cluster.handshakes.explained(failure), time.Now())
+		s.outage.continues(s.worker.cluster.calls.explained(failure), time.Now())
 		s.reopenAt = time.Now()
 		if !wasOpen {
 			s.reopenAt = s.reopenAt.Add(failure.retryAfter() / 2) // and the rest of a tick
