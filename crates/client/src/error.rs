@@ -95,7 +95,7 @@ impl Error {
     /// | `INVALID_CA` | the CA cannot be read, or has no certificate | no |
     /// | `INVALID_LOGIN` | the login cannot be read, is one of two, or would be sent unencrypted | no |
     /// | `CONNECT_FAILED` | no connection to any endpoint | no |
-    /// | `TLS_FAILED` | the TLS handshake failed; the [`metadata`](Error::metadata) `cause` is `ca`, `name`, `date`, `not_tls` or `other` | no |
+    /// | `TLS_FAILED` | the TLS handshake failed; the [`metadata`](Error::metadata) `cause` is `ca`, `name`, `date`, `not_tls`, `client_certificate` or `other` | no |
     /// | `NOT_PROPOSED` | the time for the call was over before it could be sent | no |
     /// | `CONNECTION_BROKEN` | the connection broke before the answer | unknown |
     /// | `TIMED_OUT` | the time for the call was over before the answer | unknown |

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use ticketrail_tls::{Connector, HandshakeError, HandshakeFailure, Pem, Trust};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::time::timeout;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint, Uri};
 
@@ -12,6 +15,9 @@ use crate::client::{Client, ClientOptions};
 use crate::endpoints::{self, HTTPS, INVALID_ENDPOINT};
 use crate::error::{Error, INVALID_CA, Result, TLS_FAILED};
 use crate::login::Login;
+
+/// How long a client with a certificate waits for the server's first byte. A node sends it at once; a proxy may wait for ours.
+const FIRST_BYTE_WAIT: Duration = Duration::from_secs(1);
 
 /// What the options say about TLS.
 #[derive(Debug, Clone, Default)]
@@ -123,12 +129,26 @@ pub(crate) fn invalid_ca(error: ticketrail_tls::Error) -> Error {
 ///
 /// The URI of `transport` must be `http://`: as soon as any crate of a program turns on a TLS feature of tonic, tonic shakes hands
 /// itself for `https://`. And `transport` must have no connect timeout, which would cover the handshake, too.
-pub(crate) fn channel(transport: Endpoint, origin: Uri, connector: Connector) -> Channel {
+pub(crate) fn channel(
+    transport: Endpoint,
+    origin: Uri,
+    connector: Connector,
+    has_certificate: bool,
+) -> Channel {
     let address = origin.authority().map(ToString::to_string);
     let address = address.unwrap_or_default();
     let connect = tower::service_fn(move |_: Uri| {
         let (connector, address) = (connector.clone(), address.clone());
-        async move { connector.connect(&address).await.map(TokioIo::new) }
+        async move {
+            let mut stream = BufReader::with_capacity(1, connector.connect(&address).await?);
+            // In TLS 1.3 the refusal of a client's certificate comes after the handshake. HTTP/2 would report only a closed connection.
+            if has_certificate
+                && let Ok(Err(error)) = timeout(FIRST_BYTE_WAIT, stream.fill_buf()).await
+            {
+                return Err(HandshakeError::from(error));
+            }
+            Ok(TokioIo::new(stream))
+        }
     });
     transport
         .origin(origin)
@@ -154,6 +174,10 @@ pub(crate) fn failure(error: &HandshakeError, endpoint: &str) -> Option<Error> {
         HandshakeFailure::Untrusted if found.contains("this machine's clock") => {
             ("date", "; renew the certificate, or correct the clock")
         }
+        HandshakeFailure::Refused if found.contains("this side's certificate") => (
+            "client_certificate",
+            "; check its dates, its issuer, and that it has X.509 version 3",
+        ),
         HandshakeFailure::Untrusted | HandshakeFailure::Refused => ("other", ""),
     };
     let message = format!("TLS with {endpoint} failed: {found}{way_out}");

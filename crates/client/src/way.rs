@@ -78,7 +78,12 @@ impl Way {
         let is_local = is_loopback(plain.host().unwrap_or_default());
         let transport = tuned(Endpoint::from(plain));
         match self.with_certificate.as_ref().or(self.connector()) {
-            Some(connector) => Ok(tls::channel(transport, uri(endpoint)?, connector.clone())),
+            Some(connector) => Ok(tls::channel(
+                transport,
+                uri(endpoint)?,
+                connector.clone(),
+                self.with_certificate.is_some(),
+            )),
             None if self.authorization.is_some() && !is_local => Err(login::invalid(format!(
                 "a token or password is not sent to {endpoint}, because that connection is not encrypted: give the cluster's CA, or write https://"
             ))),

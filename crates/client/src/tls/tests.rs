@@ -41,6 +41,12 @@ impl Nodes {
     }
 
     async fn start(&mut self, name: &str, expires: SystemTime) -> String {
+        let certificates = self.certificates(name, expires);
+        self.listen(move |stream| answer(certificates.clone(), stream))
+            .await
+    }
+
+    fn certificates(&self, name: &str, expires: SystemTime) -> Certificates {
         let valid = SystemTime::now() - 5 * DAY..expires;
         let settings = Settings {
             for_clients: self.ca.issue("node", &[name], valid).unwrap().pair(),
@@ -49,9 +55,7 @@ impl Nodes {
             client_ca: None,
             node_name: None,
         };
-        let certificates = Certificates::new(settings).unwrap();
-        self.listen(move |stream| answer(certificates.clone(), stream))
-            .await
+        Certificates::new(settings).unwrap()
     }
 
     async fn plain(&mut self) -> String {
@@ -188,4 +192,32 @@ async fn wrong_options_fail_before_anything_is_sent() {
         assert_eq!(error.reason(), reason, "{error}");
         assert!(error.message().contains(words), "{error}");
     }
+}
+
+#[tokio::test]
+async fn an_alert_just_after_the_handshake_is_no_outage() {
+    let (mut nodes, now) = (Nodes::new(), SystemTime::now());
+    let certificates = nodes.certificates("ticketrail", now + DAY);
+    let refuse = move |stream: TcpStream| {
+        let certificates = certificates.clone();
+        async move {
+            let mut raw = stream.into_std().unwrap();
+            let stream = TcpStream::from_std(raw.try_clone().unwrap()).unwrap();
+            let _open = certificates
+                .accept_client(stream, ClientProtocol::Grpc)
+                .await;
+            // `bad_certificate`
+            let _ = std::io::Write::write_all(&mut raw, &[21, 3, 3, 0, 2, 2, 42]);
+            std::future::pending::<()>().await;
+        }
+    };
+    let address = nodes.listen(refuse).await;
+    let issued = nodes.ca.issue("ada", &["ada"], now..now + DAY).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let [certificate, key] = ["ada.pem", "ada.key"].map(|name| folder.path().join(name));
+    std::fs::write(&certificate, &issued.certificate).unwrap();
+    std::fs::write(&key, &issued.key).unwrap();
+    let login = crate::Login::Certificate { certificate, key };
+    let error = asked(nodes.options().login(login), &address).await;
+    assert_eq!(error.reason(), "TLS_FAILED", "{error}");
 }
