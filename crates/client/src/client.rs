@@ -16,6 +16,7 @@ use crate::pool::Pool;
 use crate::producer::ProducerBuilder;
 use crate::retry::RetryBudget;
 use crate::tls::TlsOptions;
+use crate::topology::TunedLog;
 use crate::way::Way;
 use ticketrail_api::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
@@ -65,6 +66,7 @@ pub(crate) struct Shared {
     pub(crate) knows_newer_fields: AtomicBool,
     /// The cluster has known the login, or has refused a right.
     pub(crate) has_users: AtomicBool,
+    pub(crate) tuned: TunedLog,
 }
 
 /// How a [`Client`] behaves.
@@ -155,6 +157,7 @@ impl ClientOptions {
             stream_budget: RetryBudget::new(Instant::now()),
             knows_newer_fields: AtomicBool::new(false),
             has_users: AtomicBool::new(false),
+            tuned: TunedLog::default(),
         };
         Ok(Client {
             shared: Arc::new(shared),

@@ -264,7 +264,7 @@
 //! ```
 //!
 //! [`Client::group`] shows the lag of a group, and moves it back for a replay. [`Client::read_stream`] reads without a group, and leaves no
-//! trace. Use it for an export, or for a projection that keeps its own offset.
+//! trace. Use it for an export, or for a projection that stores its own [`ResumePosition`].
 //!
 //! # Consuming without a handler
 //!
@@ -430,7 +430,7 @@ pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks}
 pub use publish::{Publication, Published};
 pub use publishing::Publishing;
 pub use receive::{Settlement, Wanted};
-pub use streams::{ConsumerGroup, KeptMessage, StreamPosition, StreamReader};
+pub use streams::{ConsumerGroup, KeptMessage, ResumePosition, StreamPosition, StreamReader};
 pub use topology::{Binding, ExchangeOptions, Labelled, Labels, QueueOptions, Target};
 pub use transaction::{Transacted, Transaction};
 pub use users::LoginActivity;

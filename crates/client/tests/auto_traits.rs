@@ -14,6 +14,6 @@ fn every_type_stays_send_sync_and_unpin() {
         ConsumerGroup ConsumerHealth DeadLetterSummary Delivery Error ExchangeOptions Failure GroupRow HeaderValue HealthOf Job
         KeptMessage KnownNode Labelled Leased Login LoginActivity Message NodeRow NodeState OpenedProducer Overview Producer
         ProducerBuilder Publication Published Publishing QueueOptions QueueRow Reason Receipt RefusedItem Setbacks Settlement
-        Settling StreamPosition StreamReader Target Transacted Transaction Wanted Watcher WorkSummary Worker
+        ResumePosition Settling StreamPosition StreamReader Target Transacted Transaction Wanted Watcher WorkSummary Worker
     }
 }

@@ -101,7 +101,8 @@ impl ConsumerGroup {
     }
 
     /// Moves the group backwards or forwards, also while its consumers work. It then gets every message from the new position on, and
-    /// no earlier one. All its leases end. The answer has the `previous_offset`, to go back to.
+    /// no earlier one. All its leases end. A seek back to the `previous_offset` of the answer is no undo: it also repeats the later
+    /// messages that were done.
     ///
     /// # Errors
     ///

@@ -28,7 +28,7 @@ impl Client {
     }
 
     /// Creates a consumer group at `start`, unless it exists with the same settings. An existing group is not moved. So a program can
-    /// declare its group each time it starts.
+    /// declare its group each time it starts. A setting that an operator has changed stays, and is logged once.
     ///
     /// A group takes the options about deliveries: lease, retries, dead letters, `on_key_failure`, rate, a single active consumer, and `idle_expiry`.
     ///
@@ -70,7 +70,10 @@ impl Client {
             settings: Some(settings),
         };
         let what = "creating a group";
-        self.call_newer(what, Repeat::Always, request).await
+        let (stream, group) = (request.stream.clone(), request.name.clone());
+        let response = self.call_newer(what, Repeat::Always, request).await?;
+        self.log_tuned(&stream, Some(&group), &response.tuned);
+        Ok(response)
     }
 
     /// A page of the groups of a stream, with their lag. An empty name means all streams of the namespace. `page_token` is the

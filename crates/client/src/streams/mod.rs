@@ -6,5 +6,5 @@ mod position;
 mod reader;
 
 pub use group::ConsumerGroup;
-pub use position::StreamPosition;
+pub use position::{ResumePosition, StreamPosition};
 pub use reader::{KeptMessage, StreamReader};

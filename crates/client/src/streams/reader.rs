@@ -10,7 +10,7 @@ use ticketrail_api::v1;
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::StreamPosition;
+use super::{ResumePosition, StreamPosition};
 use crate::call::Repeat;
 use crate::client::Client;
 use crate::convert::{from_proto, millis, to_proto};
@@ -39,6 +39,7 @@ pub struct StreamReader {
 pub struct KeptMessage {
     message: Message,
     rest: v1::PeekedMessage,
+    next_position: ResumePosition,
 }
 
 impl Client {
@@ -70,6 +71,20 @@ impl Client {
             unread: VecDeque::new(),
             has_failed: false,
         }
+    }
+
+    /// As [`read_stream`](Self::read_stream), from the stored [`next_position`](KeptMessage::next_position) of an earlier reader.
+    ///
+    /// The first read fails with `POSITION_OUT_OF_RANGE` if the stream was restored or created again since. It fails with `NOT_YET` if
+    /// the nodes are older than release 0.4.0, and cannot check that.
+    pub fn resume_stream(
+        &self,
+        stream: impl Into<String>,
+        position: ResumePosition,
+    ) -> StreamReader {
+        let mut reader = self.read_stream(stream, StreamPosition::Offset(position.offset()));
+        reader.request.stream_id = position.stream_id().unwrap_or_default();
+        reader
     }
 
     /// One page of a stream, and the offsets that it keeps. The namespace of the request is filled in.
@@ -124,14 +139,23 @@ impl StreamReader {
                 }
             }
         }
-        self.unread.pop_front().map(KeptMessage::new).map(Ok)
+        let peeked = self.unread.pop_front()?;
+        Some(Ok(KeptMessage::new(peeked, &self.request.stream_id)))
+    }
+
+    /// The position behind all messages that it has returned. `None` until a node has answered.
+    pub fn next_position(&self) -> Option<ResumePosition> {
+        let (next, end) = self.progress?;
+        let next = if self.follows { next } else { next.min(end) };
+        let offset = self.unread.front().map_or(next, |message| message.offset);
+        Some(ResumePosition::new(offset, &self.request.stream_id))
     }
 
     /// The next messages, at least one. `None` at the end. Cancelled or failed, it misses nothing, and may be called again.
     ///
     /// # Errors
     ///
-    /// `POSITION_OUT_OF_RANGE` if retention has cut the messages that come next: a reader never skips them silently.
+    /// `POSITION_OUT_OF_RANGE` if retention has cut the messages that come next, or the stream was restored: a reader skips nothing silently.
     /// `QUEUE_NOT_FOUND` if the stream was deleted, even if another one has its name now. Those of [`Client::read_stream_page`].
     pub async fn next_page(&mut self) -> Result<Option<Vec<v1::PeekedMessage>>> {
         let mut messages = Vec::from(std::mem::take(&mut self.unread));
@@ -139,10 +163,23 @@ impl StreamReader {
             if !self.follows && self.progress.is_some_and(|(next, end)| next >= end) {
                 return Ok(None);
             }
-            let page = self.fetch().await?;
+            let page = self.fetch_checked().await?;
             messages = self.advance(page);
         }
         Ok(Some(messages))
+    }
+
+    /// An older node overlooks the id of a stored position. During an upgrade, the next node may be newer.
+    async fn fetch_checked(&self) -> Result<v1::ReadStreamResponse> {
+        let needs_check = self.progress.is_none() && !self.request.stream_id.is_empty();
+        for _ in 0..self.client.shared.pool.len() {
+            let page = self.fetch().await?;
+            if !needs_check || !page.stream_id.is_empty() {
+                return Ok(page);
+            }
+        }
+        let message = "a node before release 0.4.0 cannot check the position: upgrade all nodes, or read from the bare offset";
+        Err(Error::new(Code::Unimplemented, "NOT_YET", message))
     }
 
     async fn fetch(&self) -> Result<v1::ReadStreamResponse> {
@@ -179,6 +216,9 @@ impl StreamReader {
         self.progress = Some((page.next_offset, end));
         self.request.start = Some(StreamPosition::Offset(page.next_offset).into());
         self.request.incarnation = page.incarnation;
+        if !page.stream_id.is_empty() {
+            self.request.stream_id = page.stream_id;
+        }
         match self.follows {
             // Only now: a first call that waited at `Latest` and was repeated would miss what came in between.
             true => self.request.wait = Some(to_proto(FOLLOW_WAIT)),
@@ -202,8 +242,9 @@ impl fmt::Debug for StreamReader {
 }
 
 impl KeptMessage {
-    fn new(mut peeked: v1::PeekedMessage) -> Self {
+    fn new(mut peeked: v1::PeekedMessage, stream_id: &str) -> Self {
         Self {
+            next_position: ResumePosition::new(peeked.offset + 1, stream_id),
             message: peeked.message.take().unwrap_or_default().into(),
             rest: peeked,
         }
@@ -228,7 +269,12 @@ impl KeptMessage {
         &self.message
     }
 
-    /// Its place in the stream, from 0. To continue behind it later, read from the next offset.
+    /// The position behind it. Store that to [continue](Client::resume_stream) later.
+    pub fn next_position(&self) -> ResumePosition {
+        self.next_position
+    }
+
+    /// Its place in the stream, from 0.
     pub fn offset(&self) -> u64 {
         self.rest.offset
     }
@@ -295,6 +341,7 @@ mod tests {
         let mut reader = reader();
         assert_eq!(taken(&mut reader, 0..2, 3), [0, 1]);
         assert_eq!(taken(&mut reader, 2..4, 9), [2]);
+        assert_eq!(reader.next_position().unwrap().to_string(), "3");
         assert!(reader.next().await.is_none());
     }
 

@@ -9,12 +9,14 @@ mod namespaces;
 mod queue_options;
 mod queues;
 mod target;
+mod tuned;
 
 pub use bindings::Binding;
 pub use exchange_options::ExchangeOptions;
 pub use labels::{Labelled, Labels};
 pub use queue_options::QueueOptions;
 pub use target::Target;
+pub(crate) use tuned::TunedLog;
 
 /// How many items a page of a listing asks for.
 pub(crate) const PAGE_SIZE: u32 = 500;

@@ -10,6 +10,7 @@ use crate::error::Result;
 impl Client {
     /// Creates a queue; one that exists with the same settings is answered as it is, with
     /// `already_existed`, and one with other settings is refused with `ALREADY_EXISTS`.
+    /// What an operator has changed since is no difference: that value stays, is listed in `tuned`, and is logged once.
     /// [`declare_queue`](Client::declare_queue) takes the settings by name.
     ///
     /// # Errors
@@ -44,7 +45,10 @@ impl Client {
             settings: Some(settings),
             labels,
         };
-        self.call(Repeat::Always, request).await
+        let queue = request.name.clone();
+        let response = self.call(Repeat::Always, request).await?;
+        self.log_tuned(&queue, None, &response.tuned);
+        Ok(response)
     }
 
     /// Shows a queue.

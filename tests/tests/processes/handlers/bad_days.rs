@@ -1,9 +1,9 @@
-//! A handler that hangs, a next stage that is full, and a producer that is started twice.
+//! A handler that hangs, a next stage that is full, and programs that start again.
 
 use std::future::pending;
 use std::sync::Arc;
 
-use ticketrail_client::{Client, Job, Message, Publication, QueueOptions};
+use ticketrail_client::{Client, Job, Message, Publication, QueueOptions, StreamPosition};
 use ticketrail_proto::v1::end_leases_request::Holder;
 use ticketrail_tests::cluster::{Cluster, millis, secs};
 use tokio::sync::Notify;
@@ -20,6 +20,8 @@ async fn work_goes_on_and_nothing_is_dropped_silently() {
         a_handler_that_settles_by_itself_runs_to_its_end(&cluster, &client),
         a_transform_logs_a_duplicate_and_stops_at_a_full_queue(&cluster, &client),
         a_used_opening_continues_after_the_last_message(&cluster, &client),
+        a_tuned_setting_is_logged_once(&client),
+        a_stored_position_fits_only_its_stream(&client),
     );
 }
 
@@ -113,4 +115,35 @@ async fn a_used_opening_continues_after_the_last_message(cluster: &Cluster, clie
     let late = producers[0].publish("clicks", "click").await.unwrap();
     assert_eq!(late.await.unwrap_err().reason(), "PRODUCER_FENCED");
     assert_eq!(cluster.stats("clicks").await.published, 2);
+}
+
+async fn a_tuned_setting_is_logged_once(client: &Client) {
+    let options = |deliveries| QueueOptions::new().max_deliveries(deliveries);
+    client.declare_queue("tuned", options(3)).await.unwrap();
+    client
+        .update_queue("tuned", options(5).into(), ["max_deliveries"])
+        .await
+        .unwrap();
+    for _ in 0..2 {
+        client.declare_queue("tuned", options(3)).await.unwrap();
+    }
+    assert_eq!(log::lines("tuned", "max_deliveries").len(), 1);
+}
+
+async fn a_stored_position_fits_only_its_stream(client: &Client) {
+    let create = async || {
+        let options = QueueOptions::new().max_messages(10);
+        client.declare_stream("sales", options).await.unwrap();
+        publish(client, "sales", 2).await;
+    };
+    create().await;
+    let mut reader = client.read_stream("sales", StreamPosition::Earliest);
+    let position = reader.next().await.unwrap().unwrap().next_position();
+    assert_eq!(reader.next_position(), Some(position));
+    let resume = || client.resume_stream("sales", position.to_string().parse().unwrap());
+    assert_eq!(resume().next().await.unwrap().unwrap().offset(), 1);
+    client.delete_queue("sales").await.unwrap();
+    create().await;
+    let error = resume().next().await.unwrap().unwrap_err();
+    assert_eq!(error.reason(), "POSITION_OUT_OF_RANGE");
 }

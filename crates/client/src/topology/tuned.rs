@@ -1,0 +1,43 @@
+//! Tells the log where an operator's setting is in force instead of the declared one.
+
+use std::collections::HashSet;
+use std::hash::BuildHasher;
+use std::sync::{Mutex, PoisonError};
+
+use ticketrail_api::v1::SettingChange;
+
+use crate::client::Client;
+
+/// After so many differences, a client forgets which ones it has logged.
+const LOGGED_MAX: usize = 10_000;
+
+/// The hashes of the differences that were logged.
+pub(crate) type TunedLog = Mutex<HashSet<u64>>;
+
+impl Client {
+    pub(crate) fn log_tuned(&self, queue: &str, group: Option<&str>, tuned: &[SettingChange]) {
+        for change in tuned {
+            let (setting, declared, in_force) = (&*change.name, &*change.before, &*change.after);
+            let mut logged = self
+                .shared
+                .tuned
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            if logged.len() >= LOGGED_MAX {
+                logged.clear();
+            }
+            let difference = (&self.namespace, queue, group, setting, declared, in_force);
+            let hash = logged.hasher().hash_one(difference);
+            if logged.insert(hash) {
+                tracing::warn!(
+                    queue,
+                    group,
+                    setting,
+                    declared,
+                    in_force,
+                    "an operator has changed a setting, and that value stays"
+                );
+            }
+        }
+    }
+}
