@@ -12,9 +12,9 @@ import (
 
 // dial opens the channel of a cluster.
 func dial(calls *repeater, known *nodes, login *login) (*grpc.ClientConn, error) {
-	ours := namespace(calls.options.Namespace)
+	ours, tuned := namespace(calls.options.Namespace), &tunedLog{logger: calls.options.Logger}
 	conn, err := openChannel(known.resolver, known.handshakes,
-		grpc.WithChainUnaryInterceptor(ours.call, calls.repeat, login.call), grpc.WithChainStreamInterceptor(ours.open, login.open))
+		grpc.WithChainUnaryInterceptor(ours.call, tuned.call, calls.repeat, login.call), grpc.WithChainStreamInterceptor(ours.open, login.open))
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ type Delivery struct {
 	isInWorker bool
 	chosen     atomic.Pointer[outcome]
 	leaseLost  atomic.Bool
-	// A transaction has settled it. The stream reports that as a lost lease.
+	// A transaction has settled it. The stream may report that as a lost lease.
 	isTransacted atomic.Bool
 }
 

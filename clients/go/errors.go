@@ -41,7 +41,7 @@ var (
 	ErrFenced = errors.New("another process has opened the producer")
 	// ErrLeaseLost means that a delivery was settled too late. Another consumer may have the message.
 	ErrLeaseLost = errors.New("the lease is lost")
-	// ErrOutOfRange means that the stream has cut this position, or has not reached it. The text says what the stream keeps.
+	// ErrOutOfRange means that the stream has cut this position, has not reached it, or was restored or created again since.
 	ErrOutOfRange = errors.New("the stream does not have the position")
 	// ErrTLSFailed means that no node has a certificate that this client accepts, that none accepts the client's, or that none speaks TLS.
 	// It matches ErrUnavailable, too.

@@ -18,7 +18,7 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		s.opened(frame.Opened, now)
 	case *pb.ConsumeResponse_Deliveries:
 		for _, delivery := range frame.Deliveries.Deliveries {
-			s.jobs.take(&Delivery{StoredMessage: StoredMessage{s.source(), delivery}, cluster: s.worker.cluster, isInWorker: true}, now)
+			s.jobs.take(&Delivery{StoredMessage: StoredMessage{source: s.source(), proto: delivery}, cluster: s.worker.cluster, isInWorker: true}, now)
 		}
 	case *pb.ConsumeResponse_Settled:
 		s.patience = s.worker.cluster.limits.silence

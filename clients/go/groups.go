@@ -30,6 +30,9 @@ type GroupSettings struct {
 func (c *Cluster) CreateGroup(ctx context.Context, stream, name string, start Position, settings GroupSettings) error {
 	wanted, err := settings.proto()
 	if err == nil {
+		err = c.checkStart(ctx, stream, name, start)
+	}
+	if err == nil {
 		_, err = c.streams.CreateGroup(ctx, &pb.CreateGroupRequest{Stream: stream, Name: name, Start: start.proto, Settings: wanted})
 	}
 	return c.withNearestQueue(ctx, stream, err)
@@ -58,12 +61,15 @@ func (c *Cluster) Groups(ctx context.Context, stream string) ([]*pb.Group, error
 }
 
 // SeekGroup moves a group backwards or forwards, also while its workers run. The group gets every message from there on. The answer
-// counts those that are Replayed and Skipped. Handlers that are running go on, and see [Delivery.LeaseLost].
+// counts those that are Replayed and Skipped. Handlers that are running see [Delivery.LeaseLost], and are cancelled after 2 s.
 //
 // If the answer is lost, it fails with [ErrUnavailable] and is not repeated: that would move the group a second time.
 func (c *Cluster) SeekGroup(ctx context.Context, stream, name string, to Position) (*pb.SeekGroupResponse, error) {
 	// This call may be repeated, so it is the one that waits for the cluster, and tells the log.
 	if _, err := c.Group(ctx, stream, name); err != nil {
+		return nil, err
+	}
+	if err := c.checkPosition(ctx, stream, to); err != nil {
 		return nil, err
 	}
 	return c.streams.SeekGroup(ctx, &pb.SeekGroupRequest{Stream: stream, Name: name, To: to.proto})
@@ -95,6 +101,17 @@ func (c *Cluster) DeleteGroup(ctx context.Context, stream, name string) error {
 		return nil
 	}
 	return c.withNearestQueue(ctx, stream, err)
+}
+
+// checkStart accepts any position for a group that exists, since that is not moved.
+func (c *Cluster) checkStart(ctx context.Context, stream, name string, start Position) error {
+	err := c.checkPosition(ctx, stream, start)
+	if err != nil {
+		if _, missing := c.Group(ctx, stream, name); missing == nil {
+			return nil
+		}
+	}
+	return err
 }
 
 // errNoGroup is for calls that would take an empty name for a whole work queue.

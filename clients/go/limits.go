@@ -33,6 +33,10 @@ const (
 	// A call is logged when it has been repeated for longer than an election takes. All calls together log one line in the interval.
 	repeatLoggedAfter = time.Second
 	repeatLogInterval = 15 * time.Second
+	// After so many tuned settings, a client forgets which ones it has logged.
+	tunedLoggedMax = 10000
+	// So many nodes in turn are asked to check a position, since some may be older during an upgrade.
+	positionChecksMax = 7
 	// When no node has served for so long, one is asked why. Each further pause is twice as long.
 	diagnosisAfter       = 500 * time.Millisecond
 	diagnosisIntervalMax = 8 * time.Second

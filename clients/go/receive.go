@@ -43,7 +43,7 @@ func (c *Cluster) Receive(ctx context.Context, queue string, options ReceiveOpti
 	})
 	var deliveries []*Delivery
 	for _, delivery := range answer.GetDeliveries() {
-		deliveries = append(deliveries, &Delivery{StoredMessage: StoredMessage{source{queue, options.Group}, delivery}, cluster: c})
+		deliveries = append(deliveries, &Delivery{StoredMessage: StoredMessage{source: source{queue, options.Group}, proto: delivery}, cluster: c})
 	}
 	return deliveries, c.withNearestQueue(ctx, queue, err)
 }

@@ -12,7 +12,8 @@ import (
 // StoredMessage is a message of a queue or a stream, as a [StreamReader] gives it. A [Delivery] has the same methods.
 type StoredMessage struct {
 	source
-	proto *pb.Delivery
+	proto        *pb.Delivery
+	nextPosition string
 }
 
 // Body is the payload.
@@ -57,6 +58,9 @@ func (m *StoredMessage) Key() string {
 
 // Offset is its place in its queue or stream, from 0: see [AtOffset].
 func (m *StoredMessage) Offset() uint64 { return m.proto.Offset }
+
+// NextPosition is the place behind a message of a reader: see [StreamReader.NextPosition]. It is empty for a [Delivery].
+func (m *StoredMessage) NextPosition() string { return m.nextPosition }
 
 // Queue is the queue or stream that it is in.
 func (m *StoredMessage) Queue() string { return m.queue }

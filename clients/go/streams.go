@@ -5,8 +5,6 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	pb "ticketrail.example/ticketrail/v1"
 )
 
@@ -36,31 +34,6 @@ func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention)
 	return err
 }
 
-// Position is a place in a stream. [Earliest], [Latest], [AtOffset] and [AtTime] make one. The zero value is refused.
-type Position struct {
-	proto *pb.StreamPosition
-}
-
-// Earliest is the oldest message that the stream keeps.
-func Earliest() Position {
-	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Earliest{Earliest: true}}}
-}
-
-// Latest is the end of the stream: the next message that is published.
-func Latest() Position {
-	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Latest{Latest: true}}}
-}
-
-// AtOffset is the message with this offset. It may be the end.
-func AtOffset(offset uint64) Position {
-	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Offset{Offset: offset}}}
-}
-
-// AtTime is the first message that came to the stream at this time or later.
-func AtTime(at time.Time) Position {
-	return Position{&pb.StreamPosition{Kind: &pb.StreamPosition_Time{Time: timestamppb.New(at)}}}
-}
-
 // ReadOptions say where reading ends.
 type ReadOptions struct {
 	// Follow waits for new messages until the context is over. By default reading ends where the stream ended when it began.
@@ -70,14 +43,14 @@ type ReadOptions struct {
 // StreamReader gives the messages of a stream in the order of their offsets, each once. It continues at another node when one dies.
 // One goroutine may use it at a time. It needs no closing.
 type StreamReader struct {
-	cluster   *Cluster
-	request   *pb.ReadStreamRequest
-	follows   bool
-	endOffset uint64
-	hasEnded  bool
-	page      []*pb.PeekedMessage
-	current   *StoredMessage
-	err       error
+	cluster            *Cluster
+	request            *pb.ReadStreamRequest
+	follows            bool
+	endOffset          uint64
+	hasBegun, hasEnded bool
+	page               []*pb.PeekedMessage
+	current            *StoredMessage
+	err                error
 }
 
 // ReadStream reads without a group, so the cluster remembers nothing. Reading begins at the first Next:
@@ -89,7 +62,7 @@ type StreamReader struct {
 //	return reader.Err()
 func (c *Cluster) ReadStream(stream string, start Position, options ReadOptions) *StreamReader {
 	// The first call does not wait. If it did, its repetition would find another Latest, and skip messages.
-	request := &pb.ReadStreamRequest{Stream: stream, Start: start.proto, MaxMessages: optional[uint32](pageItemsMax)}
+	request := &pb.ReadStreamRequest{Stream: stream, Start: start.proto, StreamId: start.streamID, MaxMessages: optional[uint32](pageItemsMax)}
 	return &StreamReader{cluster: c, request: request, follows: options.Follow, endOffset: math.MaxUint64}
 }
 
@@ -102,7 +75,7 @@ func (r *StreamReader) Next(ctx context.Context) bool {
 	if len(r.page) == 0 || r.page[0].Offset >= r.endOffset {
 		return false
 	}
-	r.current, r.page = &StoredMessage{source{queue: r.request.Stream}, asDelivery(r.page[0])}, r.page[1:]
+	r.current, r.page = &StoredMessage{source{queue: r.request.Stream}, asDelivery(r.page[0]), positionText(r.page[0].Offset+1, r.request.StreamId)}, r.page[1:]
 	return true
 }
 
@@ -111,18 +84,35 @@ func (r *StreamReader) Message() *StoredMessage {
 	return r.current
 }
 
-// Err is why Next was false, or nil at the end. It is [ErrOutOfRange] if the stream has cut the next message: nothing is skipped silently.
-// It matches the error of a context that is over.
+// NextPosition is the place behind the messages that Next has gone to, such as "30@9f3a0c1d2e4b5a67". Store it for [ParsePosition].
+// It is empty while the offset is not known yet. Nodes before release 0.4.0 give a bare offset.
+func (r *StreamReader) NextPosition() string {
+	next, isKnown := r.request.Start.GetKind().(*pb.StreamPosition_Offset)
+	if len(r.page) > 0 {
+		return positionText(r.page[0].Offset, r.request.StreamId)
+	} else if isKnown {
+		return positionText(next.Offset, r.request.StreamId)
+	}
+	return ""
+}
+
+// Err is why Next was false, or nil at the end. It is [ErrOutOfRange] if the stream has cut the next message, or was restored.
+// Nothing is skipped silently. It matches the error of a context that is over.
 func (r *StreamReader) Err() error {
 	return r.err
 }
 
 func (r *StreamReader) fetch(ctx context.Context) error {
-	answer, err := r.cluster.streams.ReadStream(ctx, r.request)
+	read := r.cluster.readChecked
+	if r.hasBegun {
+		read = r.cluster.streams.ReadStream
+	}
+	answer, err := read(ctx, r.request)
 	if err != nil {
 		return r.cluster.withNearestQueue(ctx, r.request.Stream, err)
 	}
 	r.request.Start, r.request.Incarnation = AtOffset(answer.NextOffset).proto, answer.Incarnation
+	r.hasBegun, r.request.StreamId = true, firstSet(answer.StreamId, r.request.StreamId)
 	if r.follows {
 		r.request.Wait = duration(waitMax)
 	} else if answer.EndOffset < r.endOffset {

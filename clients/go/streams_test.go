@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	"ticketrail.example/ticketrail"
+	pb "ticketrail.example/ticketrail/v1"
 )
 
 var (
@@ -143,4 +146,47 @@ func TestAReplayIncludesTheMessageWhoseHandlerWasRunning(t *testing.T) {
 	close(holder.letGo)
 	f.until("no lag", func() bool { return f.lags()["totals"] == 0 })
 	f.equal([]int{holder.begun.count("a"), holder.begun.count("slow"), holder.begun.count("b")}, []int{2, 2, 2})
+}
+
+func TestAStoredPositionFitsOnlyItsStream(t *testing.T) {
+	f := newFixture(t)
+	f.events(forever)
+	f.publish("events", "a", "b")
+	reader := f.ReadStream("events", ticketrail.Earliest(), ticketrail.ReadOptions{})
+	f.equal(reader.Next(f.ctx), true)
+	text := reader.NextPosition()
+	f.equal(reader.Message().NextPosition(), text)
+	_, err := ticketrail.ParsePosition(text[:len(text)-1])
+	f.fails(err, ticketrail.ErrInvalid, "is no position")
+	stored, err := ticketrail.ParsePosition(text + "\n")
+	f.ok(err)
+	reader = f.ReadStream("events", stored, ticketrail.ReadOptions{})
+	f.equal([]any{reader.Next(f.ctx), reader.Message().Text(), reader.NextPosition()}, []any{true, "b", "2" + text[1:]})
+	f.ok(f.CreateGroup(f.ctx, "events", "totals", stored, plainGroup))
+
+	f.ok(f.DeleteQueue(f.ctx, "events"))
+	f.events(forever, "totals")
+	f.publish("events", "c", "d")
+	reader = f.ReadStream("events", stored, ticketrail.ReadOptions{})
+	f.equal([]bool{reader.Next(f.ctx), reader.Next(f.ctx)}, []bool{false, false})
+	_, err = f.SeekGroup(f.ctx, "events", "totals", stored)
+	for _, err := range []error{reader.Err(), err, f.CreateGroup(f.ctx, "events", "mails", stored, plainGroup)} {
+		f.fails(err, ticketrail.ErrOutOfRange, "")
+	}
+	f.ok(f.CreateGroup(f.ctx, "events", "totals", stored, plainGroup))
+}
+
+func TestATunedSettingStaysAndIsLoggedOnce(t *testing.T) {
+	f := newFixture(t)
+	declare := func() { f.queue("orders", plain); f.events(forever, "totals") }
+	declare()
+	five := uint32(5)
+	settings, mask := &pb.QueueSettings{MaxDeliveries: &five}, &fieldmaskpb.FieldMask{Paths: []string{"max_deliveries"}}
+	_, err := pb.NewTopologyServiceClient(f.Conn()).UpdateQueue(f.ctx, &pb.UpdateQueueRequest{Name: "orders", Settings: settings, UpdateMask: mask})
+	f.ok(err)
+	_, err = pb.NewStreamServiceClient(f.Conn()).UpdateGroup(f.ctx, &pb.UpdateGroupRequest{Stream: "events", Name: "totals", Settings: settings, UpdateMask: mask})
+	f.ok(err)
+	declare()
+	declare()
+	f.equal([]int{f.log.count("`max_deliveries` of `orders`"), f.log.count("`totals`"), f.log.count("to 5, and that value stays")}, []int{1, 1, 2})
 }
