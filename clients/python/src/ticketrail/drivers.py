@@ -58,38 +58,40 @@ def run(plan: Plan[T]) -> T:
     """Does the steps of a plan in this thread."""
     resume: Callable[[Any], Attempt | Pause] = plan.send
     outcome: Any = None
-    while True:
-        try:
-            step = resume(outcome)
-        except StopIteration as done:
-            return done.value  # type: ignore[no-any-return]
-        resume, outcome = plan.send, None
-        if isinstance(step, Pause):
-            time.sleep(step.seconds)
-            continue
-        try:
-            outcome = step.begin("__call__")
-        except grpc.RpcError as error:
-            resume, outcome = plan.throw, error
+    with contextlib.closing(plan):  # one that is interrupted may hold a lock
+        while True:
+            try:
+                step = resume(outcome)
+            except StopIteration as done:
+                return done.value  # type: ignore[no-any-return]
+            resume, outcome = plan.send, None
+            if isinstance(step, Pause):
+                time.sleep(step.seconds)
+                continue
+            try:
+                outcome = step.begin("__call__")
+            except grpc.RpcError as error:
+                resume, outcome = plan.throw, error
 
 
 async def run_async(plan: Plan[T]) -> T:
     """Does the steps of a plan without blocking the loop, and without a thread for each."""
     resume: Callable[[Any], Attempt | Pause] = plan.send
     outcome: Any = None
-    while True:
-        try:
-            step = resume(outcome)
-        except StopIteration as done:
-            return done.value  # type: ignore[no-any-return]
-        resume, outcome = plan.send, None
-        if isinstance(step, Pause):
-            await asyncio.sleep(step.seconds)
-            continue
-        try:
-            outcome = await response(step)
-        except grpc.RpcError as error:
-            resume, outcome = plan.throw, error
+    with contextlib.closing(plan):  # one that is interrupted may hold a lock
+        while True:
+            try:
+                step = resume(outcome)
+            except StopIteration as done:
+                return done.value  # type: ignore[no-any-return]
+            resume, outcome = plan.send, None
+            if isinstance(step, Pause):
+                await asyncio.sleep(step.seconds)
+                continue
+            try:
+                outcome = await response(step)
+            except grpc.RpcError as error:
+                resume, outcome = plan.throw, error
 
 
 async def response(attempt: Attempt) -> Any:

@@ -5,18 +5,23 @@ from __future__ import annotations
 import asyncio
 import functools
 import threading
-from collections.abc import Callable, Coroutine, Generator
+import time
+from collections.abc import Callable, Coroutine, Generator, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, TypeAlias
+
+import grpc
 
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
 from ticketrail.bodies import Body, MessageOptions
-from ticketrail.client import Client, Line, Plan
+from ticketrail.client import Client, Line, Pause, Plan
 from ticketrail.drivers import awaited, blocking, run, run_async
-from ticketrail.errors import Error
+from ticketrail.errors import Error, Unavailable, error_of, said
 from ticketrail.hints import check_choice
-from ticketrail.publishing import Confirm, for_exchange, for_queue, send
+from ticketrail.progress import Progress
+from ticketrail.publishing import Confirm, for_exchange, for_queue, in_batches
 from ticketrail.v1 import publisher_service_pb2 as protos
+from ticketrail.v1.publisher_service_pb2 import PublishItem, PublishResult
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -24,6 +29,7 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 Expected: TypeAlias = Literal["new", "known"] | None
 EXPECTATIONS = {"new": protos.PRODUCER_EXPECTATION_NEW, "known": protos.PRODUCER_EXPECTATION_KNOWN}
+TURN_POLL_S = 0.001
 
 
 class Sequences(Client):
@@ -36,7 +42,10 @@ class Sequences(Client):
         if expected is not None:
             check_choice("expected", expected, EXPECTATIONS)
             self._opening.expected = EXPECTATIONS[expected]
-        self._opened: protos.OpenProducerResponse | None = None
+        self._id = b""
+        self._opened: Progress | None = None
+        # The last publish, if it failed or was cancelled: its messages, the results so far, and the sequence it left.
+        self._unfinished: tuple[list[PublishItem], list[PublishResult], int] | None = None
 
     @property
     def last_sequence(self) -> int:
@@ -47,7 +56,7 @@ class Sequences(Client):
         where = f"at sequence {self.last_sequence}" if self._opened else "not open"
         return f"<{type(self).__name__} {self.name!r}, {where}>"
 
-    def _state(self) -> protos.OpenProducerResponse:
+    def _state(self) -> Progress:
         if self._opened is None:
             raise RuntimeError(f"the producer `{self.name}` is not open: use `async with`, or await it")
         return self._opened
@@ -55,31 +64,72 @@ class Sequences(Client):
     def _open(self) -> Plan[None]:
         if self._opened is None:
             end = self._line.end(self._timeout)
-            self._opened = yield from self._line.call(self._opening, protos.OpenProducerResponse, end)
+            opened = yield from self._line.call(self._opening, protos.OpenProducerResponse, end)
+            self._id, self._opened = opened.producer_id, Progress(opened.epoch, opened.last_sequence)
 
-    def _send(self, items: list[protos.PublishItem], sequence: int | None, timeout: Seconds | None) -> Plan[Confirm]:
-        state = self._state()
-        first = state.last_sequence + 1
-        if sequence is not None:
-            first = arguments.whole("sequence", sequence, 1, arguments.UINT64_MAX)
-
-        def identity(before: int) -> protos.PublishRequest:
-            at = protos.ProducerSequence(
-                producer_id=state.producer_id, epoch=state.epoch, first_sequence=first + before
-            )
-            return protos.PublishRequest(producer=at)
-
-        def advance(stored: int) -> None:
-            if stored:
-                state.last_sequence = max(state.last_sequence, first + stored - 1)
-
+    def _send(self, items: list[PublishItem], sequence: int | None, timeout: Seconds | None) -> Plan[Confirm]:
+        state, end = self._state(), self._line.end(timeout)
+        first = 0 if sequence is None else arguments.whole("sequence", sequence, 1, arguments.UINT64_MAX)
         try:
-            confirm = yield from send(self._line, items, identity, timeout)
-        except Error as error:
-            advance(error.stored)
+            while not state.try_lock():
+                if time.monotonic() >= end:
+                    text = f"nothing was sent: a fork of this program still waits for its publish by `{self.name}`"
+                    raise Unavailable(text, grpc.StatusCode.DEADLINE_EXCEEDED)
+                yield Pause(TURN_POLL_S)
+            yield from self._reopen_if_due(end)
+            if first:
+                return (yield from in_batches(items, lambda before, batch: self._store(first + before, batch, end), []))
+            return (yield from self._append_all(items, end))
+        finally:
+            state.unlock()
+
+    def _append_all(self, items: list[PublishItem], end: float) -> Plan[Confirm]:
+        """A publish that repeats an unfinished one continues it."""
+        earlier, results, left_at = self._unfinished or ([], [], 0)
+        self._unfinished = None
+        if (left_at, earlier) != (self.last_sequence, items):
+            results = []
+        try:
+            return (yield from in_batches(items, lambda _, batch: self._append(batch, end), results))
+        except BaseException:
+            self._unfinished = (items, results, self.last_sequence)
             raise
-        advance(len(items))
-        return confirm
+
+    def _append(self, batch: list[PublishItem], end: float) -> Plan[Sequence[PublishResult]]:
+        """Stores a batch under the next free sequences. A publish with an unknown outcome may have used some."""
+        state = self._state()
+        while True:
+            known = state.last_sequence
+            try:
+                results = yield from self._store(known + 1, batch, end)
+                # The cluster cannot compare what it has forgotten. It would still know the batch that it stored last.
+                if results[-1].message_id or not results[-1].duplicate:
+                    return results
+            except Error as error:
+                if error.reason == "OUT_OF_SEQUENCE":
+                    missing = int(said(error, "ticketrail-expected-sequence"))
+                    state.set(state.epoch, missing - 1)
+                    what = f"the cluster lacks messages {missing} to {known} of `{self.name}`, as after a restore"
+                    raise error_of(error, f"{what}; this publish is refused, and the next gets {missing}") from None
+                if error.reason != "SEQUENCE_REUSED":
+                    raise
+            state.set(0, known)
+            yield from self._reopen_if_due(end)
+
+    def _reopen_if_due(self, end: float) -> Plan[None]:
+        """Due only after the cluster has accepted our epoch, so a fenced producer does not take its name back."""
+        if not self._state().epoch:
+            request = protos.OpenProducerRequest(name=self.name, expected=EXPECTATIONS["known"])
+            opened = yield from self._line.call(request, protos.OpenProducerResponse, end)
+            self._state().set(opened.epoch, opened.last_sequence)
+
+    def _store(self, first: int, batch: list[PublishItem], end: float) -> Plan[Sequence[PublishResult]]:
+        state = self._state()
+        at = protos.ProducerSequence(producer_id=self._id, epoch=state.epoch, first_sequence=first)
+        request = protos.PublishRequest(producer=at, items=batch)
+        response = yield from self._line.call(request, protos.PublishResponse, end)
+        state.set(state.epoch, max(state.last_sequence, first + len(batch) - 1))
+        return response.results
 
 
 def publish(
@@ -94,14 +144,14 @@ def publish(
 
     Args:
         sequence: The number of the first body; the others follow. Sequences count from 1, without a gap. By default
-            it is `last_sequence + 1`. Give it if a second run sends the same messages again.
+            it is the next free one. Give it if a second run sends the same messages again.
 
     Raises:
         ProducerFenced: Another program has opened this producer since.
-        Unavailable: The cluster did not confirm in time. Publish the same again, or open the producer again to learn
-            its `last_sequence`. The same holds after a task was cancelled.
-        Error: With the `reason` SEQUENCE_REUSED, this sequence was stored with another message. With OUT_OF_SEQUENCE,
-            it leaves a gap.
+        Unavailable: The cluster did not confirm in time, and may have stored the messages. If the producer's next
+            publish is the same, they are stored once. Any other is stored, too. The same holds for a cancelled task.
+        Error: With the `reason` SEQUENCE_REUSED, the given `sequence` was stored with another message. With
+            OUT_OF_SEQUENCE, it leaves a gap, or the cluster was restored and lacks messages that it had confirmed.
     """
     return (yield from self._send(for_queue(queue, bodies, options), sequence, timeout))
 
@@ -148,7 +198,7 @@ class Producer(Sequences):
     """Publishes messages with numbers, each of which is stored once, however much later it is sent again.
 
     `Cluster.producer` opens one. Threads may share it: their calls take turns, and a `timeout` counts from the turn.
-    Each call returns only when it is confirmed, so nothing is left to flush or close.
+    Forks take turns, too. Each call returns only when it is confirmed, so nothing is left to flush or close.
     """
 
     def __init__(self, line: Line, name: str, expected: Expected, timeout: Seconds | None) -> None:

@@ -178,6 +178,9 @@ def for_exchange(
 Identity = Callable[[int], PublishRequest]
 """Given the number of messages before a batch, a request with what the cluster knows that batch again by."""
 
+Store = Callable[[int, list[PublishItem]], Plan[Sequence[PublishResult]]]
+"""Given the number of messages before a batch, and the batch, the plan that publishes it."""
+
 
 def named(request_id: str | None) -> Identity:
     """Each batch needs an id of its own, and the same one when the whole publish is repeated."""
@@ -190,14 +193,21 @@ def named(request_id: str | None) -> Identity:
 
 
 def send(line: Line, items: list[PublishItem], identity: Identity, timeout: Seconds | None) -> Plan[Confirm]:
-    """Publishes one batch after the other, so that they keep their order."""
     end = line.end(timeout)
-    results: list[PublishResult] = []
-    for batch in batches(items):
-        request = identity(len(results))
+
+    def store(before: int, batch: list[PublishItem]) -> Plan[Sequence[PublishResult]]:
+        request = identity(before)
         request.items.extend(batch)
+        return (yield from line.call(request, protos.PublishResponse, end)).results
+
+    return (yield from in_batches(items, store, []))
+
+
+def in_batches(items: list[PublishItem], store: Store, results: list[PublishResult]) -> Plan[Confirm]:
+    """Publishes the items that have no result yet, and adds theirs. One batch follows the other, to keep the order."""
+    for batch in batches(items[len(results) :]):
         try:
-            results += (yield from line.call(request, protos.PublishResponse, end)).results
+            results += yield from store(len(results), batch)
         except Error as error:
             error.stored = len(results)
             if results:
