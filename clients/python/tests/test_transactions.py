@@ -1,6 +1,7 @@
 """Settling and publishing together, by hand and in a worker."""
 
 import asyncio
+import math
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -10,7 +11,7 @@ from conftest import PATIENCE_S
 from worker_probes import lines, numbers, until
 
 import ticketrail
-from ticketrail import AsyncCluster, Cluster, Outputs, ReceivedMessage, to_queue
+from ticketrail import AsyncCluster, Cluster, Outputs, ReceivedMessage, retry, timed, to_queue
 
 
 def test_a_transaction_is_whole_or_names_what_is_wrong(cluster: Cluster, new_queue: Callable[..., str]) -> None:
@@ -93,3 +94,44 @@ def test_an_async_transform_fails_a_message_whose_result_is_wrong(
     assert "to_queue(queue, body)" in body.failure_reason and "UNROUTABLE" in name.failure_reason
     assert [message.text() for message in cluster.peek(bills)] == ["one", "other"]
     assert not lines(caplog, "twice")
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_full_target_neither_fails_a_message_nor_holds_up_a_stop(
+    cluster: Cluster,
+    new_queue: Callable[..., str],
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
+    is_async: bool,
+) -> None:
+    monkeypatch.setattr(retry, "TOLD_AFTER_S", 0)
+    orders, bills = new_queue(max_deliveries=1), new_queue(max_messages=1)
+    cluster.publish(orders, "tea")
+    cluster.publish(bills, "unpaid")
+
+    def let_job_timeout_pass(worker: Any) -> None:
+        until(lambda: lines(caplog, "Transact is tried again"))
+        timed.fail_overdue(worker._supervisor.consumers[0].runner, 3, math.inf)
+
+    async def work() -> None:
+        async with AsyncCluster() as own, own.transform(orders, lambda _: to_queue(bills, "4")) as worker:
+            await asyncio.to_thread(let_job_timeout_pass, worker)
+
+    if is_async:
+        asyncio.run(work())
+    else:
+        with cluster.transform(orders, lambda _: to_queue(bills, "4")) as worker:
+            let_job_timeout_pass(worker)
+    assert [order.delivery_count for order in cluster.receive(orders)] == [1]
+    assert lines(caplog, "is released, since its result still finds no room")
+
+
+def test_a_result_that_is_dropped_as_a_duplicate_is_logged(
+    cluster: Cluster, new_queue: Callable[..., str], caplog: pytest.LogCaptureFixture
+) -> None:
+    orders, bills = new_queue(), new_queue()
+    _, second = cluster.publish(orders, "tea", "coffee").message_ids
+    with cluster.transform(orders, lambda order: to_queue(bills, order.body, deduplication_id="ann")) as worker:
+        worker.wait_until_idle(PATIENCE_S)
+    (bill,), (line,) = cluster.peek(bills), lines(caplog, "is not stored")
+    assert f"message {second} of" in line and line.endswith(f"`deduplication_id` of message {bill.id}")

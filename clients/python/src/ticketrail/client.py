@@ -10,7 +10,7 @@ import contextlib
 import math
 import re
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, TypeAlias, TypeVar
@@ -20,7 +20,7 @@ from google.protobuf.message import Message
 
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
-from ticketrail.errors import Error, error_of, is_passing, reason, sentence
+from ticketrail.errors import Error, error_of, is_passing, lacks_room, reason, sentence
 from ticketrail.hints import NearNames
 from ticketrail.login import Login
 from ticketrail.namespaces import Namespaced
@@ -87,7 +87,9 @@ class Line:
         """When a method that begins now gives up, by `time.monotonic()`."""
         return time.monotonic() + (self.timeout_s if timeout is None else arguments.seconds("timeout", timeout))
 
-    def call(self, request: Message, response: type[Response], end: float) -> Plan[Response]:
+    def call(
+        self, request: Message, response: type[Response], end: float, waits_for_room: Callable[[], bool] = lambda: True
+    ) -> Plan[Response]:
         """Repeats the request until it is done, refused, or `end` has come. Raises an `Error`."""
         attempts = Attempts(method_of(response.DESCRIPTOR), known_again(request), end, self.waits)
         while True:
@@ -96,6 +98,8 @@ class Line:
                 return answer
             except grpc.RpcError as error:
                 failed = error
+            if lacks_room(failed) and not waits_for_room():
+                raise error_of(failed)
             if (pause_s := attempts.pause_after(failed)) is None:
                 raise (yield from self.explained(request, failed, time.monotonic() - attempts.began, end))
             yield Pause(pause_s)

@@ -186,8 +186,8 @@ class Cluster(Client):
 
         The handler returns a result of `to_queue` or `to_exchange`, a list of them, or None. These are published and
         the message is acknowledged in one transaction. So the results of a message are stored once, although its
-        handler may run again after a crash. The worker waits while a target is full, which counts for `job_timeout`.
-        Any other refusal of a result fails the message.
+        handler may run again after a crash. The worker waits while a target is full. That does not count for
+        `job_timeout`, and a stop releases the message. Any other refusal of a result fails the message.
         """
         handlers = transactions.transforming(self, queues, handler, is_async=False)
         return Worker(self, handlers, threads=threads, **options)

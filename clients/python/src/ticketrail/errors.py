@@ -267,11 +267,14 @@ def reason(error: grpc.RpcError) -> str:
 
 def is_passing(error: grpc.RpcError) -> bool:
     """Whether the same call may succeed a little later."""
+    return lacks_room(error) or error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+
+
+def lacks_room(error: grpc.RpcError) -> bool:
+    """Whether nothing was done because a queue, a namespace or a node is full for now."""
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED:
         return reason(error) in (*NO_ROOM, "OVERLOADED")
-    if reason(error) == "TRANSACTION_REFUSED":
-        return said(error, "ticketrail-retry-after-ms") != ""
-    return error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+    return reason(error) == "TRANSACTION_REFUSED" and said(error, "ticketrail-retry-after-ms") != ""
 
 
 def failure_reason(why: object) -> str:

@@ -194,9 +194,9 @@ def verdict(message: ReceivedMessage) -> SettleItem | None:
     return message._verdict
 
 
-def is_given_back(message: ReceivedMessage) -> bool:
-    """Whether its handler has asked for a nack, a reject or a release."""
-    return message._verdict is not None
+def is_handled(message: ReceivedMessage) -> bool:
+    """Whether the program's handler has ended. The worker may still wait to publish its result."""
+    return message._is_handled
 
 
 def nothing_to_await() -> asyncio.Future[None] | None:

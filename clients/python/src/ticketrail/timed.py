@@ -1,6 +1,7 @@
 """`job_timeout`: gives each call of a handler a longest time."""
 
 from ticketrail.engine.runner import Runner
+from ticketrail.received import is_handled
 from ticketrail.stored import title
 
 HUNG_MAX = 100
@@ -13,7 +14,7 @@ class TooManyHang(TimeoutError):
 def fail_overdue(runner: Runner, job_timeout_s: float, now: float) -> None:
     """Fails the messages whose handlers have run for too long. Raises `TooManyHang` when these pile up."""
     for job in runner.leases.running.copy():
-        if now > job.began_at + job_timeout_s:
+        if now > job.began_at + job_timeout_s and not is_handled(job.message):
             runner.fail_unfinished(
                 job, TimeoutError(f"the handler still runs after its `job_timeout` of {job_timeout_s:g} s")
             )

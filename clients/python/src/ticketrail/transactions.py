@@ -14,10 +14,11 @@ from ticketrail.bodies import Body, MessageOptions
 from ticketrail.client import Client, Plan
 from ticketrail.drivers import checked, run, run_async
 from ticketrail.engine.options import handlers_by_queue, name_of
-from ticketrail.errors import TransactionRefused
+from ticketrail.engine.runner import CURRENT
+from ticketrail.errors import Error, TransactionRefused, lacks_room
 from ticketrail.handlers import NotNow, check_handler, check_result
 from ticketrail.publishing import Confirm, confirm_of, for_exchange, for_queue, named
-from ticketrail.received import ReceivedMessage, is_given_back
+from ticketrail.received import ReceivedMessage, verdict
 from ticketrail.receiving import Leased, delivery_of
 from ticketrail.stored import title
 from ticketrail.v1 import consumer_service_pb2 as consuming
@@ -121,20 +122,33 @@ def transforming(cluster: Client, queues: object, handler: object, is_async: boo
 def commit(cluster: Client, message: ReceivedMessage, result: object, is_async: bool) -> Plan[None]:
     """It raises unless the transaction is committed, since a handler that returns has its message acknowledged."""
     check_result(result, is_async)
-    if is_given_back(message):
+    if verdict(message) is not None:
         return
     outputs = [] if result is None else result if isinstance(result, (list, tuple)) else [result]
-    items = items_of("the handler's result", outputs)
+    request = TransactRequest(items=items_of("the handler's result", outputs))
+    request.settlements.add(receipt=message.delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
+    runner, name = CURRENT.get(), f"message {message.id} of {title(message.queue, message.group)}"
+
+    def waits_for_room() -> bool:
+        return not (message.lease_lost or (runner and runner.leases.is_stopping))
+
     if not message.lease_lost:
         try:
             # No time limit: a full queue or an outage is no failure of this message.
-            yield from transact(cluster, ack=[message], publish=items, timeout=math.inf)
-            return
-        except TransactionRefused as refused:
-            if not refused.settlements:
+            response = yield from cluster._line.call(request, TransactResponse, math.inf, waits_for_room)
+        except Error as error:
+            if lacks_room(error):
+                log.warning("%s is released, since its result still finds no room: %s", name, error)
+                raise NotNow from None
+            if not (isinstance(error, TransactionRefused) and error.settlements):
                 raise
-    text = "the lease of message %d of %s ended before its handler did: this result is not published"
-    log.warning(text, message.id, title(message.queue, message.group))
+        else:
+            for stored in response.results:
+                if stored.duplicate:
+                    text = "a result of %s is not stored: it has the `deduplication_id` of message %d"
+                    log.warning(text, name, stored.message_id)
+            return
+    log.warning("the lease of %s ended before its handler did: this result is not published", name)
     raise NotNow
 
 
