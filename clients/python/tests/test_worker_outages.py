@@ -1,5 +1,6 @@
 """A worker whose stream breaks, whose lease ends, or whose cluster is away."""
 
+import asyncio
 import threading
 from collections.abc import Callable
 
@@ -8,7 +9,10 @@ from conftest import PATIENCE_S, Node
 from worker_probes import Relay, lines, numbers, until
 
 import ticketrail
-from ticketrail import Cluster, ExclusiveQueue, ReceivedMessage
+from ticketrail import AsyncCluster, Cluster, ExclusiveQueue, ReceivedMessage, timed
+from ticketrail.engine.job import Settlement
+from ticketrail.engine.leases import Leases
+from ticketrail.engine.prefetch import Prefetch
 
 
 def test_the_next_stream_takes_over_what_runs_and_settles_again_what_was_lost(
@@ -61,6 +65,58 @@ def test_a_message_that_comes_again_while_its_handler_runs_is_not_begun_twice(cl
         until(lambda: not begun[0].lease_lost)
         may_end.set()
     assert (len(begun), cluster.stats(queue).acknowledged) == (1, 1)
+
+
+@pytest.mark.parametrize(("is_async", "group", "key_prefetch"), [(False, "", 1), (False, "mails", 4), (True, "", 4)])
+def test_ending_a_lease_frees_the_message_from_a_handler_that_hangs(
+    cluster: Cluster,
+    queue: str,
+    stream: str,
+    monkeypatch: pytest.MonkeyPatch,
+    is_async: bool,
+    group: str,
+    key_prefetch: int,
+) -> None:
+    monkeypatch.setattr(timed, "REVOKED_GRACE_S", 0.2)
+    if group:
+        queue = stream
+        cluster.create_group(stream, group, start="earliest")
+    cluster.publish(queue, "hangs once", "next", group_key="ann")
+    begun, may_end, options = [], threading.Event(), {"group": group or None, "key_prefetch": key_prefetch}
+
+    def hangs(message: ReceivedMessage) -> bool:
+        begun.append((message.text(), message.delivery_count))
+        return len(begun) == 1
+
+    def end_lease(worker: ticketrail.worker.BaseWorker) -> None:
+        until(lambda: begun and worker._supervisor.consumers[0].leases.valid_until)
+        cluster.queues.EndLeases(ticketrail.EndLeasesRequest(queue=queue, group=group, everybody=True))
+        until(lambda: cluster.stats(queue, group=group or None).acknowledged == 2)
+
+    async def work() -> None:
+        async with AsyncCluster() as own:
+            async with own.work(queue, lambda one: asyncio.sleep(2 * PATIENCE_S * hangs(one)), **options) as worker:
+                await asyncio.to_thread(end_lease, worker)
+
+    if is_async:
+        asyncio.run(work())
+    else:
+        with cluster.work(queue, lambda one: hangs(one) and may_end.wait(2 * PATIENCE_S), **options) as worker:
+            end_lease(worker)
+    may_end.set()
+    assert begun == [("hangs once", 1), ("hangs once", 1), ("next", 1)]
+
+
+@pytest.mark.parametrize(("lease_s", "confirmed", "is_revoked"), [(3_600, 1, True), (3_600, 0, False), (0, 1, False)])
+def test_a_handler_whose_lease_may_have_expired_is_not_given_up(lease_s: int, confirmed: int, is_revoked: bool) -> None:
+    """Otherwise a job that stalls its process for longer than a lease would never be done."""
+    leases = Leases("q", Prefetch(1, 1))
+    leases.add([ticketrail.Delivery(delivery_id=1)])
+    assert (job := leases.take())
+    leases.frames(Settlement(ticketrail.SETTLE_KIND_EXTEND, seconds=lease_s))
+    leases.confirm(ticketrail.ConsumeSettled(through_settlement=confirmed))
+    leases.lose([1])
+    assert bool(job.revoked_at) == is_revoked
 
 
 def test_a_worker_waits_for_its_cluster_and_logs_the_beginning_and_the_end(

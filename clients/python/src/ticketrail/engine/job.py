@@ -37,7 +37,17 @@ MessageKey = tuple[int, int, int]
 class Job:
     """A delivery, from its arrival until the cluster has confirmed its settlement."""
 
-    __slots__ = ("arrived_at", "began_at", "delivery", "ended_at", "group_key", "id", "message", "settlement")
+    __slots__ = (
+        "arrived_at",
+        "began_at",
+        "delivery",
+        "ended_at",
+        "group_key",
+        "id",
+        "message",
+        "revoked_at",
+        "settlement",
+    )
 
     def __init__(self, queue: str, delivery: consuming.Delivery, id: int, arrived_at: float, group: str = "") -> None:
         self.message = ReceivedMessage(queue, delivery, None, group)
@@ -45,6 +55,7 @@ class Job:
         self.id = id  # the `delivery_id` on the current stream; 0 if only the receipt can settle it
         self.arrived_at = arrived_at
         self.began_at = self.ended_at = 0.0  # of its handler
+        self.revoked_at = 0.0  # when `lease end` or a seek took its lease away
         self.settlement = RELEASE
         self.group_key = ""  # only where the worker has to keep the order of keys
 

@@ -157,6 +157,7 @@ class Supervisor:
 
     def watch_handlers(self, consumer: Consumer, now: float) -> None:
         consumer.leases.check_waiting(now)
+        timed.release_revoked(consumer.runner, now)
         if now >= self.deadline and (count := consumer.runner.interrupt_all()):
             log.warning("the worker of %s stops before its handlers end, and releases %d", consumer.title, count)
         if self.plan.job_timeout_s < math.inf:
