@@ -54,24 +54,38 @@ def test_what_was_on_its_way_behind_a_failure_is_not_begun() -> None:
     def arrives(id: int, offset: int) -> None:
         leases.add([Delivery(delivery_id=id, offset=offset, receipt=bytes([id]), message=message)])
 
+    leases.frames(extension)
     arrives(1, 0)
     assert (first := leases.take())
     leases.finish(first, Settlement(ticketrail.SETTLE_KIND_NACK))
     leases.frames(None)
     leases.confirm(ConsumeSettled(through_settlement=1))
     arrives(2, 1)
-    assert leases.take() is None and leases.needs_extension
-    leases.frames(extension)
+    assert leases.take() is None
+    leases.frames(None)
     lost = SettleException(first_delivery_id=2, outcome=ticketrail.SETTLE_OUTCOME_LEASE_LOST)
     leases.confirm(ConsumeSettled(through_settlement=2, exceptions=[lost]))
 
     arrives(3, 0)
     arrives(4, 1)
-    leases.frames(extension)
+    leases.frames(None)
     leases.confirm(ConsumeSettled(through_settlement=3))
     assert (again := leases.take()) and again.id == 3 and leases.take() is None
     leases.finish(again, ACK)
     assert (second := leases.take()) and second.id == 4
+
+
+def test_the_recall_of_a_key_extends_one_lease_and_none_of_other_keys() -> None:
+    leases = KeyedLeases("q", Prefetch(2, 200))
+    leases.frames(Settlement(ticketrail.SETTLE_KIND_EXTEND, seconds=30))
+    messages = [ticketrail.Message(properties=ticketrail.Properties(group_key=key)) for key in ("ann", "ben") * 100]
+    leases.add([Delivery(delivery_id=id, offset=id, message=one) for id, one in enumerate(messages, 1)])
+    extended = []
+    for id in range(1, 200, 2):
+        leases.lose([id])
+        extended += [one for frame in leases.frames(None) for one in frame.settlement.ranges]
+    assert [(one.first_delivery_id, one.last_delivery_id) for one in extended] == [(3, 3)]
+    assert (job := leases.take()) and job.group_key == "ben"
 
 
 def test_a_rejected_message_holds_its_key_until_it_is_sent_back(

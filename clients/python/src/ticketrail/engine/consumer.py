@@ -265,7 +265,7 @@ class Consumer:
                 if stream.is_over:
                     return
                 extension = None
-                if stream.lease_s is not None and (now >= renew_at or leases.needs_extension):
+                if stream.lease_s is not None and (now >= renew_at or leases.needs_barrier):
                     extension = Settlement(consuming.SETTLE_KIND_EXTEND, seconds=stream.lease_s)
                     renew_at = now + stream.lease_s / 3
                 prefetch.may_grow = self.failures.allows_prefetch

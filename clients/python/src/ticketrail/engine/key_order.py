@@ -4,8 +4,8 @@ from collections.abc import Iterable, Sequence
 from itertools import islice, takewhile
 from time import monotonic
 
-from ticketrail.engine.job import ACK, Job, Settlement
-from ticketrail.engine.leases import Leases, is_about
+from ticketrail.engine.job import ACK, Job, Settlement, settling_frames
+from ticketrail.engine.leases import Leases, last_id
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.v1 import consumer_service_pb2 as consuming
 
@@ -16,7 +16,7 @@ class KeyedLeases(Leases):
     """When a lease ends without an ack, the cluster ends the later leases of its key. Those messages must not begin.
 
     Some may still be on their way, and look like the new deliveries that follow them. So the key is *doubted*: its
-    messages wait until the cluster has extended the lease of one of them. An extension is sent after the settlement,
+    messages wait until the cluster has extended the lease of the first. An extension is sent after the settlement,
     so it fails for each of the old leases.
     """
 
@@ -24,7 +24,9 @@ class KeyedLeases(Leases):
         super().__init__(queue, prefetch, group)
         self.busy: set[str] = set()  # the keys of the jobs that run
         self.doubted: dict[str, float] = {}  # since when, the oldest first
-        self.asked: dict[Job, int] = {}  # waiting jobs of doubted keys, with the frame that extends them
+        # One question at a time for each doubted key: the frame of its extension, and whether the answer still counts.
+        self.asked: dict[str, tuple[int, bool]] = {}
+        self.extension: Settlement | None = None  # known once the stream is open
 
     def add(self, deliveries: Sequence[consuming.Delivery]) -> None:
         with self.lock:
@@ -64,35 +66,37 @@ class KeyedLeases(Leases):
             super().lose([job.id for job in lost])
 
     def doubt(self, jobs: list[Job]) -> None:
-        keys = {job.group_key for job in jobs if job.group_key}
-        for key in keys:
+        for key in {job.group_key for job in jobs if job.group_key}:
             self.doubted.pop(key, None)
             self.doubted[key] = monotonic()
-        self.asked = {job: frame for job, frame in self.asked.items() if job.group_key not in keys}
-
-    def unasked(self) -> list[Job]:
-        if not self.doubted:
-            return []
-        return [job for job in self.waiting if job.group_key in self.doubted and job not in self.asked]
-
-    @property
-    def needs_extension(self) -> bool:
-        return bool(self.unasked())
+            if key in self.asked:
+                self.asked[key] = (self.asked[key][0], False)
 
     def frames(self, extension: Settlement | None) -> list[consuming.ConsumeRequest]:
         frames = super().frames(extension)
-        if extension:
-            self.asked.update(dict.fromkeys(self.unasked(), self.frame_count))
+        self.extension = extension or self.extension
+        if self.extension and len(self.doubted) > len(self.asked):
+            doubted = {job.group_key: job for job in reversed(self.waiting) if job.group_key in self.doubted}
+            firsts = [job for key, job in doubted.items() if key not in self.asked]
+            questions = list(settling_frames(firsts, self.extension))
+            self.frame_count += len(questions)
+            self.asked.update({job.group_key: (self.frame_count, True) for job in firsts})
+            frames += questions
         return frames
 
     def confirm(self, answer: consuming.ConsumeSettled) -> set[Job]:
         with self.lock:
             late = super().confirm(answer)
-            if ended := [job.id for one in answer.exceptions for job in self.waiting if is_about(one, job)]:
-                self.lose(set(ended))
-            for job in [job for job, frame in self.asked.items() if frame <= answer.through_settlement]:
-                del self.asked[job]
-                self.doubted.pop(job.group_key, None)
+            named = (range(one.first_delivery_id, last_id(one) + 1) for one in answer.exceptions)
+            if ended := [id for ids in named for id in ids if id in self.held and not self.held[id].began_at]:
+                self.lose(ended)
+            for key, (frame, counts) in list(self.asked.items()):
+                if frame <= answer.through_settlement:
+                    del self.asked[key]
+                    if counts:
+                        del self.doubted[key]
+                    else:
+                        self.ring()
             self.forget_old_doubts()
             return late
 
@@ -100,7 +104,7 @@ class KeyedLeases(Leases):
         """Of keys that have gone on at another consumer, or have no more messages."""
         before = monotonic() - DOUBTED_FOR_S
         if old := set(takewhile(lambda key: self.doubted[key] < before, self.doubted)):
-            for key in old.difference(job.group_key for job in self.waiting):
+            for key in old.difference(self.asked, (job.group_key for job in self.waiting)):
                 del self.doubted[key]
 
     def open_stream(self, is_resumed: bool) -> None:

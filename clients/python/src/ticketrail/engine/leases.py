@@ -81,11 +81,6 @@ class Leases:
         self.bell.put(None)
 
     @property
-    def needs_extension(self) -> bool:
-        """The leases are to be extended now, for the sake of the answer. The caller has the lock."""
-        return self.needs_barrier
-
-    @property
     def is_idle(self) -> bool:
         """No job waits or runs, and each settlement is in a frame."""
         with self.lock:
@@ -286,5 +281,9 @@ class Leases:
 
 def is_about(exception: consuming.SettleException, job: Job) -> bool:
     if exception.first_delivery_id:
-        return exception.first_delivery_id <= job.id <= max(exception.first_delivery_id, exception.last_delivery_id)
+        return exception.first_delivery_id <= job.id <= last_id(exception)
     return exception.receipt == job.delivery.receipt
+
+
+def last_id(exception: consuming.SettleException) -> int:
+    return max(exception.first_delivery_id, exception.last_delivery_id)
