@@ -30,6 +30,7 @@ SHORT_LIMITS = (
     "engine.outage.SILENT_S",
     "engine.supervisor.OPENED_WITHIN_S",
     "engine.supervisor.SETTLED_WITHIN_S",
+    "login.RENEWAL_WAIT_S",
     "timed.REVOKED_GRACE_S",
 )
 

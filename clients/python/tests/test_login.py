@@ -11,9 +11,11 @@ from typing import Any
 import grpc
 import pytest
 from conftest import PATIENCE_S
+from worker_probes import replace_late
 
 import ticketrail
 from ticketrail import AsyncCluster, Cluster, InvalidLogin
+from ticketrail.login import basic
 from ticketrail.v1 import queue_admin_service_pb2_grpc as administering
 
 SECRET = "trk1_hunter22"
@@ -73,6 +75,22 @@ def test_a_token_file_is_read_again_after_a_refusal(door: Door, tmp_path: Path) 
             call()
     tokens = [one.removeprefix("Bearer ") for one in door.seen]
     assert tokens == ["first", "first", "utf-8-sig", "utf-8-sig", "utf-16", "utf-16", "ascii"]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_call_waits_for_the_file_of_a_password_that_has_worked(
+    door: Door, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_async: bool
+) -> None:
+    (file := tmp_path / "password").write_text("old")
+    monkeypatch.setenv("TICKETRAIL_USER", "ada")
+    monkeypatch.setenv("TICKETRAIL_PASSWORD_FILE", str(file))
+    cluster, door.accepted = AsyncCluster(door.endpoint, timeout=PATIENCE_S), basic("ada", "old", "")
+    with cluster.blocking:
+        cluster.blocking.stats("orders")
+        door.accepted = basic("ada", "new", "")
+        replace_late(file, "new", monkeypatch)
+        asyncio.run(cluster.stats("orders")) if is_async else cluster.blocking.stats("orders")
+    assert len(door.seen) == 3
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE_S
-from worker_probes import until
+from worker_probes import replace_late, until
 
 import ticketrail
 from ticketrail import AsyncCluster, Cluster, ExclusiveQueue, NewSecret, Permission
@@ -87,7 +87,9 @@ def test_a_worker_gets_what_is_published(secure: tuple[str, Path]) -> None:
     assert sizes == [1, 1 << 20]
 
 
-def test_a_worker_follows_its_token_file_and_ends_with_its_right(secure: tuple[str, Path], tmp_path: Path) -> None:
+def test_a_worker_follows_its_token_file_and_ends_with_its_right(
+    secure: tuple[str, Path], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (endpoint, ca), file = secure, tmp_path / "token"
     with admin(secure) as cluster:
         created = new_user(cluster, "billing", NewSecret(token=True), ticketrail.RIGHT_CONSUME, "invoices")
@@ -95,7 +97,7 @@ def test_a_worker_follows_its_token_file_and_ends_with_its_right(secure: tuple[s
         with Cluster(endpoint, ca=ca, token_file=file, timeout=PATIENCE_S) as billing:
             worker = billing.work("invoices", lambda _: None).start()
             added = cluster.users.AddSecret(ticketrail.AddSecretRequest(user="billing", secret=NewSecret(token=True)))
-            file.write_text(added.token)
+            replace_late(file, added.token, monkeypatch)
             cluster.users.EndSecret(ticketrail.EndSecretRequest(user="billing", secret_id=created.user.secrets[0].id))
             cluster.publish("invoices", "7")
             until(lambda: cluster.stats("invoices").acknowledged)

@@ -7,6 +7,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from conftest import PATIENCE_S
@@ -33,6 +34,17 @@ def credit(cluster: ticketrail.Cluster, queue: str) -> int:
 
 def numbers(count: int) -> list[str]:
     return [str(number) for number in range(count)]
+
+
+def replace_late(file: Path, secret: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The file gets the secret only after a client has read it four times in vain, the last time empty."""
+    read, texts = ticketrail.login.read_secret, iter([file.read_text()] * 3 + [""])
+
+    def write_and_read(path: str, setting: str) -> str:
+        file.write_text(next(texts, secret))
+        return read(path, setting)
+
+    monkeypatch.setattr(ticketrail.login, "read_secret", write_and_read)
 
 
 class Relay:

@@ -95,12 +95,15 @@ async def run_async(plan: Plan[T]) -> T:
 
 
 async def response(attempt: Attempt) -> Any:
-    """The channel repeats a call with a new token only if it blocks."""
-    sent = attempt.line.login.authorization
+    """The channel repeats a call with a new secret only if it blocks."""
+    login = attempt.line.login
+    sent = login.secret
     try:
         return await response_once(attempt)
     except grpc.RpcError as error:
-        if not attempt.line.login.is_renewed(sent, error):
+        for pause_s in login.renewal(sent, error, attempt.timeout_s):
+            await asyncio.sleep(pause_s)
+        if not login.is_renewed(sent, error, 0):
             raise
     return await response_once(attempt)
 

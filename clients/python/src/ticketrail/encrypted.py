@@ -147,7 +147,8 @@ class Encrypted:
                 # A new channel cannot tell yet whether its node is frozen, so those that serve are kept.
                 kept = self.channels.items() if len(self.channels) > 1 else ()
                 self.channels = {route: channel for route, channel in kept if is_ready(channel)}
-            if reconnects or self.is_outdated:
+            is_renewed = self.tls.own and any(route.own != self.tls.own.texts for route in self.channels)
+            if reconnects or is_renewed or self.is_outdated:
                 self.channels = {route: self.channels.get(route) or self.open(route) for route in self.routes()}
                 self.is_outdated = False
             channels = list(self.channels.values())

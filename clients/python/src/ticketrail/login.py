@@ -6,7 +6,11 @@ import base64
 import codecs
 import contextlib
 import ipaddress
+import math
 import os
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import NoReturn, TypeAlias, TypedDict
 
@@ -16,6 +20,8 @@ from ticketrail.addresses import Node, is_address, log, written
 from ticketrail.errors import InvalidLogin
 
 SECRET_FILE_BYTES_MAX = 4096  # above the longest password in UTF-16
+RENEWAL_WAIT_S = 5  # for a file to get the secret that replaces an ended one
+RENEWAL_POLL_S = 0.05
 SECRETS = ("token", "token_file", "password", "password_file", "certificate")
 # What each of these needs beside it.
 PARTNERS = {"password": "user", "password_file": "user", "certificate": "key", "user": "password", "key": "certificate"}
@@ -40,8 +46,14 @@ class Login:
     def __init__(self, setting: str = "") -> None:
         self.setting = setting  # the keyword or the variable
         self.authorization = ""  # the metadata of each call
-        self.token_file = ""
+        self.read_file: Callable[[], str] | None = None  # gives the `authorization` anew
         self.pair: KeyPair | None = None
+        self.refused_at: float | None = -math.inf  # of the first refusal since a call was accepted
+
+    @property
+    def secret(self) -> object:
+        """What a call that begins now shows, to be compared."""
+        return self.pair.texts if self.pair else self.authorization
 
     @staticmethod
     def given(options: LoginOptions) -> Login:
@@ -65,14 +77,17 @@ class Login:
         login = Login(names[kind])
         if kind == "token":
             login.authorization = bearer(value, login.setting)
-        elif kind == "token_file":
-            login.authorization = bearer(read_secret(value, login.setting), login.setting)
-            login.token_file = os.path.abspath(value)
+        elif kind == "password":
+            login.authorization = basic(values["user"], value, names["user"])
         elif kind == "certificate":
             login.pair = KeyPair(value, values["key"], f"`{login.setting}` and `{names['key']}`")
         else:
-            password = value if kind == "password" else read_secret(value, login.setting)
-            login.authorization = basic(values["user"], password, names["user"])
+
+            def read(path: str) -> str:
+                text = read_secret(path, names[kind])
+                return bearer(text, names[kind]) if kind == "token_file" else basic(values["user"], text, names["user"])
+
+            login.authorization, login.read_file = read(value), partial(read, os.path.abspath(value))
         return login
 
     def check_plain(self, nodes: list[Node]) -> None:
@@ -81,15 +96,42 @@ class Login:
             what = f"`{self.setting}` is not sent to {written(others)}, because that connection is not encrypted"
             refuse(f"{what}: give the cluster's CA as `ca=` or in TICKETRAIL_CA, or write `https://`")
 
-    def is_renewed(self, sent: str, call: grpc.Call | grpc.RpcError) -> bool:
-        """Whether the call was refused for the token that it sent, and the token's file has another one by now."""
-        if not self.token_file or call.code() is not grpc.StatusCode.UNAUTHENTICATED:
-            return False
+    def note_accepted(self) -> None:
+        self.refused_at = None
+
+    def renewal(self, sent: object, call: grpc.Call | grpc.RpcError, timeout_s: float | None) -> Iterator[float]:
+        """Reads the files of a refused secret until they have another. The caller sleeps the seconds that it yields.
+
+        A secret may end just before its file is replaced. Nobody waits for one that has never worked.
+        """
+        if not (self.read_file or self.pair) or call.code() is not grpc.StatusCode.UNAUTHENTICATED:
+            return
+        now = time.monotonic()
+        since = self.refused_at = self.refused_at or now
+        end = min(since + RENEWAL_WAIT_S, math.inf if timeout_s is None else now + timeout_s)
+        while True:
+            fault = self.read_again()
+            if self.secret != sent or time.monotonic() >= end:
+                break
+            yield RENEWAL_POLL_S
+        if fault:
+            log.warning("the login was refused, and there is no new one: %s", fault)
+
+    def read_again(self) -> InvalidLogin | None:
         try:
-            self.authorization = bearer(read_secret(self.token_file, self.setting), self.setting)
+            if self.pair:
+                self.pair.texts = self.pair.read()
+            elif self.read_file:
+                self.authorization = self.read_file()
         except InvalidLogin as error:
-            log.warning("the token was refused, and there is no new one: %s", error)
-        return self.authorization != sent
+            return error
+        return None
+
+    def is_renewed(self, sent: object, call: grpc.Call | grpc.RpcError, timeout_s: float | None = None) -> bool:
+        """Whether the call was refused for the secret that it sent, and there is another one after the `renewal`."""
+        for pause_s in self.renewal(sent, call, timeout_s):
+            time.sleep(pause_s)
+        return call.code() is grpc.StatusCode.UNAUTHENTICATED and self.secret != sent
 
 
 class KeyPair:

@@ -153,21 +153,21 @@ class Method:
         self.nodes, self.current = nodes, current
 
     def call(self, way: str, *arguments: Any, **options: Any) -> Any:
-        sent = self.nodes.login.authorization
+        # gRPC's order is request, timeout, metadata.
+        options.update(zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), arguments[1:]))
+        arguments, sent = arguments[:1], self.nodes.login.secret
         try:
             return self.attempt(way, *arguments, **options)
         except grpc.RpcError as error:
-            if not self.nodes.login.is_renewed(sent, error):
+            if not self.nodes.login.is_renewed(sent, error, options.get("timeout")):
                 raise
         return self.attempt(way, *arguments, **options)
 
     def attempt(self, way: str, *arguments: Any, **options: Any) -> Any:
-        if sent := self.nodes.login.authorization:
-            # gRPC's order is request, timeout, metadata.
-            options.update(zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), arguments[1:]))
-            arguments, given = arguments[:1], options.get("metadata") or ()
-            if all(name != "authorization" for name, _ in given):
-                options["metadata"] = (*given, ("authorization", sent))
+        login, given = self.nodes.login, options.get("metadata") or ()
+        sent = login.secret
+        if login.authorization and all(name != "authorization" for name, _ in given):
+            options["metadata"] = (*given, ("authorization", login.authorization))
         try:
             answer = getattr(self.current(), way)(*arguments, **options)
         except grpc.RpcError as error:
@@ -177,6 +177,8 @@ class Method:
             ended = partial(ended_if_alive, self.nodes, weakref.ref(answer), sent)
             if not answer.add_callback(ended):
                 ended()
+        else:
+            login.note_accepted()
         return answer
 
     __call__ = partialmethod(call, "__call__")
@@ -184,8 +186,10 @@ class Method:
     future = partialmethod(call, "future")
 
 
-def ended_if_alive(nodes: Nodes, call: weakref.ref[grpc.Call], sent: str) -> None:
+def ended_if_alive(nodes: Nodes, call: weakref.ref[grpc.Call], sent: object) -> None:
     """The reference is weak, since gRPC cancels a stream that its program has let go."""
     if (alive := call()) is not None:
         nodes.ended(alive)
-        nodes.login.is_renewed(sent, alive)  # for the next call
+        if alive.code() is grpc.StatusCode.OK:
+            nodes.login.note_accepted()
+        nodes.login.is_renewed(sent, alive, 0)  # for the next call

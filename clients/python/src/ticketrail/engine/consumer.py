@@ -135,7 +135,7 @@ class Consumer:
     def read_stream(self) -> bool:
         """Opens a stream and reads it to its end. Returns whether all is done, and raises a refusal."""
         stream, login = Stream(self.leases.bell), self.cluster._line.login
-        sent = login.authorization
+        sent = login.secret
         try:
             self.call = self.cluster.consumer.Consume(self.requests(stream))
             for frame in self.call:
@@ -180,6 +180,7 @@ class Consumer:
         self.opening.session_id, self.name_taken_since = opened.session_id, math.inf
         if self.exclusive and self.is_named_by_cluster:
             self.queue = self.leases.queue = self.opening.queue = self.exclusive._name = opened.queue
+        self.cluster._line.login.note_accepted()
         self.leases.open_stream(opened.resumed)
         stream.lease_s = opened.lease_duration.ToMilliseconds() / 1_000
         self.leases.ring()
