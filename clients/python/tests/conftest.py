@@ -26,6 +26,7 @@ NUMBERS = itertools.count(1)
 SHORT_LIMITS = (
     "client.HINT_WITHIN_S",
     "async_worker.CANCELLED_WITHIN_S",
+    "diagnosis.AWAITED_S",
     "engine.consumer.CALL_WITHIN_S",
     "engine.outage.SILENT_S",
     "engine.supervisor.OPENED_WITHIN_S",
@@ -48,17 +49,31 @@ class Node:
         # Linux lets the node listen beside these sockets, and gives their ports to nobody who asks for a free one.
         if sys.platform != "linux":
             self.free_ports()
+        self.members = [self]
         self.process: subprocess.Popen[bytes] | None = None
+
+    def launch(self) -> None:
+        command = [
+            self.program,
+            "serve",
+            "--node-id",
+            str(self.members.index(self) + 1),
+            "--data-dir",
+            str(self.folder / "data"),
+        ]
+        command += ["--listen", self.endpoint, "--peer-listen", self.peer]
+        command += [
+            "--bootstrap",
+            ",".join(f"{id}={one.peer}@{one.endpoint}" for id, one in enumerate(self.members, 1)),
+        ]
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("TICKETRAIL_")}
+        with (self.folder / "log").open("ab") as output:
+            self.process = subprocess.Popen(command, stdout=output, stderr=output, env=environment)
 
     def start(self) -> None:
         """Starts it, also after `kill`, and returns when it serves."""
-        command = [self.program, "serve", "--node-id", "1", "--data-dir", str(self.folder / "data")]
-        command += ["--listen", self.endpoint, "--peer-listen", self.peer]
-        command += ["--bootstrap", f"1={self.peer}@{self.endpoint}"]
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("TICKETRAIL_")}
+        self.launch()
         log = self.folder / "log"
-        with log.open("ab") as output:
-            self.process = subprocess.Popen(command, stdout=output, stderr=output, env=environment)
         end = time.monotonic() + PATIENCE_S
         while self.process.poll() is None and time.monotonic() < end:
             try:

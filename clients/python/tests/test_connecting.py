@@ -15,6 +15,7 @@ from typing import Any
 import grpc
 import pytest
 from conftest import PATIENCE_S, Node
+from worker_probes import until
 
 import ticketrail
 from ticketrail import Cluster, retry
@@ -76,6 +77,29 @@ def test_a_timeout_names_the_nodes(nowhere: str) -> None:
             cluster.publish("orders", "7")
         with pytest.raises(grpc.RpcError):
             cluster.topology.ListQueues(ticketrail.ListQueuesRequest())
+
+
+def test_a_node_without_a_majority_says_so_itself(
+    own_node: Node, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def says_why(call: Callable[[], object]) -> bool:
+        with pytest.raises(ticketrail.Unavailable) as caught:
+            call()
+        assert "is it running" not in str(caught.value)
+        return bool(re.search("a node says: .*(leader|majority)", str(caught.value)))
+
+    other = Node(own_node.program, tmp_path_factory.mktemp("other"))
+    own_node.members = other.members = [own_node, other]
+    try:
+        other.launch()
+        own_node.start()
+    finally:
+        other.kill()
+        other.free_ports()
+    monkeypatch.setattr(ticketrail.diagnosis, "ANSWERED_WITHIN_S", PATIENCE_S)
+    with Cluster(own_node.endpoint, timeout=0.3) as cluster:
+        until(lambda: says_why(lambda: cluster.create_queue("orders")))
+        until(lambda: says_why(cluster.work("orders", print, outage_timeout=0.3).start))
 
 
 @pytest.mark.parametrize("timeout", [0, 0.2])

@@ -162,10 +162,10 @@ def test_a_refused_node_is_told_and_left_out(
     # The other node may still come.
     with Cluster([expired.endpoint, nowhere], ca=ca.file) as cluster:
         # The first call starts the handshake, and may be over before it.
-        with pytest.raises(ticketrail.Unavailable, match="no answer from the cluster"):
+        with pytest.raises(ticketrail.Unavailable, match="the cluster at"):
             cluster.publish(queue, "7", timeout=0.3)
         until(cluster._line.nodes.own().encrypted.refusals)
-        with pytest.raises(ticketrail.Unavailable, match="no answer from the cluster .* expired on") as caught:
+        with pytest.raises(ticketrail.Unavailable, match="does not serve: .* expired on") as caught:
             cluster.publish(queue, "7", timeout=0.3)
     assert not isinstance(caught.value, TlsFailed)
 

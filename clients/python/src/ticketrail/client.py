@@ -80,7 +80,7 @@ class Line:
         self.namespace = namespace
         self.channel = Namespaced(channel, namespace) if namespace else channel
         self.timeout_s = math.inf if timeout is None else arguments.seconds("timeout", timeout)
-        self.waits = Waits(str(self.nodes), self.nodes.remark) if self.nodes else Waits()
+        self.waits = Waits(self.nodes)
         self.is_closed = False
 
     def end(self, timeout: Seconds | None) -> float:
@@ -102,10 +102,11 @@ class Line:
                 raise error_of(failed)
             if (pause_s := attempts.pause_after(failed)) is None:
                 raise (yield from self.explained(request, failed, time.monotonic() - attempts.began, end))
-            yield Pause(pause_s)
+            yield from map(Pause, attempts.sleeps(pause_s, failed))
 
     def explained(self, request: Message, failed: grpc.RpcError, waited_s: float, end: float) -> Plan[Error]:
         if is_passing(failed) and reason(failed) != "TLS_FAILED":
+            yield from map(Pause, self.waits.diagnosis(failed))
             return error_of(failed, f"gave up after {waited_s:.1f} s: {self.waits.cause(failed)}")
         text = sentence(failed)
         missing = MISSING_QUEUE.match(text)  # the metadata has only names in ASCII

@@ -18,6 +18,7 @@ from typing import NamedTuple
 import grpc
 
 from ticketrail.addresses import Addresses, Node, is_address, log, target, written
+from ticketrail.diagnosis import is_ready
 from ticketrail.errors import TlsFailed
 from ticketrail.handshakes import CLUSTER_NAME, Tls, Verdict, shake_hands
 
@@ -44,7 +45,7 @@ class Encrypted:
 
     def __init__(self, tls: Tls, addresses: Addresses, options: Sequence[tuple[str, object]]) -> None:
         self.addresses = addresses
-        self.options = [option for option in options if option[0] != "grpc.default_authority"]
+        self.options = options
         self.turns = itertools.count()
         self.lock = threading.Lock()  # for what follows
         self.tls = tls
@@ -149,7 +150,9 @@ class Encrypted:
                 self.channels = {route: channel for route, channel in kept if is_ready(channel)}
             is_renewed = self.tls.own and any(route.own != self.tls.own.texts for route in self.channels)
             if reconnects or is_renewed or self.is_outdated:
-                self.channels = {route: self.channels.get(route) or self.open(route) for route in self.routes()}
+                self.channels = {
+                    route: self.channels.get(route) or self.open(route, self.options) for route in self.routes()
+                }
                 self.is_outdated = False
             channels = list(self.channels.values())
         if len(channels) > 1:
@@ -178,9 +181,14 @@ class Encrypted:
         may_be_proxy = not is_address(host) and (not others or address in others)
         return self.tls.wanted(host)[:: 1 if may_be_proxy else -1]
 
-    def open(self, route: Route) -> grpc.Channel:
+    def open_all(self, options: Sequence[tuple[str, object]]) -> list[grpc.Channel]:
+        """New channels, which the caller closes."""
+        with self.lock:
+            return [self.open(route, options) for route in self.routes()]
+
+    def open(self, route: Route, options: Sequence[tuple[str, object]]) -> grpc.Channel:
         authority = f"[{route.name}]" if ":" in route.name else route.name
-        options = [*self.options, ("grpc.default_authority", authority)]
+        options = list({**dict(options), "grpc.default_authority": authority}.items())
         certificate, key = route.own or (None, None)
         credentials = grpc.ssl_channel_credentials(route.roots, key, certificate)
         return grpc.secure_channel(target(set(route.addresses)), credentials, options)
@@ -192,18 +200,6 @@ class Encrypted:
 
     def opened(self) -> list[grpc.Channel]:
         return list(self.channels.values())
-
-
-def is_ready(channel: grpc.Channel) -> bool:
-    """Whether a node of the channel serves. It also lets the channel connect.
-
-    The public way, `subscribe`, takes a thread for each channel. Without this way calls only fail over more slowly.
-    """
-    try:
-        state = channel._channel.check_connectivity_state(True)  # type: ignore[attr-defined]
-    except (AttributeError, ValueError):  # the second: it is closed
-        return False
-    return bool(state == grpc.ChannelConnectivity.READY.value[0])
 
 
 def running_future() -> Future[None]:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import grpc
 
 from ticketrail.addresses import Addresses, Node, target, written
+from ticketrail.diagnosis import SERVICE_CONFIG, Diagnosis
 from ticketrail.login import Login
 from ticketrail.namespaces import ForwardingChannel, InNamespace
 
@@ -28,7 +29,7 @@ UNANSWERED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 class Connections:
     """What one process has of the nodes. A forked child shares its sockets, but not its threads."""
 
-    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]], tls: Tls | None) -> None:
+    def __init__(self, nodes: list[Node], options: Sequence[tuple[str, object]], tls: Tls | None, login: Login) -> None:
         self.process_id = os.getpid()
         self.addresses = Addresses(nodes)
         self.encrypted: Encrypted | None = None  # it has the channels, in the place of `channel`
@@ -41,9 +42,17 @@ class Connections:
         self.opened: set[Node] = set()
         self.opened_at = 0.0
         self.has_failed = False
+        self.diagnosis = Diagnosis(partial(open_unchecked, self.addresses, self.encrypted, options), login)
 
     def channels(self) -> list[grpc.Channel]:
         return self.encrypted.opened() if self.encrypted else [self.channel] if self.channel else []
+
+
+def open_unchecked(
+    addresses: Addresses, encrypted: Encrypted | None, options: Sequence[tuple[str, object]]
+) -> list[grpc.Channel]:
+    options = list({**dict(options), "grpc.service_config": SERVICE_CONFIG}.items())
+    return encrypted.open_all(options) if encrypted else [grpc.insecure_channel(target(addresses.known()), options)]
 
 
 # A child never lets go of its parent's channels: gRPC would close them, on sockets that the parent still uses.
@@ -66,7 +75,7 @@ class Nodes(ForwardingChannel):
         login: Login | None = None,
     ) -> None:
         self.nodes, self.options, self.tls, self.login = nodes, options, tls, login or Login()
-        self.connections = Connections(nodes, options, tls)
+        self.connections = Connections(nodes, options, tls, self.login)
         self.is_closed = False
 
     def __str__(self) -> str:
@@ -77,7 +86,7 @@ class Nodes(ForwardingChannel):
         connections = self.connections
         if connections.process_id != os.getpid():
             INHERITED.append(connections)
-            self.connections = Connections(self.nodes, self.options, self.tls)
+            self.connections = Connections(self.nodes, self.options, self.tls, self.login)
         return self.connections
 
     def preparations(self) -> Iterator[tuple[list[Future[None]], float]]:
@@ -117,13 +126,12 @@ class Nodes(ForwardingChannel):
         if (encrypted := self.connections.encrypted) and call.code() in UNANSWERED:
             encrypted.note_failure()
 
-    def remark(self, error: grpc.RpcError) -> str:
-        """What TLS may have to do with a call that got no answer; mostly empty."""
-        if not (encrypted := self.own().encrypted):
-            return ""
-        details = " ".join((error.details() or "").split())
-        # gRPC has another library for TLS than the module `ssl`, and may refuse what that one accepts.
-        return encrypted.refusals() or (f"gRPC says: {details}" if "handshake" in details.lower() else "")
+    def remark(self) -> str:
+        """What is known of why a call got no answer. Empty if the nodes seem to be down."""
+        own = self.own()
+        if all(found == set() for found in own.addresses.found.values()):
+            return "no name of a node is found; correct the names, or check the name server"
+        return ". ".join(filter(None, (own.diagnosis.cause(), own.encrypted.refusals() if own.encrypted else "")))
 
     def method(self, kind: str, name: str, request_serializer: Any = None, *arguments: Any, **options: Any) -> Method:
         serialize = request_serializer

@@ -8,7 +8,7 @@ import random
 import threading
 import time
 import uuid
-from collections.abc import Callable
+from collections.abc import Iterator
 from typing import Any
 
 import grpc
@@ -16,6 +16,7 @@ import grpc
 from ticketrail.addresses import log
 from ticketrail.channel import ONCE, usual_name
 from ticketrail.errors import NO_ROOM, is_passing, reason, said, sentence
+from ticketrail.nodes import Nodes
 from ticketrail.v1.consumer_service_pb2 import ReceiveRequest
 from ticketrail.v1.publisher_service_pb2 import PublishRequest
 from ticketrail.v1.stream_service_pb2 import ReadStreamRequest
@@ -37,23 +38,30 @@ JITTER = random.SystemRandom()  # leaves the program's own seeded sequence alone
 class Waits:
     """Tells the log that calls wait: once for each cause and again now and then, however many threads wait."""
 
-    def __init__(self, nodes: str = "", remark: Callable[[grpc.RpcError], str] = lambda _: "") -> None:
-        self.nodes, self.remark = nodes, remark
+    def __init__(self, nodes: Nodes | None = None) -> None:
+        self.nodes = nodes
         self.lock = threading.Lock()
         self.told_at: dict[str, float] = {}
 
-    def cause(self, error: grpc.RpcError) -> str:
-        """Why an attempt has failed. Where no node gave the error, the text of gRPC is hard to read."""
-        if reason(error):
+    def diagnosis(self, error: grpc.RpcError | None) -> Iterator[float]:
+        """The seconds to sleep before `cause`, so that it has a node's own words."""
+        if self.nodes and (error is None or (is_passing(error) and not reason(error))):
+            yield from self.nodes.own().diagnosis.pauses()
+
+    def cause(self, error: grpc.RpcError | None) -> str:
+        """Why an attempt has failed, or still waits. Where no node gave the error, the text of gRPC is hard to read."""
+        if error is not None and (reason(error) or not is_passing(error)):
             return sentence(error)
         where = f" at {self.nodes}" if self.nodes else ""
-        if remark := self.remark(error):
-            return f"no answer from the cluster{where}. {remark}"
+        if self.nodes and (remark := self.nodes.remark()):
+            return f"the cluster{where} does not serve: {remark}"
         way_out = "is it running, and are these its nodes? (`ticketrail dev` starts one, TICKETRAIL_ENDPOINTS names it)"
         return f"no answer from the cluster{where}: {way_out}"
 
-    def tell(self, method: str, waited_s: float, error: grpc.RpcError) -> None:
+    def tell(self, method: str, waited_s: float, error: grpc.RpcError) -> Iterator[float]:
+        """The caller sleeps the seconds that it yields."""
         if waited_s >= TOLD_AFTER_S and self.is_due(reason(error)):
+            yield from self.diagnosis(error)
             log.warning("%s is tried again, after %.0f s: %s", method.rpartition("/")[2], waited_s, self.cause(error))
             log.debug("gRPC says: %s", error.details())
 
@@ -110,8 +118,14 @@ class Attempts:
         # Clients that failed together come back one by one.
         pause_s = max(asked_s, min(self.pause_s * JITTER.uniform(0.75, 1), left_s))
         self.pause_s = min(2 * self.pause_s, PAUSE_MAX_S)
-        self.waits.tell(self.method, now - self.began, error)
         return pause_s
+
+    def sleeps(self, pause_s: float, error: grpc.RpcError) -> Iterator[float]:
+        """The parts of a pause. Meanwhile the log learns why the call waits."""
+        for part_s in self.waits.tell(self.method, time.monotonic() - self.began, error):
+            pause_s -= part_s
+            yield part_s
+        yield max(pause_s, 0)
 
 
 class Repeat(grpc.UnaryUnaryClientInterceptor):
@@ -142,7 +156,8 @@ class Repeat(grpc.UnaryUnaryClientInterceptor):
                 return call
             if (pause_s := attempts.pause_after(call)) is None:
                 return call
-            time.sleep(pause_s)
+            for part_s in attempts.sleeps(pause_s, call):
+                time.sleep(part_s)
 
 
 def goes_on(request: object) -> bool:

@@ -23,7 +23,7 @@ from ticketrail.engine.options import Assignment
 from ticketrail.engine.outage import Outage
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.engine.runner import Runner
-from ticketrail.errors import Error, error_of, is_passing, reason, sentence
+from ticketrail.errors import Error, error_of, is_passing, reason
 from ticketrail.v1 import consumer_service_pb2 as consuming
 from ticketrail.v1 import topology_service_pb2 as topology
 from ticketrail.v1.stream_service_pb2 import GetGroupRequest
@@ -80,7 +80,7 @@ class Consumer:
         asks_every_s = cuts.CUTS_TOLD_EVERY_S if self.group else None
         self.failures = FailureLog(self.queue, self.title, self.fetch_settings, asks_every_s)
         self.runner = runner_type(self.leases, self.failures, assignment.handler)
-        self.outage = Outage(self.title)
+        self.outage = Outage(self.title, cluster._line.waits)
         self.opening = consuming.ConsumeOpen(
             queue=self.queue, group=self.group, consumer_name=name, exclusive=bool(self.exclusive)
         )
@@ -234,7 +234,7 @@ class Consumer:
             raise error  # its settings are wrong; later it is the cluster's certificates, which somebody will mend
         elif not is_passing(error) and error.code() not in BROKEN:
             raise error
-        self.outage.note_failure(sentence(error))
+        self.outage.note_failure(error, self.is_connected)
 
     def forget_session(self) -> None:
         self.opening.session_id = b""

@@ -4,6 +4,11 @@ import logging
 import threading
 from time import monotonic
 
+import grpc
+
+from ticketrail.errors import sentence
+from ticketrail.retry import Waits
+
 log = logging.getLogger("ticketrail")
 
 SILENT_S = 3  # a stream that has neither opened nor failed after so long is an outage, too
@@ -14,8 +19,9 @@ REMINDER_PAUSE_MAX_S = 300
 class Outage:
     """The time from the start of a consumer, or from the end of a stream, until the next stream is open."""
 
-    def __init__(self, title: str) -> None:
-        self.title = title
+    def __init__(self, title: str, waits: Waits) -> None:
+        self.title, self.waits = title, waits
+        self.error: grpc.RpcError | None = None  # of the last stream
         self.lock = threading.Lock()
         self.began_at: float | None = None
         self.begin()
@@ -23,7 +29,7 @@ class Outage:
     def begin(self) -> None:
         with self.lock:
             if self.began_at is None:
-                self.began_at, self.cause = monotonic(), "no node answers"
+                self.began_at, self.error = monotonic(), None
                 self.is_logged = False
                 self.next_line_after_s = float(SILENT_S)
 
@@ -31,20 +37,26 @@ class Outage:
         began_at = self.began_at
         return 0 if began_at is None else monotonic() - began_at
 
-    def note_failure(self, cause: str) -> None:
-        self.begin()
-        self.cause = cause
-        self.log_if_due(is_certain=True)
+    def cause(self) -> str:
+        """Empty while the nodes are being asked for it."""
+        return "" if any(self.waits.diagnosis(self.error)) else self.waits.cause(self.error)
 
-    def log_if_due(self, is_certain: bool = False) -> None:
+    def note_failure(self, error: grpc.RpcError, was_open: bool) -> None:
+        self.begin()
+        self.error = error
+        if not self.is_logged:
+            self.next_line_after_s = 0
+            self.log_if_due(sentence(error) if was_open else "")  # one broken stream says nothing of the cluster
+
+    def log_if_due(self, cause: str = "") -> None:
         with self.lock:
             lasted_s = self.lasted_s()
-            if lasted_s < self.next_line_after_s and (self.is_logged or not is_certain):
+            if self.began_at is None or lasted_s < self.next_line_after_s or not (cause := cause or self.cause()):
                 return
             if self.is_logged:
-                log.warning("the worker of %s still waits after %d s: %s", self.title, lasted_s, self.cause)
+                log.warning("the worker of %s still waits after %d s: %s", self.title, lasted_s, cause)
             else:
-                log.warning("the worker of %s waits for the cluster: %s", self.title, self.cause)
+                log.warning("the worker of %s waits for the cluster: %s", self.title, cause)
             self.is_logged = True
             self.next_line_after_s = lasted_s + min(max(2 * lasted_s, REMINDER_FIRST_S), REMINDER_PAUSE_MAX_S)
 

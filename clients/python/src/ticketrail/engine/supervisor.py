@@ -173,10 +173,10 @@ class Supervisor:
         is_useless = now > self.stopped_at + OPENED_WITHIN_S and not consumer.is_connected and consumer.needs_no_stream
         if is_useless or consumer.is_aborted or now > self.deadline + SETTLED_WITHIN_S:
             consumer.abort()
-        elif consumer.outage.lasted_s() > self.plan.outage_timeout_s:
+        elif consumer.outage.lasted_s() > self.plan.outage_timeout_s and (cause := consumer.outage.cause()):
             consumer.abort()
             limit = f"`outage_timeout` of {self.plan.outage_timeout_s:g} s"
-            text = f"{consumer.title} could not be consumed within the {limit}: {consumer.outage.cause}"
+            text = f"{consumer.title} could not be consumed within the {limit}: {cause}"
             self.fail(consumer.title, Unavailable(text, grpc.StatusCode.UNAVAILABLE))
 
     def end(self) -> None:
