@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+from importlib.util import find_spec
 
 import pytest
 from conftest import PATIENCE_S
@@ -22,8 +23,8 @@ def until_stopping():
 """
 
 
-def run(queue: str, source: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-c", PRELUDE + textwrap.dedent(source), queue]
+def run(queue: str, source: str, prelude: str = PRELUDE) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-c", prelude + textwrap.dedent(source), queue]
     return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 
@@ -98,4 +99,18 @@ def test_a_forked_child_does_not_wait_for_the_worker_of_its_parent(
             begun.wait()
     """
     ended = run(queue, source)
+    assert (ended.returncode, cluster.stats(queue).acknowledged) == (0, 1), ended.stderr
+
+
+@pytest.mark.skipif(not find_spec("gevent"), reason="needs gevent")
+@pytest.mark.parametrize("is_patched_first", [True, False])
+def test_a_worker_runs_beside_other_greenlets(cluster: Cluster, queue: str, is_patched_first: bool) -> None:
+    patch = "import gevent.monkey; gevent.monkey.patch_all()\n"
+    source = """
+        cluster = ticketrail.Cluster()
+        worker = cluster.work(queue, lambda _: os.kill(os.getpid(), signal.SIGTERM)).start()
+        gevent.spawn(cluster.publish, queue, "from a greenlet")
+        worker.run()
+    """
+    ended = run(queue, source, patch + PRELUDE if is_patched_first else PRELUDE + patch)
     assert (ended.returncode, cluster.stats(queue).acknowledged) == (0, 1), ended.stderr

@@ -15,6 +15,7 @@ import grpc
 
 from ticketrail.addresses import Addresses, Node, target, written
 from ticketrail.diagnosis import SERVICE_CONFIG, Diagnosis
+from ticketrail.greenlets import adapt_grpc
 from ticketrail.login import Login
 from ticketrail.namespaces import ForwardingChannel, InNamespace
 
@@ -98,6 +99,7 @@ class Nodes(ForwardingChannel):
 
     def current(self) -> grpc.Channel:
         """The channel for a call that begins now. Raises `TlsFailed` if no node can be trusted."""
+        adapt_grpc()
         for futures, wait_s in self.preparations():
             if futures:
                 wait(futures, wait_s)

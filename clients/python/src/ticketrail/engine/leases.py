@@ -8,6 +8,7 @@ from time import monotonic
 
 from ticketrail.engine.job import ACK, RELEASE, Job, MessageKey, Settlement, settling_frames
 from ticketrail.engine.prefetch import Prefetch
+from ticketrail.greenlets import new_queue
 from ticketrail.v1 import consumer_service_pb2 as consuming
 
 WAIT_MAX_S = 1.0  # a message waits no longer behind slow handlers: another process may be idle
@@ -26,7 +27,7 @@ class Leases:
         self.running: set[Job] = set()
         self.finished: deque[Job] = deque()
         self.is_stopping = False
-        self.bell: SimpleQueue[None] = SimpleQueue()  # wakes the writer of the current stream
+        self.bell: SimpleQueue[None] = new_queue()  # wakes the writer of the current stream
         self.is_rung = False
 
         self.lock = threading.RLock()  # for what follows, and for `prefetch`
@@ -276,7 +277,7 @@ class Leases:
         self.renewal = (0, self.valid_until)
         self.needs_barrier = False  # a stream opens with the smallest credit
         self.bell.put(None)
-        self.bell = SimpleQueue()
+        self.bell = new_queue()
 
 
 def is_about(exception: consuming.SettleException, job: Job) -> bool:

@@ -21,6 +21,7 @@ from ticketrail.engine.consumer import CALL_WITHIN_S, Consumer, RunnerType
 from ticketrail.engine.options import Plan
 from ticketrail.engine.runner import CURRENT
 from ticketrail.errors import Unavailable, error_of, is_passing
+from ticketrail.greenlets import adapt_grpc, check_worker, new_queue
 from ticketrail.v1.queue_admin_service_pb2 import GetQueueStatsRequest
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ class Supervisor:
         self.has_started = False
         self.error: Exception | None = None
         self.stopped_at = self.deadline = math.inf
-        self.bell: SimpleQueue[None] = SimpleQueue()
+        self.bell: SimpleQueue[None] = new_queue()
         self.ready = milestone()  # each stream has opened, or the worker has ended
         self.ended = milestone()
 
@@ -71,6 +72,8 @@ class Supervisor:
                 if self not in running or self.ended.done():
                     raise self.error or RuntimeError("a worker runs once, in one process: make a new one with `work`")
                 return
+            check_worker()
+            adapt_grpc()
             name = self.plan.name or usual_name()
             self.consumers = [
                 Consumer(self.cluster, assignment, name, self.runner_type, self.ring, self.fail)

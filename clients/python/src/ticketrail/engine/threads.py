@@ -7,6 +7,7 @@ from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import Job
 from ticketrail.engine.leases import Leases
 from ticketrail.engine.runner import CURRENT, Runner
+from ticketrail.greenlets import new_queue
 from ticketrail.handlers import Handler, check_result
 
 
@@ -18,7 +19,7 @@ class ThreadRunner(Runner):
 
     def __init__(self, leases: Leases, failures: FailureLog, handler: Handler) -> None:
         super().__init__(leases, failures, handler)
-        self.bell: SimpleQueue[bool] = SimpleQueue()  # wakes one thread, or ends it
+        self.bell: SimpleQueue[bool] = new_queue()  # wakes one thread, or ends it
         self.lock = threading.Lock()
         self.thread_count = 0  # without those whose job was abandoned
 
