@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import queue as queues
 import re
 import socket
@@ -16,7 +17,7 @@ from typing import Any, TypeAlias
 import grpc
 import pytest
 from conftest import PATIENCE_S
-from tls_fronts import Ca, Front
+from tls_fronts import Ca, Front, openssl
 
 import ticketrail
 from ticketrail import AsyncCluster, Cluster, InvalidCa, TlsFailed, encrypted, retry
@@ -105,6 +106,60 @@ def test_an_intermediate_ca_is_enough(ca: Ca, front: NewFront, queue: str) -> No
     issuing = Ca(ca.folder, "Issuing", parent=ca)
     with Cluster(front(by=issuing).endpoint, ca=issuing.file, timeout=PATIENCE_S) as cluster:
         assert cluster.publish(queue, "7").queues == 1
+
+
+def test_an_expired_root_may_stand_before_its_renewal(ca: Ca, front: NewFront, queue: str, tmp_path: Path) -> None:
+    openssl("x509", "-in", ca.file, "-signkey", ca.key, "-days", 0, "-out", old := tmp_path / "old.pem")
+    expired_by = time.time() + 1
+    endpoint = front().endpoint
+    until(lambda: time.time() > expired_by)
+    assert "renew that CA" in refusal(endpoint, ca=old)
+    with Cluster(endpoint, ca=old.read_text() + ca.file.read_text(), timeout=PATIENCE_S) as cluster:
+        assert cluster.publish(queue, "7").queues == 1
+
+
+def test_a_wrong_pair_of_files_is_named(ca: Ca, other_ca: Ca, front: NewFront, queue: str, tmp_path: Path) -> None:
+    text, file = ca.file.read_text(), tmp_path / "client.pem"
+    for data, words in {
+        other_ca.file.read_bytes(): "do not belong together",
+        text.encode("utf-16"): "client.pem is UTF-16",
+        ssl.PEM_cert_to_DER_cert(text): "client.pem is binary",
+        ca.key.read_bytes(): "client.pem has no whole certificate",
+    }.items():
+        file.write_bytes(data)
+        with pytest.raises(ticketrail.InvalidLogin, match=words):
+            Cluster(ca=ca.file, certificate=file, key=ca.key)
+    file.write_bytes(text.encode("utf-8-sig"))
+    with Cluster(front().endpoint, ca=ca.file, certificate=file, key=ca.key, timeout=PATIENCE_S) as cluster:
+        assert cluster.publish(queue, "7").queues == 1
+
+
+def test_a_client_certificate_that_ends_the_handshake_is_named(ca: Ca, other_ca: Ca) -> None:
+    def refuse() -> None:
+        plain, _ = listener.accept()
+        with contextlib.suppress(ssl.SSLError):
+            context.wrap_socket(plain.dup(), server_side=True)
+        with plain, contextlib.suppress(OSError):
+            plain.makefile("rb").read()  # a reset might overtake the alert
+
+    context, own = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), other_ca.issue("DNS:ada")
+    context.load_cert_chain(ca.issue("DNS:ticketrail"))
+    context.verify_mode = ssl.CERT_REQUIRED
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        pool.submit(refuse)
+        said = refusal(f"127.0.0.1:{listener.getsockname()[1]}", ca=ca.file, certificate=own, key=own)
+    assert "it refuses this client's certificate" in said
+
+
+def test_a_key_that_grpc_cannot_use_is_named(ca: Ca, front: NewFront, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tls_fronts.NEW_KEY", ["-newkey", "ed25519", "-nodes"])
+    monkeypatch.setattr(ticketrail.diagnosis, "ANSWERED_WITHIN_S", PATIENCE_S)
+    endpoint = front().endpoint
+    with (
+        Cluster(endpoint, ca=ca.file) as cluster,
+        pytest.raises(ticketrail.Unavailable, match=f"the key of {endpoint}"),
+    ):
+        cluster.publish("orders", "7", timeout=0.3)
 
 
 def test_each_refusal_says_what_was_wanted_and_found(

@@ -14,6 +14,12 @@ NAME_CHARS_MAX = 200
 # Tags of DER, and identifiers of X.509.
 UTC_TIME, DNS_NAME, IP_ADDRESS, VERSION, EXTENSIONS = 0x17, 0x82, 0x87, 0xA0, 0xA3
 COMMON_NAME, ALTERNATIVE_NAMES = b"\x55\x04\x03", b"\x55\x1d\x11"
+# The algorithms of keys that every build of gRPC can use: RSA, ECDSA P-256 and ECDSA P-384.
+USUAL_KEYS = (
+    "06092a864886f70d0101010500",
+    "06072a8648ce3d020106082a8648ce3d030107",
+    "06072a8648ce3d020106052b81040022",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,16 +31,20 @@ class Certificate:
     names: tuple[str, ...]
     not_before: datetime
     not_after: datetime
+    is_version_1: bool
+    has_usual_key: bool
 
     @staticmethod
     def parse(der: bytes) -> Certificate:
         """Raises a `ValueError` for anything else than a certificate."""
         (whole,) = contents(der)
         signed, _, _ = contents(whole)
-        _, _, issuer, validity, subject, *_ = (content for tag, content in values(signed) if tag != VERSION)
+        _, _, issuer, validity, subject, key, *_ = (content for tag, content in values(signed) if tag != VERSION)
         not_before, not_after = (moment(tag, content) for tag, content in values(validity))
         names = tuple(alternative_names(dict(values(signed)).get(EXTENSIONS, b"")))
-        return Certificate(name_text(subject), name_text(issuer), names, not_before, not_after)
+        algorithm, _ = contents(key)
+        is_version_1, is_usual = signed[0] != VERSION, algorithm.hex() in USUAL_KEYS
+        return Certificate(name_text(subject), name_text(issuer), names, not_before, not_after, is_version_1, is_usual)
 
     def is_for(self, host: str) -> bool:
         """A wildcard stands for the first label of a DNS name."""

@@ -22,8 +22,7 @@ POLL_S = 0.01
 SERVICE_CONFIG = '{"loadBalancingConfig": [{"round_robin": {}}]}'  # neither health checks nor retries
 NOT_YET = "a node is running, but has not answered in time; `ticketrail cluster status` may say why"
 NOTHING_DONE = re.compile("(, so )?nothing was done(, try another node)?[,;]? ?")
-# Words in the errors of gRPC which show that something listens.
-LISTENS = ("handshake", "alert", "http1", "http/2", "peer name", "verification")
+CLOSES = "connections are accepted and then closed, as by a proxy that has no node, or wants TLS or a certificate"
 
 
 class Diagnosis:
@@ -72,8 +71,15 @@ class Diagnosis:
                 # That is about this call. The one that failed may have been done.
                 return "a node says: " + NOTHING_DONE.sub("", sentence(error)).strip(";, ")
             if not is_ready(channel):
-                return f"gRPC says: {sentence(error)}" if any(one in sentence(error).lower() for one in LISTENS) else ""
+                return what_listens(sentence(error))
         return NOT_YET
+
+
+def what_listens(details: str) -> str:
+    """What the error of a connection tells of the other side. Empty if there may be none."""
+    if re.search("handshake (read )?failed|handshaker|alert|http1|peer name|verification", details, re.IGNORECASE):
+        return f"gRPC says: {details.rpartition('last error: ')[2]}"
+    return CLOSES if re.search("TSI_|Socket closed|reset by peer", details) else ""
 
 
 def is_ready(channel: grpc.Channel) -> bool:

@@ -134,6 +134,14 @@ class Encrypted:
         with self.lock:
             return self.sentence({place for place, verdict in self.verdicts.items() if verdict.refusal})
 
+    def unusual_keys(self) -> str:
+        """Why gRPC may fail where the module `ssl` does not. Some of its builds can use such keys."""
+        with self.lock:
+            whose = written(sorted({node for (node, _), verdict in self.verdicts.items() if not verdict.has_usual_key}))
+        if (own := self.tls.own_certificate()) and not own.has_usual_key:
+            whose = "this client's certificate"
+        return whose and f"gRPC for Python cannot use the key of {whose}; take one of RSA, ECDSA P-256 or P-384"
+
     def sentence(self, refused: set[Place]) -> str:
         """Nodes with the same fault share a sentence."""
         nodes: dict[str, dict[Node, None]] = {}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import re
 import socket
 import ssl
 from dataclasses import dataclass
@@ -9,11 +11,13 @@ from datetime import datetime, timezone
 
 from ticketrail.addresses import Node, is_address
 from ticketrail.certificates import Certificate, quoted
+from ticketrail.errors import InvalidLogin
 from ticketrail.login import KeyPair
-from ticketrail.trust import Trust, client_context
+from ticketrail.trust import Trust, blocks, client_context
 
 CLUSTER_NAME = "ticketrail"
 HANDSHAKE_WITHIN_S = 10
+HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 # Results of OpenSSL's verification.
 DATES, ISSUERS, PURPOSE = (9, 10), (2, 7, 18, 19, 20, 21), 26
 NOT_TLS = ("WRONG_VERSION_NUMBER", "UNKNOWN_PROTOCOL", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE")
@@ -30,6 +34,19 @@ class Tls:
     asked_by: str
     own: KeyPair | None = None
 
+    def own_certificate(self) -> Certificate | None:
+        with contextlib.suppress(ValueError, IndexError):
+            return Certificate.parse(blocks(self.own.texts[0].decode("latin-1"))[0]) if self.own else None
+        return None
+
+    def context(self) -> ssl.SSLContext:
+        """With the client's certificate, unless its files are just being replaced."""
+        if self.own:
+            with contextlib.suppress(InvalidLogin):
+                self.own.read(context := self.trust.new_context())
+                return context
+        return self.trust.context
+
     def wanted(self, host: str) -> list[str]:
         """A certificate must be for one of these names."""
         return [self.server_name] if self.server_name else list(dict.fromkeys((host, CLUSTER_NAME)))
@@ -41,14 +58,15 @@ class Verdict:
 
     names: tuple[str, ...] = ()
     refusal: str = ""
+    has_usual_key: bool = True
 
 
 def shake_hands(tls: Tls, host: str, address: Node) -> Verdict:
-    """Sends nothing but the handshake. The refusal calls the node "it"."""
+    """Makes no call. The refusal calls the node "it"."""
     wanted = tls.wanted(host)
     try:
         try:
-            shown = certificate_at(address, wanted[0], tls.trust.context)
+            shown = certificate_at(address, wanted[0], tls.context(), awaits_answer=bool(tls.own))
         except ssl.SSLCertVerificationError as error:
             unverified = client_context()
             unverified.verify_mode = ssl.CERT_NONE
@@ -62,7 +80,7 @@ def shake_hands(tls: Tls, host: str, address: Node) -> Verdict:
     except ValueError:
         return Verdict(refusal="its certificate cannot be read; give the node a new one")
     if names := tuple(filter(shown.is_for, wanted)):
-        return Verdict(names)
+        return Verdict(names, has_usual_key=shown.has_usual_key)
     way_out = "connect by one of its names, or give one as `server_name=` or in TICKETRAIL_SERVER_NAME"
     if tls.server_name:
         way_out = f"correct `{tls.name_setting}`, or leave it out"
@@ -72,12 +90,17 @@ def shake_hands(tls: Tls, host: str, address: Node) -> Verdict:
     return Verdict(refusal=f"its certificate is for {quoted(shown.names)}, not for {not_for}; {way_out}")
 
 
-def certificate_at(address: Node, name: str, context: ssl.SSLContext) -> Certificate:
+def certificate_at(address: Node, name: str, context: ssl.SSLContext, awaits_answer: bool = False) -> Certificate:
     with socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET) as plain:
         plain.settimeout(HANDSHAKE_WITHIN_S)
         plain.connect(address)
         with context.wrap_socket(plain, server_hostname=None if is_address(name) else name) as encrypted:
-            return Certificate.parse(encrypted.getpeercert(binary_form=True) or b"")
+            shown = Certificate.parse(encrypted.getpeercert(binary_form=True) or b"")
+            if awaits_answer:  # TLS 1.3 refuses a client's certificate only after the handshake
+                with contextlib.suppress(OSError):
+                    encrypted.sendall(HTTP2_PREFACE)
+                encrypted.recv(1)
+            return shown
 
 
 def untrusted(trust: Trust, shown: Certificate, error: ssl.SSLCertVerificationError) -> str:
@@ -106,6 +129,11 @@ def failed(tls: Tls, error: ssl.SSLError) -> str:
         return (
             "this port serves another protocol; connect to the node's `listen` (7400), not to its `peer_listen` (7500)"
         )
+    if (own := tls.own_certificate()) and re.search("ALERT_.*(CERTIFICATE|UNKNOWN_CA|DECRYPT)", error.reason or ""):
+        what = f"it refuses this client's certificate `{own.subject}`"
+        if own.is_version_1:
+            return f"{what}, which is of version 1; issue it with an extension, such as `extendedKeyUsage=clientAuth`"
+        return f"{what} ({error.reason}); check its issuer, dates, kind of key and critical extensions"
     return f"the TLS handshake failed ({error.reason}); check that this is the port for clients of a node"
 
 

@@ -12,16 +12,25 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import NoReturn, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, NoReturn, TypeAlias, TypedDict
 
 import grpc
 
 from ticketrail.addresses import Node, is_address, log, written
 from ticketrail.errors import InvalidLogin
 
+if TYPE_CHECKING:
+    import ssl
+
 SECRET_FILE_BYTES_MAX = 4096  # above the longest password in UTF-16
 RENEWAL_WAIT_S = 5  # for a file to get the secret that replaces an ended one
 RENEWAL_POLL_S = 0.05
+PAIR_FAULTS = {
+    "KEY_VALUES_MISMATCH": "do not belong together: copy the two that were issued together",
+    "EE_KEY_TOO_SMALL": "have a key that is too short: use RSA of at least 2048 bits, or ECDSA P-256",
+    "CA_KEY_TOO_SMALL": "come from a CA whose key is too short: it needs RSA of at least 2048 bits, or ECDSA",
+    "CA_MD_TOO_WEAK": "are signed with SHA-1 or MD5: have the certificate signed with SHA-256",
+}
 SECRETS = ("token", "token_file", "password", "password_file", "certificate")
 # What each of these needs beside it.
 PARTNERS = {"password": "user", "password_file": "user", "certificate": "key", "user": "password", "key": "certificate"}
@@ -149,22 +158,35 @@ class KeyPair:
             self.texts = self.read()
         return self.texts
 
-    def read(self) -> tuple[bytes, bytes]:
-        """gRPC would say of a wrong pair only that no node answers."""
+    def read(self, context: ssl.SSLContext | None = None) -> tuple[bytes, bytes]:
+        """Checks the pair by loading it into a context. gRPC would say of a wrong one only that no node answers."""
         import ssl  # only programs with TLS pay for it
 
         def encrypted() -> NoReturn:
             refuse(f"{self.origin}: the key has a password; decrypt it with `openssl pkey -in FILE -out NEW`")
 
         try:
-            certificate, key = (Path(file).read_bytes() for file in self.files)
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(*self.files, password=encrypted)
+            certificate, key = (Path(file).read_bytes().replace(codecs.BOM_UTF8, b"") for file in self.files)
+            (context or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)).load_cert_chain(*self.files, password=encrypted)
             return certificate, key
-        except ssl.SSLError:
-            fault = "are no certificate and its key, in PEM and UTF-8: copy the two that were issued together"
+        except ssl.SSLError as error:
+            why = fault_of(self.files[0], certificate, "CERTIFICATE") or fault_of(self.files[1], key, "PRIVATE KEY")
+            why = why or "one is damaged, or of another pair; copy the two that were issued together"
+            fault = PAIR_FAULTS.get(error.reason, f"are no certificate and its key: {why}")
         except OSError as error:
             fault = f"must name files that can be read: {error.strerror}"
         refuse(f"{self.origin} {fault}")
+
+
+def fault_of(path: str, data: bytes, label: str) -> str:
+    """Why a file has no PEM block of this kind. Empty if it has one."""
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return f"{path} is UTF-16; save it as UTF-8"
+    if data.startswith(b"\x30") and not data.isascii():
+        return f"{path} is binary (DER or PKCS #12); convert it to PEM with `openssl`"
+    if data.count(f"{label}-----".encode()) < 2:
+        return f"{path} has no whole {label.lower()}; check the path, or copy the file again"
+    return ""
 
 
 def text_of(name: str, value: object) -> str:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import grpc
 
 from ticketrail.addresses import Addresses, Node, target, written
-from ticketrail.diagnosis import SERVICE_CONFIG, Diagnosis
+from ticketrail.diagnosis import CLOSES, SERVICE_CONFIG, Diagnosis
 from ticketrail.greenlets import adapt_grpc
 from ticketrail.login import Login
 from ticketrail.namespaces import ForwardingChannel, InNamespace
@@ -133,7 +133,11 @@ class Nodes(ForwardingChannel):
         own = self.own()
         if all(found == set() for found in own.addresses.found.values()):
             return "no name of a node is found; correct the names, or check the name server"
-        return ". ".join(filter(None, (own.diagnosis.cause(), own.encrypted.refusals() if own.encrypted else "")))
+        cause = own.diagnosis.cause()
+        if not own.encrypted:
+            return cause
+        keys = own.encrypted.unusual_keys() if cause.startswith(("gRPC says", CLOSES)) else ""
+        return ". ".join(filter(None, (keys or cause, own.encrypted.refusals())))
 
     def method(self, kind: str, name: str, request_serializer: Any = None, *arguments: Any, **options: Any) -> Method:
         serialize = request_serializer

@@ -9,6 +9,8 @@ import os
 import pkgutil
 import re
 import ssl
+from datetime import datetime, timezone
+from functools import lru_cache
 from pathlib import Path
 
 import grpc
@@ -29,10 +31,20 @@ class Trust:
 
     def __init__(self, certificates: list[bytes], origin: str = "", path: str = "") -> None:
         self.certificates, self.origin, self.path = certificates, origin, path
-        self.roots = "".join(map(ssl.DER_cert_to_PEM_cert, certificates)).encode()
-        self.context = client_context()
-        if certificates:
-            self.context.load_verify_locations(cadata=b"".join(certificates))
+        self.context = self.new_context()
+
+    def new_context(self) -> ssl.SSLContext:
+        context = client_context()
+        if self.certificates:
+            context.load_verify_locations(cadata=b"".join(self.certificates))
+        return context
+
+    @property
+    def roots(self) -> bytes:
+        """Those that are valid now. gRPC tries only the first CA of a name, even if its renewal follows it."""
+        now = datetime.now(timezone.utc)
+        valid = [der for der in self.certificates if not (ca := parsed(der)) or ca.not_before <= now < ca.not_after]
+        return "".join(map(ssl.DER_cert_to_PEM_cert, valid or self.certificates)).encode()
 
     @staticmethod
     def given(setting: str, ca: str | bytes | os.PathLike[str]) -> Trust:
@@ -99,7 +111,7 @@ class Trust:
     def read_again(self) -> Trust:
         """The CAs that the file has now. These, if they are from no file, or if it has the same or cannot be used."""
         with contextlib.suppress(InvalidCa):
-            if self.path and (again := Trust.of_file(self.path, self.origin)).roots != self.roots:
+            if self.path and (again := Trust.of_file(self.path, self.origin)).certificates != self.certificates:
                 return again
         return self
 
@@ -111,6 +123,14 @@ class Trust:
         if issuer in subjects:
             return f"but the CA of that name in {self.origin} has another key"
         return f"but {self.origin} trusts only {quoted(subjects)}"
+
+
+@lru_cache(maxsize=1_000)
+def parsed(der: bytes) -> Certificate | None:
+    """None for an odd one among the CAs of the system."""
+    with contextlib.suppress(ValueError):
+        return Certificate.parse(der)
+    return None
 
 
 def client_context() -> ssl.SSLContext:
