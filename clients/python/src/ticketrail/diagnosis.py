@@ -18,6 +18,7 @@ from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 ASKED_EVERY_S = 2
 ANSWERED_WITHIN_S = 1
 AWAITED_S = 0.25  # an error may come so much after its `timeout`
+KEPT_S = 60  # the last answer stands in for a slow one
 POLL_S = 0.01
 SERVICE_CONFIG = '{"loadBalancingConfig": [{"round_robin": {}}]}'  # neither health checks nor retries
 NOT_YET = "a node is running, but has not answered in time; `ticketrail cluster status` may say why"
@@ -39,12 +40,14 @@ class Diagnosis:
         """Asks, unless it has just done so. The caller sleeps the seconds that it yields, to have the new `cause`."""
         with self.lock:
             if not self.is_asking and time.monotonic() > self.asked_at + ASKED_EVERY_S:
-                self.asked_at, self.is_asking, self.found = time.monotonic(), True, ""
+                if time.monotonic() > self.asked_at + KEPT_S:
+                    self.found = ""
+                self.asked_at, self.is_asking = time.monotonic(), True
                 try:
                     threading.Thread(target=self.ask, name="ticketrail-diagnosis", daemon=True).start()
                 except RuntimeError:  # the program is ending
                     self.is_asking = False
-        while self.is_asking and not self.found and time.monotonic() < self.asked_at + AWAITED_S:
+        while self.is_asking and time.monotonic() < self.asked_at + AWAITED_S:
             yield POLL_S
 
     def cause(self) -> str:
