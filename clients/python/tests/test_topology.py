@@ -119,3 +119,20 @@ def test_a_namespace_holds_for_methods_stubs_and_streams(
     cluster.delete_namespace(queue)
     with pytest.raises(ticketrail.NotFound):
         cluster.delete_namespace(queue)
+
+
+def test_a_tuned_setting_stays_and_is_logged_once(
+    cluster: Cluster, queue: str, stream: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    cluster.create_group(stream, "billing", start="earliest", max_deliveries=3)
+    cluster.update_queue(queue, messages_per_second=5)
+    cluster.update_stream(stream, deduplication_window=60)
+    cluster.update_group(stream, "billing", max_deliveries=7)
+    for _ in range(2):
+        cluster.topology.CreateQueue(ticketrail.CreateQueueRequest(name=queue))
+        cluster.create_stream(stream, keep_forever=True)
+        assert cluster.create_group(stream, "billing", start="earliest", max_deliveries=3).settings.max_deliveries == 7
+        cluster.create_queue(queue)
+    of_queue, of_stream, of_group = (line for line in caplog.messages if "was changed" in line)
+    assert f"`{queue}`" in of_queue and f"`deduplication_window` of `{stream}`" in of_stream
+    assert of_group.endswith(f"group `billing` of `{stream}` was changed to 7, which stays; this program declares 3")

@@ -26,6 +26,7 @@ from ticketrail.login import Login
 from ticketrail.namespaces import Namespaced
 from ticketrail.nodes import Nodes
 from ticketrail.retry import Attempts, Waits, known_again
+from ticketrail.tuning import TuningLog
 from ticketrail.v1.topology_service_pb2 import (
     QUEUE_KIND_STREAM,
     CreateQueueRequest,
@@ -81,6 +82,7 @@ class Line:
         self.channel = Namespaced(channel, namespace) if namespace else channel
         self.timeout_s = math.inf if timeout is None else arguments.seconds("timeout", timeout)
         self.waits = Waits(self.nodes)
+        self.tuning = TuningLog()
         self.is_closed = False
 
     def end(self, timeout: Seconds | None) -> float:
@@ -95,6 +97,7 @@ class Line:
         while True:
             try:
                 answer: Response = yield Attempt(self, request, response, attempts.timeout_s(), attempts.is_once)
+                self.tuning.note(request, answer)
                 return answer
             except grpc.RpcError as error:
                 failed = error

@@ -112,7 +112,7 @@ class Cluster(Client):
         if channel is None:
             channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name, **login)
         self._line = line = Line(channel, arguments.text("namespace", namespace), timeout)
-        repeating = grpc.intercept_channel(line.channel, Repeat(line.timeout_s, line.waits))
+        repeating = grpc.intercept_channel(line.channel, Repeat(line.timeout_s, line.waits, line.tuning))
         self.publisher = PublisherServiceStub(repeating)
         self.consumer = ConsumerServiceStub(repeating)
         self.topology = TopologyServiceStub(repeating)

@@ -35,7 +35,8 @@ def create_queue(
         cluster.create_queue("orders.dead")
         cluster.create_queue("orders", max_deliveries=3, dead_letter="orders.dead")
 
-    The settings have the names and the defaults of a topology file. Times are seconds, or a `timedelta`.
+    The settings have the names and the defaults of a topology file. Times are seconds, or a `timedelta`. A setting that
+    an operator has changed since keeps the operator's value, and the difference is logged once.
 
     Args:
         lease: The time that a consumer has to settle or extend a delivery: up to 12 hours; by default 30 s.

@@ -17,6 +17,7 @@ from ticketrail.addresses import log
 from ticketrail.channel import ONCE, usual_name
 from ticketrail.errors import NO_ROOM, is_passing, reason, said, sentence
 from ticketrail.nodes import Nodes
+from ticketrail.tuning import TuningLog
 from ticketrail.v1.consumer_service_pb2 import ReceiveRequest
 from ticketrail.v1.publisher_service_pb2 import PublishRequest
 from ticketrail.v1.stream_service_pb2 import ReadStreamRequest
@@ -140,9 +141,12 @@ class Repeat(grpc.UnaryUnaryClientInterceptor):
     # Also for a subclass whose `__init__` does not call this one.
     timeout_s = math.inf
     waits = Waits()
+    tuning = TuningLog()
 
-    def __init__(self, timeout_s: float = math.inf, waits: Waits | None = None) -> None:
-        self.timeout_s, self.waits = timeout_s, waits or Waits()
+    def __init__(
+        self, timeout_s: float = math.inf, waits: Waits | None = None, tuning: TuningLog | None = None
+    ) -> None:
+        self.timeout_s, self.waits, self.tuning = timeout_s, waits or Waits(), tuning or TuningLog()
 
     def intercept_unary_unary(self, continuation: Any, client_call_details: Any, request: Any) -> Any:
         details, request = client_call_details, known_again(copy.deepcopy(request))
@@ -152,6 +156,8 @@ class Repeat(grpc.UnaryUnaryClientInterceptor):
             details = details._replace(wait_for_ready=True)
         while True:
             call = continuation(details._replace(timeout=attempts.timeout_s()), request)
+            if call.exception() is None:
+                self.tuning.note(request, call.result())
             if not isinstance(call.exception(), grpc.RpcError):
                 return call
             if (pause_s := attempts.pause_after(call)) is None:
