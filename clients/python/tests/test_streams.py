@@ -116,6 +116,26 @@ def test_reading_ends_where_the_stream_ended_or_follows_it(cluster: Cluster, str
         next(following)
 
 
+def test_a_stored_position_is_refused_by_a_new_stream_of_the_same_name(cluster: Cluster, stream: str) -> None:
+    cluster.publish(stream, "a", "b")
+    stored = next(cluster.read_stream(stream)).next_position
+    assert texts(cluster.read_stream(stream, f"{stored}\n")) == ["b"]
+    cluster.delete_queue(stream)
+    cluster.create_stream(stream, keep_forever=True)
+    cluster.publish(stream, "c", "d")
+    with pytest.raises(ticketrail.OutOfRange, match="created again"):
+        next(cluster.read_stream(stream, stored))
+    with pytest.raises(ValueError, match="Only `read_stream` takes"):
+        cluster.create_group(stream, "billing", start=stored)
+
+
+def test_a_node_that_ignores_the_stream_id_has_not_checked_a_position(cluster: Cluster) -> None:
+    plan = ticketrail.streams.Reader(cluster._line, "sales", "30@9f3a0c1d2e4b5a67", False, None).page()
+    next(plan)
+    with pytest.raises(ticketrail.Error, match="cannot check a position"):
+        plan.send(ticketrail.ReadStreamResponse(next_offset=30, incarnation=1))
+
+
 def test_a_reader_is_told_what_retention_took_from_it(cluster: Cluster, stream: str) -> None:
     cluster.publish(stream, "a")
     following = cluster.read_stream(stream, follow=True)

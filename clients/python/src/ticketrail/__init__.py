@@ -55,6 +55,7 @@ from ticketrail.retry import Repeat as Repeat
 from ticketrail.stored import StoredMessage as StoredMessage
 from ticketrail.stored import key as key
 from ticketrail.streams import Position as Position
+from ticketrail.streams import StreamMessage as StreamMessage
 from ticketrail.transactions import Outputs as Outputs
 from ticketrail.transactions import to_exchange as to_exchange
 from ticketrail.transactions import to_queue as to_queue

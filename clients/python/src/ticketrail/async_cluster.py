@@ -21,8 +21,7 @@ from ticketrail.login import LoginOptions
 from ticketrail.producers import AsyncProducer, Expected
 from ticketrail.received import AsyncReceivedMessage
 from ticketrail.receiving import ReceiveOptions
-from ticketrail.stored import StoredMessage
-from ticketrail.streams import Position, Reader
+from ticketrail.streams import Position, Reader, StreamMessage
 from ticketrail.transactions import AsyncTransformer
 
 if TYPE_CHECKING:
@@ -138,12 +137,12 @@ class AsyncCluster(Client):
 
     @checked
     def read_stream(
-        self, stream: str, start: Position = "earliest", *, follow: bool = False, timeout: Seconds | None = None
-    ) -> AsyncIterator[StoredMessage]:
+        self, stream: str, start: Position | str = "earliest", *, follow: bool = False, timeout: Seconds | None = None
+    ) -> AsyncIterator[StreamMessage]:
         """The messages of a stream, for `async for`, as `Cluster.read_stream` describes them."""
         reader = Reader(self._line, stream, start, follow, timeout)
 
-        async def messages() -> AsyncIterator[StoredMessage]:
+        async def messages() -> AsyncIterator[StreamMessage]:
             while not reader.has_ended:
                 for message in await run_async(reader.page()):
                     yield message

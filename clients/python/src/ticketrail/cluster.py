@@ -22,8 +22,7 @@ from ticketrail.producers import Expected, Producer
 from ticketrail.received import ReceivedMessage
 from ticketrail.receiving import ReceiveOptions
 from ticketrail.retry import Repeat
-from ticketrail.stored import StoredMessage
-from ticketrail.streams import Position, Reader
+from ticketrail.streams import Position, Reader, StreamMessage
 from ticketrail.transactions import Transformer
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from ticketrail.v1.consumer_service_pb2_grpc import ConsumerServiceStub
@@ -249,8 +248,8 @@ class Cluster(Client):
 
     @checked
     def read_stream(
-        self, stream: str, start: Position = "earliest", *, follow: bool = False, timeout: Seconds | None = None
-    ) -> Iterator[StoredMessage]:
+        self, stream: str, start: Position | str = "earliest", *, follow: bool = False, timeout: Seconds | None = None
+    ) -> Iterator[StreamMessage]:
         """The messages of a stream in the order of their offsets, without a group. The cluster remembers nothing.
 
         Example:
@@ -258,20 +257,21 @@ class Cluster(Client):
                 totals[event.json()["city"]] += 1
 
         It begins to read at the first turn of the loop. It continues at another node when one dies, and gives each
-        message once. To go on later, keep `message.offset`, and start at the next one.
+        message once. To go on later, store `message.next_position`, and give it as `start`.
 
         Args:
-            start: "earliest", "latest", an offset, or a `datetime` with a time zone.
+            start: "earliest", "latest", a `next_position`, an offset, or a `datetime` with a time zone.
             follow: Waits for new messages for ever. By default it ends where the stream ended when it began.
             timeout: Seconds for a cluster that does not answer, for each call. It does not limit `follow`.
 
         Raises:
-            OutOfRange: The stream has not reached `start`, or has cut the next message. Nothing is skipped silently.
+            OutOfRange: The stream has not reached `start`, or has cut the next message. Or it was restored or
+                created again since that position was read; a bare offset is not checked for this.
             NotFound: There is no such stream, or it was deleted meanwhile.
         """
         reader = Reader(self._line, stream, start, follow, timeout)
 
-        def messages() -> Iterator[StoredMessage]:
+        def messages() -> Iterator[StreamMessage]:
             while not reader.has_ended:
                 yield from run(reader.page())
 

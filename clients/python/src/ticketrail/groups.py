@@ -100,7 +100,7 @@ def seek_group(
         print(cluster.seek_group("events", "billing", "earliest").replayed, "messages are delivered again")
 
     A message has the same `key` in a replay, so a handler that stores keys skips what it has done. Handlers that are
-    running go on, and see `lease_lost`.
+    running see `lease_lost`, and their worker goes on without them after 2 s.
 
     If its answer is lost, it raises `Unavailable` and is not repeated: that would move the group a second time.
 
@@ -110,7 +110,8 @@ def seek_group(
 
     Returns:
         `offset` is where the group goes on, and `previous_offset` where it was. `replayed` counts the messages that it
-        gets again, and `skipped` those that it no longer gets.
+        gets again, and `skipped` those that it no longer gets, also after a seek backwards. A seek to
+        `previous_offset` is no undo: it repeats the later messages that the group was done with.
 
     Raises:
         OutOfRange: The stream has cut `to`, or has not reached it.
