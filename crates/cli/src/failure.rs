@@ -292,7 +292,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
     }
     match error.reason() {
         "NO_LEADER" if effect == Effect::Partly => {
-            Some("a majority of the nodes must be up: see `ticketrail cluster status`")
+            Some("`ticketrail cluster status` shows which nodes are up, and what they wait for")
         }
         "QUEUE_FULL" if effect == Effect::Partly => Some(
             "the queue accepts messages again when consumers have acknowledged some; a longer --timeout waits for that",
@@ -301,7 +301,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             "is the cluster running? start one with `ticketrail dev`, or name its nodes with --endpoints",
         ),
         "NO_LEADER" => Some(
-            "a majority of the nodes must be up: see `ticketrail cluster status`; nothing was done, try again",
+            "`ticketrail cluster status` shows which nodes are up, and what they wait for; nothing was done, try again",
         ),
         "QUEUE_FULL" => Some(
             "the queue accepts messages again when consumers have acknowledged some: try again, or wait longer with --timeout",

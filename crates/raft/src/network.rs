@@ -348,6 +348,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             return Err(unverified());
         }
         let request = PeerRequest::PreVote(peer::PreVoteRequest {
+            doubt: String::new(),
             report: rollback.report_to(self.target),
             acknowledged: rollback.acknowledged.of(self.target.0),
             header: self.line.peer_header.to(self.target),
@@ -372,7 +373,13 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types<R>>, StreamingError<Types<R>>> {
         self.offering
-            .run::<R>(self.target, vote, &snapshot.meta, cancel)
+            .run::<R>(
+                self.target,
+                vote,
+                &snapshot.meta,
+                &self.line.rollback.absences(),
+                cancel,
+            )
             .await
     }
 

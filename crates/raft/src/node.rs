@@ -323,6 +323,7 @@ impl<R: Runtime> Engine for Node<R> {
         let is_leader = metrics.state.is_leader();
         let durable_index = self.log.state().durable_index;
         let contact = self.shared.since_leader_contact().filter(|_| !is_leader);
+        let went_on_without = self.rollback.went_on_without();
         let applied = self.shared.lock();
         Status {
             node_id: self.config.node_id,
@@ -339,6 +340,8 @@ impl<R: Runtime> Engine for Node<R> {
             members_entry: (metrics.membership_config.log_id().as_ref())
                 .map(|id| (term_of(id), id.index)),
             disk_doubt: self.rollback.doubt(),
+            peer_disk_doubt: self.rollback.peer_doubt(),
+            went_on_without,
             fetching: self.transfers.receiving.progress(),
             changing_voters: metrics
                 .membership_config

@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
 use ticketrail_core::{NodeId, Outcome, State};
-use ticketrail_proto::peer::Acknowledged;
+use ticketrail_proto::peer::{Absence, Acknowledged};
 use ticketrail_storage::{Disk, Identity, Log, StorageError, Stretch};
 use tokio::sync::{mpsc, watch};
 
@@ -294,6 +294,12 @@ impl Replica {
     #[must_use]
     pub fn acknowledged(&self) -> Vec<Acknowledged> {
         self.rollback.to_keep()
+    }
+
+    /// The voters that the others stopped waiting for: to be kept for [`crate::Past::absences`].
+    #[must_use]
+    pub fn absences(&self) -> Vec<Absence> {
+        self.rollback.absences()
     }
 
     /// Proposes an encoded `store.v1.Entry`, in `term` or never. Resolves when it is committed and

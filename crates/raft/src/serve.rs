@@ -152,7 +152,10 @@ async fn handle_transfer<R: Runtime>(
     match request {
         PeerRequest::OfferSnapshot(request) => {
             let vote = sent_vote(sender, request.vote)?;
-            if !node.rollback.may_follow(vote.leader_id().term) {
+            let (guard, term) = (&node.rollback, vote.leader_id().term);
+            if guard.stops_if_forked(sender, term, None, &request.absences)
+                || !guard.may_follow(term)
+            {
                 return Err(PeerRefusal::Unverified);
             }
             let wanted = request
@@ -278,6 +281,7 @@ fn append_response<R: Runtime>(
         header,
         digest: node.shared.digests.newest().map(codec::digest_to_peer),
         polls: Some(node.shared.polls()),
+        absences: node.rollback.absences(),
         ..Default::default()
     };
     if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {

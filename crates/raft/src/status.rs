@@ -61,6 +61,10 @@ pub struct Status {
     pub digests: Vec<(u64, u64)>,
     /// Why this node's disk is not verified, and what it waits for. Until it is, the others cannot count on this node.
     pub disk_doubt: Option<String>,
+    /// The same of another node that is up.
+    pub peer_disk_doubt: Option<(NodeId, String)>,
+    /// The voters that a majority with unverified disks stopped waiting for, and that are still away.
+    pub went_on_without: Vec<NodeId>,
     /// How far this node is with a snapshot that it fetches.
     pub fetching: Option<TransferProgress>,
 }

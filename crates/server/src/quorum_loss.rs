@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use ticketrail_broker::Unwell;
+use ticketrail_core::NodeId;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 
@@ -68,17 +69,18 @@ impl Node {
         if !self.quorum_loss.is_still(|| self.broker.health().serving) {
             return Ok(());
         }
-        let problem = match self.broker.health().unwell {
+        let message = match self.broker.health().unwell {
             None | Some(Unwell::NoLeader | Unwell::NoMajority) => {
-                Problem::no_leader(limits::RETRY_AFTER)
+                let Some((node, why)) = self.broker.replica().status().peer_disk_doubt else {
+                    return Err(self.towards(Problem::no_leader(limits::RETRY_AFTER)));
+                };
+                does_not_vote(node, &why)
             }
-            Some(why) => {
-                let message =
-                    format!("nothing was done, try another node; this one is not well: {why}");
-                Problem::new(Reason::NoLeader, message).retry_after(limits::RETRY_AFTER)
-            }
+            Some(Unwell::Unverified(why)) => does_not_vote(self.id, &why),
+            Some(why) => format!("nothing was done, try another node; this one is not well: {why}"),
         };
-        Err(self.towards(problem))
+        let problem = Problem::new(Reason::NoLeader, message);
+        Err(self.towards(problem.retry_after(limits::RETRY_AFTER)))
     }
 
     /// What is told to a stream whose node lost its quorum.
@@ -88,6 +90,10 @@ impl Node {
         let problem = Problem::new(Reason::OutcomeUnknown, message);
         self.towards(problem.retry_after(limits::RETRY_AFTER))
     }
+}
+
+fn does_not_vote(node: NodeId, why: &str) -> String {
+    format!("nothing was done: node {node} is up, but does not vote yet, because {why}")
 }
 
 #[cfg(test)]

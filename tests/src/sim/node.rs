@@ -211,6 +211,7 @@ impl SimNode {
         }
         self.past.doubt = (end == End::PowerLost || !is_verified).then_some(RESTARTED);
         self.past.acknowledged = replica.acknowledged();
+        self.past.absences = replica.absences();
     }
 
     /// Whether a snapshot was installed since this was asked last.
@@ -389,6 +390,8 @@ impl SimNode {
         config.snapshot_piece_bytes = 4 << 10;
         config.hold_bytes_max = 512 << 10;
         config.past = Past {
+            // The new term of a node that goes on would hide some planted bugs.
+            doubt: self.past.doubt.filter(|_| options.planted.is_none()),
             trust_disk: !options.doubts_disks(),
             accept_loss: options.planted == Some(Planted::OldDisksTrusted),
             ..self.past.clone()

@@ -22,8 +22,13 @@ struct Shop {
 }
 
 impl Shop {
+    /// With nodes that wait for all voters for ever.
     async fn open() -> Self {
-        let cluster = Cluster::start().await;
+        Self::open_with("trust_disk = false").await
+    }
+
+    async fn open_with(settings: &str) -> Self {
+        let cluster = Cluster::builder().config(settings).start().await;
         cluster.queue(QUEUE).create().await;
         let producer = Producer::open(&cluster, "till").await;
         Self { cluster, producer }
@@ -84,6 +89,17 @@ impl Shop {
         let status = self.cluster.ticketrail(&["cluster", "status"]).await;
         let said = String::from_utf8_lossy(&status.stdout);
         assert!(said.contains(words), "{said}");
+    }
+
+    async fn status_warns_of_node_1(&self, warns: bool) {
+        until("the warning to come or go", secs(30), async || {
+            let status = self.cluster.ticketrail(&["cluster", "status"]).await;
+            let said = String::from_utf8(status.stdout).unwrap();
+            let is_right =
+                said.contains("leads") && said.contains("went on without node 1") == warns;
+            is_right.then_some(()).ok_or(said)
+        })
+        .await;
     }
 
     async fn is_refused(&self, id: NodeId, words: &[&str]) {
@@ -232,18 +248,36 @@ async fn a_node_that_holds_what_an_operator_gave_up_says_so_and_stops_nobody_els
     shop.shell(2, PUT_BACK);
     shop.start_once_with(2, TRUST_DISK);
     shop.start(&[3]);
-    // Beyond every term that node 1 has seen.
-    for _ in 0..4 {
-        // The old leader may win the election.
-        let transfer = async || {
-            shop.cluster.serves(2).await;
-            let output = shop.cluster.ticketrail(&["cluster", "transfer"]).await;
-            output.status.success().then_some(()).ok_or(output)
-        };
-        shop.cluster.unless_elected("a transfer", transfer).await;
-    }
+    shop.cluster.serves(2).await;
     shop.cluster.queue("after the loss").create().await;
     shop.start(&[1]);
     shop.is_refused(1, &["FORKED", "Keep this folder"]).await;
     shop.cluster.queue("after its return").create().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_publish_names_the_voter_that_is_waited_for_and_the_status_warns_until_it_is_removed() {
+    let mut shop = Shop::open_with("").await;
+    shop.sell().await;
+    shop.stop(&[1, 2]).await;
+    shop.shell(2, "rm data/seal");
+    shop.waits(2, "the majority goes on by itself in").await;
+    let publish = ["publish", QUEUE, "tea", "--timeout", "1s"];
+    until("the reason", secs(20), async || {
+        let said = String::from_utf8(shop.cluster.ticketrail(&publish).await.stderr).unwrap();
+        said.contains("it waits for node 1")
+            .then_some(())
+            .ok_or(said)
+    })
+    .await;
+    // That ends the wait as the timer does, only sooner.
+    shop.cluster.kill(2);
+    shop.start_once_with(2, TRUST_DISK);
+    shop.status_warns_of_node_1(true).await;
+    shop.stop(&[2, 3]).await;
+    shop.start(&[2, 3]);
+    shop.sell().await;
+    shop.status_warns_of_node_1(true).await;
+    shop.cluster.ok(&["cluster", "remove", "1"]).await;
+    shop.status_warns_of_node_1(false).await;
 }

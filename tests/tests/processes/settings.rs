@@ -137,7 +137,6 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
     let stop_ms = config.stop_timeout.as_millis();
     BTreeMap::from([
         ("catch_up", config.catch_up.to_string()),
-        ("trust_disk", config.trust_disk.to_string()),
         ("accept_loss", config.accept_loss.to_string()),
         (
             "election_timeout_ms",
@@ -276,6 +275,8 @@ fn flags() -> BTreeMap<String, (String, String)> {
         let words: Vec<&str> = line.split_whitespace().collect();
         if line.starts_with('-') {
             flag = words.iter().find(|word| word.starts_with("--")).unwrap();
+            // A value that may be left out follows in brackets.
+            flag = flag.split('[').next().unwrap();
         }
         let variable = line
             .strip_prefix("[env: ")

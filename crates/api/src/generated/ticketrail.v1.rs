@@ -68,6 +68,26 @@ pub struct GetClusterResponse {
     /// What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything.
     #[prost(message, optional, tag = "20")]
     pub openness: ::core::option::Option<Openness>,
+    /// Voters that the cluster stopped waiting for after a restart of machines, and that have been away since. If a disk was put
+    /// back to an older state, they may have confirmed messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
+    #[prost(uint64, repeated, tag = "21")]
+    pub went_on_without_node_ids: ::prost::alloc::vec::Vec<u64>,
+    /// Whether the answering node would come back after a restart. Absent up to 0.3.0, and for a node that has no file to check.
+    #[prost(message, optional, tag = "22")]
+    pub restart_check: ::core::option::Option<RestartCheck>,
+}
+/// What a node makes of its settings file and certificates as they are now. It checks them every second.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RestartCheck {
+    /// Why the node would not start with them, or would be refused, as text for people. Empty if it found nothing.
+    #[prost(string, tag = "1")]
+    pub failure: ::prost::alloc::string::String,
+    /// The time since it read the files.
+    #[prost(message, optional, tag = "2")]
+    pub age: ::core::option::Option<::prost_types::Duration>,
+    /// The TLS that it would have: only `between_nodes`, `certificates` and `trusted_cas` are set. Absent if it would have none.
+    #[prost(message, optional, tag = "3")]
+    pub tls: ::core::option::Option<NodeTls>,
 }
 /// What a client without a login may do.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

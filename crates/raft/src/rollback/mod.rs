@@ -7,19 +7,24 @@
 //!   It is verified once its own disk has reached that floor.
 //!
 //! A floor comes from a leader that has a majority without this node (`vouch`), or from the answers of the other voters (`verify`).
+//! A majority that gets none in time goes on all the same (`timer`), and a voter that then returns with more stops (`fork`).
 
 mod acknowledged;
+mod fork;
+mod timer;
 mod verify;
 mod vouch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{self, AppendOutcome};
 use ticketrail_storage::Log;
 
 use self::acknowledged::{Acknowledgements, Held};
+use self::fork::Absences;
 use self::verify::Answer;
 pub(crate) use self::verify::verify;
 use self::vouch::Vouching;
@@ -35,9 +40,15 @@ pub struct Past {
     pub doubt: Option<&'static str>,
     /// What [`crate::Replica::acknowledged`] told at some time in the last process.
     pub acknowledged: Vec<peer::Acknowledged>,
+    /// What [`crate::Replica::absences`] told at that time.
+    pub absences: Vec<peer::Absence>,
+    /// The wall clock at this start, since 1970.
+    pub started_at: Duration,
+    /// How long a majority waits for the other voters to verify this disk. None, or with `catch_up`: for ever.
+    pub wait_max: Option<Duration>,
     /// A disk that is found to be old is not refused: it takes what it lacks from the others.
     pub catch_up: bool,
-    /// The node takes part without waiting for anybody to vouch for its disk.
+    /// The node waits for no voter that is away, unless its disk is known to be old.
     pub trust_disk: bool,
     /// The node takes part whatever is known against its disk.
     pub accept_loss: bool,
@@ -67,6 +78,12 @@ struct Standing {
     answers: BTreeMap<u64, Answer>,
     /// The boots of others that are unverified.
     doubters: BTreeMap<NodeId, u64>,
+    /// When each of the others last spoke while this node was unverified.
+    heard: BTreeMap<u64, Duration>,
+    /// Since when it has heard a majority, and followed no leader.
+    majority_since: Option<Duration>,
+    /// Which other node last said what it waits for, and when.
+    peer_doubt: Option<(NodeId, String, Duration)>,
 }
 
 /// See the module.
@@ -76,7 +93,10 @@ pub(crate) struct RollbackGuard {
     boot_id: u64,
     catch_up: bool,
     accept_loss: bool,
+    wait_max: Option<Duration>,
+    committed_at_start: Option<u64>,
     standing: Mutex<Standing>,
+    absences: Absences,
     pub(crate) acknowledged: Acknowledgements,
     pub(crate) vouching: Vouching,
 }
@@ -85,10 +105,9 @@ impl RollbackGuard {
     pub(crate) fn new(config: &ReplicaConfig, shared: Arc<ReplicaState>, log: Log) -> Self {
         let past = &config.past;
         // An empty disk has its own way in, and knows nobody to ask.
-        let doubt = past
-            .doubt
-            .filter(|_| !past.trust_disk && !past.accept_loss && log.state().vote.is_some());
-        if let Some(why) = past.doubt.filter(|_| past.trust_disk || past.accept_loss) {
+        let doubt = past.doubt.filter(|_| log.state().vote.is_some());
+        let is_trusted = past.trust_disk || past.accept_loss;
+        if let Some(why) = past.doubt.filter(|_| is_trusted) {
             tracing::warn!(
                 why,
                 "this node's disk is used unverified, as its settings say: if it was put back, confirmed messages can be lost"
@@ -100,6 +119,12 @@ impl RollbackGuard {
             ..Standing::default()
         };
         let guard = Self {
+            wait_max: match is_trusted {
+                true => Some(Duration::ZERO),
+                false => past.wait_max.filter(|_| !past.catch_up),
+            },
+            committed_at_start: fork::committed_by(&past.acknowledged, &log),
+            absences: Absences::default(),
             shared,
             log,
             boot_id: config.boot_id.0,
@@ -110,6 +135,7 @@ impl RollbackGuard {
             vouching: Vouching::default(),
         };
         guard.hear(config.node_id, &past.acknowledged);
+        guard.note_absences(&past.absences);
         guard
     }
 
@@ -129,6 +155,10 @@ impl RollbackGuard {
                 };
                 self.found_old(*one, &format!("{lack} ({source})"));
             }
+        }
+        let mut standing = self.lock();
+        if standing.doubt.is_some() {
+            standing.heard.insert(teller.0, (self.shared.now)());
         }
     }
 
@@ -168,7 +198,8 @@ impl RollbackGuard {
     /// Each floor is enough by itself, so the lowest counts: a higher one may stand on entries that were never committed, and are gone.
     fn learn(&self, new: Floor) {
         let mut standing = self.lock();
-        let committed = standing.evidence.map_or(0, |had| had.committed_index);
+        let evidence = standing.evidence.filter(|_| !self.accept_loss);
+        let committed = evidence.map_or(0, |had| had.committed_index);
         if standing.refusal.is_none() && new.last.map_or(0, |id| id.index) >= committed {
             let known = standing.floor.unwrap_or(new);
             standing.floor = Some(Floor {
@@ -201,22 +232,22 @@ impl RollbackGuard {
         leader: NodeId,
         request: &peer::AppendEntriesRequest,
     ) -> Result<(), AppendOutcome> {
-        self.hear(leader, &request.acknowledged);
         let term = request.vote.map_or(0, |vote| vote.term);
+        let entries = request.entries.iter().filter_map(|entry| entry.log_id);
+        let named = request.prev_log_id.into_iter().chain(entries);
+        // First, so that a forked node learns nothing, and finds the same at its next start.
+        if self.stops_if_forked(leader, term, named, &request.absences) {
+            return Err(AppendOutcome::Unverified);
+        }
+        self.hear(leader, &request.acknowledged);
         if let Some(floor) = request.floor.filter(|floor| floor.boot_id == self.boot_id) {
             self.learn(Floor {
                 term,
                 last: floor.last_log_id.map(codec::id_from_peer),
             });
         }
-        if let Some(index) = self.contradicted(term, request) {
-            let node = self.shared.node_id;
-            self.shared.fail(&format!(
-                "FORKED: this node holds confirmed entries that its leader, node {leader}, lacks (entry {index} differs): the others went on \
-                 from older disks while it was away. Keep this folder, which alone has these messages. Do `ticketrail cluster remove {node}`, \
-                 and let an empty node join in its place"
-            ));
-            return Err(AppendOutcome::Unverified);
+        if !request.absences.is_empty() && term >= Held::by(&self.log).term {
+            self.note_absences(&request.absences);
         }
         // A leader of a term that is over hears that from Raft.
         if self.may_follow(term) || term < Held::by(&self.log).term {
@@ -226,19 +257,6 @@ impl RollbackGuard {
             Some(_) => Err(AppendOutcome::OldDisk),
             None => Err(AppendOutcome::Unverified),
         }
-    }
-
-    /// An entry that is committed here, and that a leader who is not outdated has otherwise. Raft takes such entries for equal, unseen.
-    fn contradicted(&self, term: u64, request: &peer::AppendEntriesRequest) -> Option<u64> {
-        let committed = self.log.state().committed?;
-        let ids = request
-            .prev_log_id
-            .into_iter()
-            .chain(request.entries.iter().filter_map(|entry| entry.log_id));
-        let mut settled = ids.take_while(|id| id.index <= committed);
-        let other =
-            settled.find(|id| self.log.term_of(id.index).is_some_and(|own| own != id.term))?;
-        (term >= Held::by(&self.log).term).then_some(other.index)
     }
 
     /// What the next process shall know.
@@ -266,16 +284,35 @@ impl RollbackGuard {
             Some(_) => "--accept-loss",
             None => "--trust-disk",
         };
+        let wait_max = self.wait_max(&standing);
+        let end = match (wait_max, standing.majority_since) {
+            (Some(wait), Some(since)) => {
+                let left = (since + wait).saturating_sub((self.shared.now)());
+                format!(
+                    "the majority goes on by itself in {} s",
+                    left.as_millis().div_ceil(1_000)
+                )
+            }
+            (Some(wait), None) => format!(
+                "once a majority is up, that goes on by itself within {} s",
+                wait.as_secs()
+            ),
+            (None, _) => format!(
+                "if that cannot come back, start this node once with {way_out}, and remove what stays away"
+            ),
+        };
         Some(match standing.floor {
             _ if standing.refusal.is_some() => format!("{doubt}: it stops"),
             Some(_) => format!("{doubt}: it catches up with the others"),
+            None if wait_max == Some(Duration::ZERO) => {
+                format!("{doubt}: it votes as soon as a majority is up")
+            }
             None if nodes.is_empty() && standing.evidence.is_some() => format!(
                 "{doubt}: it looks for a node that holds what this disk lacks; if there is none, start this node once with {way_out}"
             ),
             None if nodes.is_empty() => format!("{doubt}: it asks the others how far they are"),
             None => format!(
-                "{doubt}: it waits for {}, which may hold confirmed messages that this disk lacks; \
-                 if that cannot come back, start this node once with {way_out}, and remove what stays away",
+                "{doubt}: it waits for {}, which may hold confirmed messages that this disk lacks; {end}",
                 nodes.join(" and ")
             ),
         })

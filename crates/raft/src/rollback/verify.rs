@@ -12,7 +12,7 @@ use ticketrail_core::NodeId;
 use ticketrail_proto::peer;
 
 use super::acknowledged::Held;
-use super::{Floor, RollbackGuard};
+use super::{Floor, RollbackGuard, Standing, timer};
 use crate::codec;
 use crate::log_store::id_of;
 use crate::node::Node;
@@ -26,6 +26,8 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_millis(500);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// A node that is refused answers for so long: others that started with it need its word to go on without it.
 const LINGER: Duration = Duration::from_secs(2);
+/// What another node said of its wait is passed on to clients for so long.
+const PEER_DOUBT_AGE_MAX: Duration = Duration::from_secs(2);
 /// A wait is logged after so long, and then at twice the distance each time.
 const TELL_AFTER: Duration = Duration::from_secs(2);
 
@@ -36,6 +38,14 @@ pub(super) struct Answer {
     /// Empty from a release that does not say.
     voters: BTreeSet<u64>,
     is_verified: bool,
+}
+
+impl Standing {
+    /// The highest term that another node has told.
+    pub(super) fn newest_term(&self) -> u64 {
+        let terms = self.answers.values().map(|answer| answer.holds.term);
+        terms.max().unwrap_or(0)
+    }
 }
 
 /// Runs as long as the node does.
@@ -80,6 +90,7 @@ async fn ask_all<R: Runtime>(node: &Node<R>) {
     );
     let missing = floor(&answers).map(|floor| guard.learn(floor)).err();
     guard.lock().waits_for = missing.unwrap_or_default();
+    timer::go_on_if_due(node, &newest_voters(&answers)).await;
 }
 
 async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) {
@@ -92,6 +103,7 @@ async fn ask<R: Runtime>(node: &Node<R>, voter: NodeId) {
         last_log_id: None,
         acknowledged: node.rollback.acknowledged.of(voter.0),
         report: node.rollback.report_to(voter),
+        doubt: node.rollback.doubt().unwrap_or_default(),
     });
     let call = node.transport.call(voter, question, ANSWER_WAIT_MAX);
     if let Ok(Ok(PeerResponse::PreVote(answer))) = R::timeout(ANSWER_WAIT_MAX, call).await
@@ -173,6 +185,9 @@ impl RollbackGuard {
     /// Takes what comes with a pre-vote.
     pub(crate) fn hear_question(&self, from: NodeId, question: &peer::PreVoteRequest) {
         self.hear(from, question.acknowledged.as_slice());
+        if !question.doubt.is_empty() {
+            self.lock().peer_doubt = Some((from, question.doubt.clone(), (self.shared.now)()));
+        }
         if let Some(report) = question
             .report
             .as_ref()
@@ -186,6 +201,13 @@ impl RollbackGuard {
             };
             answer.voters = report.voters.iter().copied().collect();
         }
+    }
+
+    /// Another node that is up and unverified, and what it waits for.
+    pub(crate) fn peer_doubt(&self) -> Option<(NodeId, String)> {
+        let standing = self.lock();
+        let (node, doubt, at) = standing.peer_doubt.as_ref()?;
+        ((self.shared.now)() < *at + PEER_DOUBT_AGE_MAX).then(|| (*node, doubt.clone()))
     }
 
     /// What this node would find after a crash.
@@ -211,6 +233,7 @@ impl RollbackGuard {
         {
             tracing::info!(doubt, "this node's disk is verified");
             standing.evidence = None;
+            standing.majority_since = None;
             // From here on Raft's own rule about logs is enough.
             standing.floor = Some(Floor {
                 last: None,

@@ -69,6 +69,7 @@ impl RollbackGuard {
                 .acknowledged
                 .extend(others.filter_map(|node| self.acknowledged.of(node)));
         }
+        request.absences = self.absences();
         request.floor = self.floor_of(target, term);
         let last = request
             .entries
@@ -106,6 +107,7 @@ impl RollbackGuard {
         let (node, term, outcome) = (NodeId(sent.node_id), sent.term, response.outcome());
         if outcome == AppendOutcome::Success {
             self.acknowledged.note(sent);
+            self.note_absences(&response.absences);
         }
         let mut unverified = self.vouching.lock();
         if !matches!(outcome, AppendOutcome::Unverified | AppendOutcome::OldDisk) {

@@ -53,6 +53,7 @@ impl Offering {
         target: NodeId,
         vote: Vote,
         meta: &SnapshotMeta,
+        absences: &[peer::Absence],
         cancel: impl Future<Output = ReplicationClosed>,
     ) -> Result<SnapshotResponse<Types<R>>, Failure<R>> {
         let Some(wanted) = meta.last_log_id else {
@@ -60,7 +61,7 @@ impl Offering {
         };
         tracing::info!(%target, index = wanted.index, "a node lags behind the log that is kept here: it is offered a snapshot");
         let mut hold = None;
-        let asking = self.ask_on::<R>(target, vote, wanted, &mut hold);
+        let asking = self.ask_on::<R>(target, vote, wanted, absences, &mut hold);
         let ended = match select(pin!(asking), pin!(cancel)).await {
             Either::Left((ended, _)) => ended,
             Either::Right((closed, _)) => Err(StreamingError::Closed(closed)),
@@ -81,6 +82,7 @@ impl Offering {
         target: NodeId,
         vote: Vote,
         wanted: LogId,
+        absences: &[peer::Absence],
         hold: &mut Option<Hold>,
     ) -> Result<SnapshotResponse<Types<R>>, Failure<R>> {
         let mut silent = 0;
@@ -89,7 +91,7 @@ impl Offering {
                 let closed = ReplicationClosed::new("this node stops");
                 return Err(StreamingError::Closed(closed));
             }
-            match self.ask::<R>(target, vote, wanted).await {
+            match self.ask::<R>(target, vote, wanted, absences).await {
                 Ok(answer) => {
                     silent = 0;
                     if let Some(response) = self.take(target, vote, answer)? {
@@ -152,11 +154,13 @@ impl Offering {
         target: NodeId,
         vote: Vote,
         wanted: LogId,
+        absences: &[peer::Absence],
     ) -> Result<peer::OfferSnapshotResponse, TransportError> {
         let request = PeerRequest::OfferSnapshot(peer::OfferSnapshotRequest {
             header: self.peer_header.to(target),
             vote: Some(codec::vote_to_peer(&vote)),
             last_log_id: Some(codec::id_to_peer(wanted)),
+            absences: absences.to_vec(),
         });
         let call = self.transport.call(target, request, ANSWER_MAX);
         match R::timeout(ANSWER_MAX, call).await {
@@ -289,7 +293,7 @@ mod tests {
             last_log_id: Some(log_id(1, 10)),
             ..SnapshotMeta::default()
         };
-        let ended = offering.run::<NodeRuntime>(PEER, vote, &meta, pending());
+        let ended = offering.run::<NodeRuntime>(PEER, vote, &meta, &[], pending());
         let is_ok = ended.await.is_ok();
         let held = std::mem::take(&mut *peer.held.lock().unwrap());
         (is_ok, held, readers.holds.any())

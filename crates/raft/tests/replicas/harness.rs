@@ -16,8 +16,8 @@ use ticketrail_core::command::{Receive, SettleKind};
 use ticketrail_core::{BootId, Command, Fence, NodeId, Offset, Outcome, QueueId, Stamps, State};
 use ticketrail_proto::stored::{encode_command, encode_entry};
 use ticketrail_raft::{
-    AppliedEntry, AppliedSink, Folders, PeerAddress, PeerRequest, PeerResponse, Replaced, Replica,
-    ReplicaConfig, Transport, TransportError,
+    AppliedEntry, AppliedSink, Folders, Past, PeerAddress, PeerRequest, PeerResponse, Replaced,
+    Replica, ReplicaConfig, Transport, TransportError,
 };
 use ticketrail_storage::LogConfig;
 use tokio::sync::watch;
@@ -227,12 +227,17 @@ impl Cluster {
 
     /// Starts a node, on whatever its folder holds.
     pub(crate) async fn boot(&mut self, id: NodeId) {
+        self.boot_with(id, Past::default()).await;
+    }
+
+    pub(crate) async fn boot_with(&mut self, id: NodeId, past: Past) {
         self.boots += 1;
         let mut log = LogConfig::new(CLUSTER, id.0);
         log.segment_bytes = 64 << 10;
         log.cache_bytes = 16 << 10;
         let (folders, storage, _) = Folders::open_with(&self.folder(id), log).unwrap();
         let mut config = ReplicaConfig::new(CLUSTER, id, BootId(self.boots));
+        config.past = past;
         config.entry_bytes_max = 32 << 10;
         // A machine that is busy for a moment shall not make another leader.
         config.election_timeout = Duration::from_secs(3);

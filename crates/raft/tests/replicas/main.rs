@@ -1,6 +1,7 @@
 //! Replicas in this process, over a channel transport and real folders.
 #![allow(clippy::unwrap_used)]
 
+mod absent_voters;
 mod backup;
 mod cluster;
 mod compaction;

@@ -9,7 +9,7 @@ use ticketrail_core::NodeId;
 use ticketrail_raft::{DIGEST_EVERY, PeerRequest, ReplicaConfig};
 
 /// Everything small, so that a log is soon too short.
-fn small(config: &mut ReplicaConfig) {
+pub(crate) fn small(config: &mut ReplicaConfig) {
     config.rejoin_from = (1..=3).map(NodeId).collect();
     config.checkpoint_every = Duration::from_millis(30);
     config.snapshot_bytes = 48 << 10;
@@ -29,7 +29,7 @@ fn follower_of(leader: NodeId) -> NodeId {
 }
 
 /// Publishes, and consumes a half of it, until the leader's log begins behind `index`.
-async fn outgrow(cluster: &Cluster, index: u64) {
+pub(crate) async fn outgrow(cluster: &Cluster, index: u64) {
     let mut round = 0;
     loop {
         let leader = cluster.leader().await;
@@ -255,6 +255,7 @@ async fn an_offer_of_an_old_leader_and_reads_of_nothing_are_refused() {
     });
     let offer = |term, committed| {
         PeerRequest::OfferSnapshot(peer::OfferSnapshotRequest {
+            absences: Vec::new(),
             header: header.clone(),
             vote: Some(peer::Vote {
                 term,

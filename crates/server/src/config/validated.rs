@@ -35,8 +35,8 @@ pub struct ServerConfig {
     pub reflection: bool,
     /// A disk that is found to be an older state catches up.
     pub catch_up: bool,
-    /// Nobody has to vouch for the disk.
-    pub trust_disk: bool,
+    /// Whether an unverified disk is used without the voters that are away. None: after a wait.
+    pub trust_disk: Option<bool>,
     /// Nothing counts against the disk.
     pub accept_loss: bool,
     /// Identity of the cluster, where it was written.
@@ -219,7 +219,7 @@ impl WrittenConfig {
             peer_listen,
             data_dir: self.data_dir.ok_or(ConfigError::Missing("data_dir"))?,
             catch_up: self.catch_up.unwrap_or(false),
-            trust_disk: self.trust_disk.unwrap_or(false),
+            trust_disk: self.trust_disk,
             accept_loss: self.accept_loss.unwrap_or(false),
             reflection: self.reflection.unwrap_or(true),
             cluster_id,

@@ -35,8 +35,8 @@ pub struct WrittenConfig {
     /// Accept a disk that was put back to an older state. The node fetches the missing entries from the others
     /// before it votes again (default `false`).
     pub catch_up: Option<bool>,
-    /// After a restart of its machine, the node votes without waiting for the others to verify its disk. If
-    /// that disk was put back to an older state, confirmed messages can be lost (default `false`).
+    /// How long the node waits for voters that are away to verify its disk, after a restart of its machine. `false`: for
+    /// ever, which is safe if machines are restored from snapshots. `true`: not at all (default a wait of 30 s).
     pub trust_disk: Option<bool>,
     /// The node votes with a disk that is known to be an older state. Messages that only absent nodes have are
     /// lost (default `false`).

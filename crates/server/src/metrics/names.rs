@@ -271,6 +271,8 @@ metrics! {
         "1 while this node is well: it is serving, has what was committed 3 s ago, and is not stopping.";
     UNWELL = Gauge "ticketrail_unwell" ["why"]
         "1 while this node is not well, with the reason in a word; absent while it is well.";
+    WENT_ON_WITHOUT = Gauge "ticketrail_raft_went_on_without" ["peer"]
+        "1 for a voter that the cluster stopped waiting for after a restart of machines, until it is back or removed.";
     IS_LEADER = Gauge "ticketrail_raft_is_leader" []
         "1 on the leader, while a majority answers it.";
     LEADER_ID = Gauge "ticketrail_raft_leader_id" []

@@ -92,6 +92,10 @@ fn peers(watched: &Watched, status: &Status, text: &mut Text) {
         let members = status.members.iter();
         members.filter(|(id, _)| **id != status.node_id)
     };
+    text.begin(&n::WENT_ON_WITHOUT);
+    for id in &status.went_on_without {
+        text.sample(&n::WENT_ON_WITHOUT, &[&id.0.to_string()], 1);
+    }
     text.begin(&n::PEER_LAG);
     for (id, member) in others().filter(|_| is_leader) {
         let lag = last.saturating_sub(member.matched_index.unwrap_or_default());

@@ -1,4 +1,5 @@
-//! The file `past` of a data folder: the folder's fingerprint (`seal`), and what the other members are known to have acknowledged.
+//! The file `past` of a data folder: the folder's fingerprint (`seal`), what the other members are known to have acknowledged, and which of
+//! them the cluster went on without.
 //!
 //! It is written over in place and not synced. An older content is still true, and one that cannot be read only makes the node ask the others.
 
@@ -8,6 +9,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
+use std::time::UNIX_EPOCH;
 
 use prost::Message;
 use ticketrail_core::digest;
@@ -25,7 +27,12 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
     let (folder, path) = (&config.data_dir, config.data_dir.join(FILE));
     let mut past = Past {
         catch_up: config.catch_up,
-        trust_disk: config.trust_disk,
+        trust_disk: config.trust_disk == Some(true),
+        wait_max: config
+            .trust_disk
+            .is_none()
+            .then_some(limits::VOTERS_WAIT_MAX),
+        started_at: UNIX_EPOCH.elapsed().unwrap_or_default(),
         accept_loss: config.accept_loss,
         ..Past::default()
     };
@@ -39,6 +46,7 @@ pub(super) fn read(config: &ServerConfig, cluster_id: u128) -> Past {
         .unwrap_or_default();
     past.doubt = seal::doubt(folder, &path, record.fingerprint.as_ref());
     past.acknowledged = record.acknowledged;
+    past.absences = record.absences;
     if past.doubt.is_some() {
         // The keeper tries again, and tells.
         let _ = seal::remove(folder);
@@ -139,6 +147,7 @@ impl Writer {
         let record = PastRecord {
             fingerprint,
             acknowledged: self.replica.acknowledged(),
+            absences: self.replica.absences(),
         };
         if self.written.as_ref() != Some(&record) {
             file.write_all_at(&encode(&record, self.cluster_id), 0)?;
@@ -181,8 +190,8 @@ mod tests {
             committed_index: 39,
         }];
         let record = PastRecord {
-            fingerprint: None,
             acknowledged,
+            ..PastRecord::default()
         };
         let bytes = encode(&record, 7);
         assert_eq!(decode(&[&bytes[..], b"older"].concat(), 7), Some(record));

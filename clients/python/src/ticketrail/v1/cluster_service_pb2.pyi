@@ -154,6 +154,8 @@ class GetClusterResponse(google.protobuf.message.Message):
     TIME_NOW_FIELD_NUMBER: builtins.int
     TLS_FIELD_NUMBER: builtins.int
     OPENNESS_FIELD_NUMBER: builtins.int
+    WENT_ON_WITHOUT_NODE_IDS_FIELD_NUMBER: builtins.int
+    RESTART_CHECK_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -216,6 +218,16 @@ class GetClusterResponse(google.protobuf.message.Message):
     def openness(self) -> global___Openness:
         """What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything."""
 
+    @property
+    def went_on_without_node_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """Voters that the cluster stopped waiting for after a restart of machines, and that have been away since. If a disk was put
+        back to an older state, they may have confirmed messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
+        """
+
+    @property
+    def restart_check(self) -> global___RestartCheck:
+        """Whether the answering node would come back after a restart. Absent up to 0.3.0, and for a node that has no file to check."""
+
     def __init__(
         self,
         *,
@@ -239,11 +251,44 @@ class GetClusterResponse(google.protobuf.message.Message):
         time_now: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         tls: global___NodeTls | None = ...,
         openness: global___Openness | None = ...,
+        went_on_without_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
+        restart_check: global___RestartCheck | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "why_not_well", b"why_not_well"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class RestartCheck(google.protobuf.message.Message):
+    """What a node makes of its settings file and certificates as they are now. It checks them every second."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    FAILURE_FIELD_NUMBER: builtins.int
+    AGE_FIELD_NUMBER: builtins.int
+    TLS_FIELD_NUMBER: builtins.int
+    failure: builtins.str
+    """Why the node would not start with them, or would be refused, as text for people. Empty if it found nothing."""
+    @property
+    def age(self) -> google.protobuf.duration_pb2.Duration:
+        """The time since it read the files."""
+
+    @property
+    def tls(self) -> global___NodeTls:
+        """The TLS that it would have: only `between_nodes`, `certificates` and `trusted_cas` are set. Absent if it would have none."""
+
+    def __init__(
+        self,
+        *,
+        failure: builtins.str = ...,
+        age: google.protobuf.duration_pb2.Duration | None = ...,
+        tls: global___NodeTls | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["age", b"age", "tls", b"tls"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["age", b"age", "failure", b"failure", "tls", b"tls"]) -> None: ...
+
+global___RestartCheck = RestartCheck
 
 @typing.final
 class Openness(google.protobuf.message.Message):

@@ -106,7 +106,7 @@ pub(super) async fn show(context: &Context) -> Result {
 
 fn headline(seen: &GetClusterResponse) -> String {
     let leader = match seen.leader_node_id {
-        0 => "no leader: a majority of the nodes must be up and able to vote".to_owned(),
+        0 => "no leader".to_owned(),
         node => format!("node {node} leads"),
     };
     format!(
@@ -249,6 +249,12 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
     for row in &rows {
         remarks.extend(row.why_not_well.map(|why| node::not_well(row.node_id, why)));
     }
+    remarks.extend(newest.went_on_without_node_ids.iter().map(|id| {
+        format!(
+            "warning: the cluster went on without node {id} after a restart of machines. Nothing is lost unless a disk was put back to an \
+             older state. Start node {id}, which checks that; if it is gone for good: ticketrail cluster remove {id}"
+        )
+    }));
     if newest.changing_voters {
         let told = "the voters are being changed: the old and the new ones decide together";
         remarks.push(told.to_owned());
@@ -371,6 +377,7 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
         "state_machine_version": newest.state_machine_version,
         "upgrade": upgrade,
         "changing_voters": newest.changing_voters,
+        "went_on_without_node_ids": newest.went_on_without_node_ids,
         "publishes_refused": answers.publishes_refused().map(refused_json),
         "open": openness.is_none_or(|openness| !openness.anonymous_rights.is_empty()),
         "anonymous_rights": openness.map(|openness| &openness.anonymous_rights),

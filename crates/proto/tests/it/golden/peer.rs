@@ -75,6 +75,7 @@ fn votes() {
             header: header(),
             acknowledged: None,
             report: None,
+            doubt: String::new(),
             vote: vote(),
             last_log_id,
         },
@@ -93,7 +94,7 @@ fn votes() {
 
 #[test]
 fn old_disks() {
-    use ticketrail_proto::peer::{Acknowledged, Fingerprint, Floor, PastRecord};
+    use ticketrail_proto::peer::{Absence, Acknowledged, Fingerprint, Floor, PastRecord};
     let had = Acknowledged {
         node_id: 2,
         term: 3,
@@ -127,6 +128,19 @@ fn old_disks() {
         &PastRecord {
             fingerprint,
             acknowledged: vec![had],
+            absences: Vec::new(),
+        },
+    );
+    let absences = vec![Absence {
+        node_id: 3,
+        term: 1_800_000_000,
+        boundary: Vec::from_iter(log_id()),
+    }];
+    golden(
+        "peer/past_record_with_an_absence",
+        &PastRecord {
+            absences,
+            ..Default::default()
         },
     );
 }
@@ -169,6 +183,7 @@ fn replication() {
             wall_clock_ms: 1_800_000_000_001,
             pressure: 0,
             polls: None,
+            absences: Vec::new(),
         },
     );
 }
@@ -344,6 +359,7 @@ fn offering_snapshots() {
     golden(
         "peer/offer_snapshot_request",
         &OfferSnapshotRequest {
+            absences: Vec::new(),
             header: header(),
             vote: vote(),
             last_log_id: log_id(),
