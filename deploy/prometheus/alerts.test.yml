@@ -262,7 +262,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ticketrail}
             exp_annotations:
-              summary: "No node leads: nothing is confirmed or delivered. Is a majority of the nodes up and connected?"
+              summary: "No node leads: nothing is confirmed or delivered. `ticketrail cluster status` says why"
       - eval_time: 3m
         alertname: TicketrailNotServing
         exp_alerts:
@@ -701,3 +701,19 @@ tests:
               summary: >-
                 Whoever reaches the cluster of job ticketrail has rights without a login: `ticketrail user show anonymous` says which
       - {eval_time: 70m, alertname: TicketrailOpen}
+
+  - name: a voter that the cluster went on without is reported once, until it is back
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_raft_went_on_without{job="ticketrail",instance="a",peer="3"}', values: "1x5 stale"}
+      - {series: 'ticketrail_raft_went_on_without{job="ticketrail",instance="b",peer="3"}', values: "1x5 stale"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: TicketrailWentOnWithoutVoter
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, peer: "3"}
+            exp_annotations:
+              summary: >-
+                The cluster went on without node 3 after a restart of machines. Nothing is lost unless a disk was put back to an
+                older state: start that node, which checks it, or remove it
+      - {eval_time: 7m, alertname: TicketrailWentOnWithoutVoter}

@@ -26,7 +26,7 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "No node leads: nothing is confirmed or delivered. Is a majority of the nodes up and connected?"
+          summary: "No node leads: nothing is confirmed or delivered. `ticketrail cluster status` says why"
 
       - alert: TicketrailNotServing
         expr: ticketrail_serving == 0
@@ -41,6 +41,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not well: stop no other node. `ticketrail cluster status` says why"
+
+      - alert: TicketrailWentOnWithoutVoter
+        expr: max by (job, peer) (ticketrail_raft_went_on_without) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The cluster went on without node {{ $labels.peer }} after a restart of machines. Nothing is lost unless a disk was put back to an
+            older state: start that node, which checks it, or remove it
 
       - alert: TicketrailLeaderChanges
         expr: >-

@@ -44,6 +44,7 @@ pub(super) fn show(alert: &str, first: &Look, last: &Look) -> bool {
 pub(super) fn left(told: &Series) -> Option<&'static str> {
     let counted = [
         ("ticketrail_clock_alarm", ""),
+        ("ticketrail_raft_went_on_without", ""),
         ("ticketrail_raft_peer_overdue_entries", ""),
         ("ticketrail_publishes_blocked", ""),
         ("ticketrail_plain_connections", "\"nodes\""),

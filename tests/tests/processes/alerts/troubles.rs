@@ -277,7 +277,20 @@ pub(super) async fn of_nodes(watch: &mut Watch) {
     watch
         .lasts(10, &["TicketrailClusterDown"], async || {})
         .await;
-    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
+    // As after a power cut that one machine does not return from.
+    for id in &others {
+        std::fs::remove_file(cluster.data_dir(*id).join("seal")).unwrap();
+        cluster.spawn(*id);
+    }
+    until("the wait for all voters to end", secs(90), async || {
+        let away = number(watch, others[0], "ticketrail_raft_went_on_without").await;
+        (away > 0.0).then_some(()).ok_or(away)
+    })
+    .await;
+    watch
+        .lasts(10, &["TicketrailWentOnWithoutVoter"], async || {})
+        .await;
+    cluster.spawn(left);
     watch.well().await;
 
     let leader_moves = async || {
