@@ -31,6 +31,8 @@ pub struct ServerConfig {
     pub peer_listen: String,
     /// Folder of everything that this node keeps.
     pub data_dir: PathBuf,
+    /// The settings file, and the flags that win over it. The node watches whether it could restart with them.
+    pub file: Option<(PathBuf, WrittenConfig)>,
     /// Whether server reflection is on.
     pub reflection: bool,
     /// A disk that is found to be an older state catches up.
@@ -218,6 +220,7 @@ impl WrittenConfig {
             listen,
             peer_listen,
             data_dir: self.data_dir.ok_or(ConfigError::Missing("data_dir"))?,
+            file: None,
             catch_up: self.catch_up.unwrap_or(false),
             trust_disk: self.trust_disk,
             accept_loss: self.accept_loss.unwrap_or(false),
