@@ -717,3 +717,30 @@ tests:
                 The cluster went on without node 3 after a restart of machines. Nothing is lost unless a disk was put back to an
                 older state: start that node, which checks it, or remove it
       - {eval_time: 7m, alertname: TicketrailWentOnWithoutVoter}
+
+  - name: a namespace fills its quota, until that is raised
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_namespace_quota_used{job="ticketrail",instance="a",namespace="shop",quota="max_bytes"}', values: "89x4 99x25"}
+      - {series: 'ticketrail_namespace_quota_max{job="ticketrail",instance="a",namespace="shop",quota="max_bytes"}', values: "100x15 200x14"}
+      - {series: 'ticketrail_quota_refusals_total{job="ticketrail",instance="a",namespace="shop"}', values: "_x5 1+60x10 601x14"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TicketrailQuotaNear}
+      - eval_time: 7m
+        alertname: TicketrailQuotaNear
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: shop, quota: max_bytes}
+            exp_annotations:
+              summary: >-
+                Namespace shop uses 99% of its quota max_bytes:
+                `ticketrail namespace quota` shows and raises it
+      - eval_time: 13m
+        alertname: TicketrailQuotaFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: shop}
+            exp_annotations:
+              summary: >-
+                Namespace shop is at its quota of bytes and refuses messages, so workers that publish before they acknowledge stand
+                still: raise it with `ticketrail namespace quota`, or let them do both in one transaction
+      - {eval_time: 25m, alertname: TicketrailQuotaNear}
+      - {eval_time: 25m, alertname: TicketrailQuotaFull}

@@ -245,6 +245,24 @@ groups:
             {{ $labels.queue }} is full and refuses messages: add workers, or raise its limit; `ticketrail lease list` shows who has leased
             messages, and `ticketrail lease end` takes them back
 
+      - alert: TicketrailQuotaFull
+        expr: sum by (job, namespace) (rate(ticketrail_quota_refusals_total[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Namespace {{ $labels.namespace }} is at its quota of bytes and refuses messages, so workers that publish before they acknowledge stand
+            still: raise it with `ticketrail namespace quota`, or let them do both in one transaction
+
+      - alert: TicketrailQuotaNear
+        expr: max by (job, namespace, quota) (ticketrail_namespace_quota_used / ticketrail_namespace_quota_max) >= 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota {{ $labels.quota }}:
+            `ticketrail namespace quota` shows and raises it
+
       - alert: TicketrailJobWaits
         expr: max by (job) (ticketrail_dead_letter_jobs{state="waiting"}) > 0
         for: 15m

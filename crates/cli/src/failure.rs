@@ -290,7 +290,11 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             Effect::Nothing => "nothing was sent yet; run the same command again",
         });
     }
+    let is_of_quota = error.metadata("quota").is_some();
     match error.reason() {
+        "QUEUE_FULL" if is_of_quota => Some(
+            "the namespace has room again when messages are acknowledged or purged, or its streams keep less; a longer --timeout waits for that",
+        ),
         "NO_LEADER" if effect == Effect::Partly => {
             Some("`ticketrail cluster status` shows which nodes are up, and what they wait for")
         }
@@ -312,7 +316,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "TOO_MANY_DEDUPLICATION_IDS" => Some(
             "shorten the window with `ticketrail queue update QUEUE --deduplication-window DURATION`, or wait longer with --timeout",
         ),
-        "QUEUE_TOO_SMALL" => Some(
+        "QUEUE_TOO_SMALL" if !is_of_quota => Some(
             "see its limits with `ticketrail queue show`, raise them with `ticketrail queue update`",
         ),
         "QUEUE_IS_EXCLUSIVE" => Some(

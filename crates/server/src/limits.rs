@@ -189,6 +189,8 @@ pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;
 pub(crate) const METRICS_QUEUES_HARD: usize = 20_000;
 /// Queues that were full and have a count of their own for that.
 pub(crate) const FULL_QUEUES_MAX: usize = 1_000;
+/// Limits of quotas that have series.
+pub(crate) const QUOTAS_SHOWN_MAX: usize = 1_000;
 /// Namespaces whose deduplication ids have a series.
 pub(crate) const DEDUPLICATING_NAMESPACES_SHOWN_MAX: usize = 100;
 /// Clients that are told of in one answer...

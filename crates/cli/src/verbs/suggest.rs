@@ -56,7 +56,7 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: OfVerb)
         "GROUP_REQUIRED" => group_required(error, verb.with_group),
         "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
         "USER_NOT_FOUND" => user(context, error, may_create).await,
-        "QUOTA_EXCEEDED" | "QUEUE_FULL" => quota(error),
+        "QUOTA_EXCEEDED" | "QUEUE_FULL" | "QUEUE_TOO_SMALL" => quota(error),
         "NODE_NOT_FOUND" => members(context).await,
         _ => None,
     };

@@ -36,8 +36,9 @@ pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Probl
         Problem::new(Reason::QueueTooSmall, message)
     } else {
         let message = format!(
-            "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused; try again after a pause, when its \
-             queues and streams contain less, or ask an administrator to raise its `max_bytes` with SetQuota"
+            "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused. A worker that publishes before \
+             it acknowledges frees no room, unless it does both in one transaction; try again when the namespace contains less, or \
+             ask an administrator to raise its `max_bytes` with SetQuota"
         );
         Problem::new(Reason::QueueFull, message).retry_after(FULL_RETRY)
     };

@@ -1,4 +1,4 @@
-//! Messages that were refused because their queue was full, counted by queue.
+//! Messages that were refused because their queue was full, or their namespace at its quota.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,10 +10,10 @@ use ticketrail_core::outcome::RefusedItem;
 use super::scrape::OTHERS;
 use crate::limits;
 
-/// A namespace, and a queue in it.
-type Name = (String, String);
+/// A namespace, and a queue in it; no queue for its quota.
+type Name = (String, Option<String>);
 
-/// What is counted, for the first queues that were full; all others are summed up.
+/// What is counted, for the first queues and namespaces that were full; all others are summed up.
 #[derive(Debug, Default)]
 pub(crate) struct FullQueues(Mutex<BTreeMap<Name, u64>>);
 
@@ -21,22 +21,29 @@ impl FullQueues {
     /// Counts those among the refused messages of a publish.
     pub(crate) fn count(&self, namespace: &str, refused: &[RefusedItem]) {
         for item in refused {
-            if let Rejection::QueueFull { queue, .. } = &item.rejection {
-                self.add(namespace_or_default(namespace), queue);
+            match &item.rejection {
+                Rejection::QueueFull { queue, .. } => {
+                    self.add(namespace_or_default(namespace), Some(queue))
+                }
+                Rejection::QuotaFull { namespace, .. } => self.add(namespace, None),
+                _ => {}
             }
         }
     }
 
-    fn add(&self, namespace: &str, queue: &str) {
+    fn add(&self, namespace: &str, queue: Option<&str>) {
         let mut counts = self.counts();
-        let mut name = (namespace.to_owned(), queue.to_owned());
+        let mut name = (namespace.to_owned(), queue.map(str::to_owned));
         if counts.len() >= limits::FULL_QUEUES_MAX && !counts.contains_key(&name) {
-            name = (String::new(), OTHERS.to_owned());
+            name = match queue {
+                Some(_) => (String::new(), Some(OTHERS.to_owned())),
+                None => (OTHERS.to_owned(), None),
+            };
         }
         *counts.entry(name).or_default() += 1;
     }
 
-    /// How many there were of each queue.
+    /// How many there were of each.
     pub(super) fn each(&self) -> BTreeMap<Name, u64> {
         self.counts().clone()
     }
@@ -67,7 +74,8 @@ mod tests {
         }
         full.count("default", &queue_full("0"));
         let each = full.each();
-        let of = |namespace: &str, queue: &str| each[&(namespace.to_owned(), queue.to_owned())];
+        let of =
+            |namespace: &str, queue: &str| each[&(namespace.to_owned(), Some(queue.to_owned()))];
         assert_eq!((of("default", "0"), of("", OTHERS)), (2, 2));
         assert_eq!(each.len(), limits::FULL_QUEUES_MAX + 1);
     }

@@ -19,6 +19,7 @@ mod node;
 mod numbers;
 mod process;
 mod queues;
+mod quotas;
 mod replica;
 mod scrape;
 mod streams;

@@ -127,6 +127,10 @@ metrics! {
         "Messages published to this exchange that reached no queue and were dropped; for up to 1,000 exchanges that have any.";
     PRODUCERS = Gauge "ticketrail_producers" []
         "Idempotent producers that the cluster remembers.";
+    QUOTA_USED = Gauge "ticketrail_namespace_quota_used" ["namespace", "quota"]
+        "How much a namespace uses of its `max_bytes`, `max_queues` or `max_routes`; for the 1,000 fullest limits.";
+    QUOTA_MAX = Gauge "ticketrail_namespace_quota_max" ["namespace", "quota"]
+        "That limit of its quota; absent if it is not set.";
     DEDUPLICATION_IDS = Gauge "ticketrail_deduplication_ids" []
         "Deduplication ids that the cluster remembers.";
     NAMESPACE_DEDUPLICATION_IDS = Gauge "ticketrail_namespace_deduplication_ids" ["namespace"]
@@ -231,6 +235,8 @@ metrics! {
         "Transactions that this node answered as `committed`, `duplicate` or `refused`; `failed` counts other errors, except those in the request's fields.";
     FULL_QUEUE_REFUSALS = Counter "ticketrail_full_queue_refusals_total" ["namespace", "queue"]
         "Messages that this node refused because their queue was full.";
+    QUOTA_REFUSALS = Counter "ticketrail_quota_refusals_total" ["namespace"]
+        "Messages that this node refused because their namespace had reached its quota of bytes.";
     CONNECTIONS = Gauge "ticketrail_connections" ["listener"]
         "Connections that are open.";
     CONNECTIONS_ACCEPTED = Counter "ticketrail_connections_accepted_total" ["listener"]

@@ -187,9 +187,16 @@ fn clients(watched: &Watched, text: &mut Text) {
         text.sample(&n::REFUSALS, &[reason.as_str()], count);
     }
     calls.transactions.write(text);
+    let full = calls.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
-    for ((namespace, queue), count) in calls.full_queues.each() {
-        text.sample(&n::FULL_QUEUE_REFUSALS, &[&namespace, &queue], count);
+    for ((namespace, queue), count) in &full {
+        if let Some(queue) = queue {
+            text.sample(&n::FULL_QUEUE_REFUSALS, &[namespace, queue], count);
+        }
+    }
+    text.begin(&n::QUOTA_REFUSALS);
+    for ((namespace, _), count) in full.iter().filter(|((_, queue), _)| queue.is_none()) {
+        text.sample(&n::QUOTA_REFUSALS, &[namespace], count);
     }
     let listeners = [
         ("clients", watched.clients.counts()),

@@ -15,6 +15,7 @@ use super::node::{self, Machine};
 use super::numbers::{Growing, Numbers};
 use super::process::Process;
 use super::queues::{OF_EACH, Queues};
+use super::quotas::Quotas;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
@@ -87,6 +88,7 @@ impl Watched {
         sums(&queues, &mut text);
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
+        replica.with_state(Quotas::of).write(&mut text);
         text.one(&n::EXCHANGES, exchanges.count);
         text.one(&n::BINDINGS, exchanges.bindings);
         text.begin(&n::EXCHANGE_UNROUTABLE);

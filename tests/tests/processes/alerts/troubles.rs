@@ -194,7 +194,14 @@ pub(super) async fn of_clients(watch: &mut Watch) {
     assert_eq!(consumers.len(), 5, "as many as it may have");
     let files = std::fs::read_dir(format!("/proc/{}/fd", cluster.pid(2))).unwrap();
     limit_files(&cluster, 2, &(files.count() + 3).to_string());
+    verbs(
+        &cluster,
+        &["namespace quota default --max-queues 1 --max-bytes 1KiB"],
+    )
+    .await;
     let fires = [
+        "TicketrailQuotaNear",
+        "TicketrailQuotaFull",
         "TicketrailBoundNear",
         "TicketrailRefusing",
         "TicketrailFilesRunOut",
@@ -202,10 +209,22 @@ pub(super) async fn of_clients(watch: &mut Watch) {
     watch
         .trouble(&fires, async || {
             assert!(Consumer::open(&node, open("idle")).await.is_err());
+            let large = batch(vec![item("old", vec![7; 2_000])]);
+            // It is refused, which is the trouble.
+            let _ = node
+                .publisher
+                .clone()
+                .publish(within(secs(10), large))
+                .await;
         })
         .await;
     limit_files(&cluster, 2, "20000");
     drop(consumers);
+    verbs(
+        &cluster,
+        &["namespace quota default --max-queues none --max-bytes none"],
+    )
+    .await;
     watch.well().await;
 }
 
