@@ -60,7 +60,7 @@ fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
     Ok(Fingerprint {
         machine_boot: boot.trim().to_owned(),
         // Each subvolume of btrfs has a device number of its own.
-        mount: mount(seal.dev()).unwrap_or(seal.dev()),
+        mount: mount(Path::new("/sys"), seal.dev()).unwrap_or(seal.dev()),
         files: format!(
             "{} {}.{} {others:?}",
             seal.ino(),
@@ -71,15 +71,20 @@ fn fingerprint(folder: &Path, record: &Path) -> io::Result<Fingerprint> {
 }
 
 /// Linux makes a folder for each of these file systems when it is mounted, under a new inode. Containers see the same one.
-fn mount(device: u64) -> Option<u64> {
+///
+/// `/sys/dev/block` would name the disk at once, but Podman up to 5.2 hides it.
+fn mount(sys: &Path, device: u64) -> Option<u64> {
     let major = (device >> 8) & 0xfff;
     let minor = (device & 0xff) | ((device >> 12) & 0xffff_ff00);
-    let disk = fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
-    let name = disk.file_name()?;
-    let folders = ["/sys/fs/ext4", "/sys/fs/xfs"].map(|kind| Path::new(kind).join(name));
-    folders
-        .iter()
-        .find_map(|folder| Some(fs::metadata(folder).ok()?.ino()))
+    let number = format!("{major}:{minor}");
+    let kinds = ["fs/ext4", "fs/xfs"]
+        .into_iter()
+        .flat_map(|kind| fs::read_dir(sys.join(kind)));
+    let folder = kinds.flatten().flatten().find(|folder| {
+        let disk = sys.join("class/block").join(folder.file_name());
+        fs::read_to_string(disk.join("dev")).is_ok_and(|its| its.trim() == number)
+    })?;
+    Some(folder.metadata().ok()?.ino())
 }
 
 /// A node only makes and removes files in its folder, which sets both times alike. A rename of the folder sets one, and so does a tool that
@@ -87,4 +92,30 @@ fn mount(device: u64) -> Option<u64> {
 fn was_moved(folder: &Path) -> bool {
     fs::metadata(folder)
         .is_ok_and(|its| (its.ctime(), its.ctime_nsec()) != (its.mtime(), its.mtime_nsec()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mount_of_a_disk_is_found_without_the_folder_that_podman_hides() {
+        let sys = tempfile::tempdir().unwrap();
+        let sys = sys.path();
+        for (kind, name, number, device) in [
+            ("xfs", "dm-0", "253:0\n", 0xfd00),
+            ("ext4", "sda1", "8:1\n", 0x801),
+            ("ext4", "sdb1", "8:17\n", 0x811),
+        ] {
+            let (disk, mounted) = (
+                sys.join("class/block").join(name),
+                sys.join("fs").join(kind).join(name),
+            );
+            fs::create_dir_all(&disk).unwrap();
+            fs::write(disk.join("dev"), number).unwrap();
+            assert_eq!(mount(sys, device), None);
+            fs::create_dir_all(&mounted).unwrap();
+            assert_eq!(mount(sys, device), Some(mounted.metadata().unwrap().ino()));
+        }
+    }
 }
