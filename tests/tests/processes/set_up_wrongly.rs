@@ -191,6 +191,29 @@ async fn each_mistake_says_what_it_is_and_is_cured_by_a_restart() {
     a_wrong_address_is_cured(&mut machines, &bootstrap).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copied_number_is_refused_before_the_log_knows_the_disk_of_its_owner() {
+    let mut machines = Machines::new(&["a", "b", "c", "copy"]).await;
+    let all = ["a", "b", "c"];
+    let cluster_id = format!("cluster_id = \"{:032x}\"", 7);
+    let bootstrap = format!("{cluster_id}\nbootstrap = \"{}\"", machines.list(&all));
+    machines.start("a", 1, &bootstrap);
+    machines.start("b", 2, &bootstrap);
+    // Without the list it answers as node 3, but does not ask for its number yet.
+    machines.start("c", 3, &cluster_id);
+    machines.says("c", "waiting to be added").await;
+    machines
+        .ok(&["a", "b"], "queue create orders --timeout 30s")
+        .await;
+
+    machines.start("copy", 3, &bootstrap);
+    assert_eq!(machines.ends("copy").await.code(), Some(5));
+    machines.says("copy", "where `bootstrap` has node 3").await;
+    machines.stop("c").await;
+    machines.start("c", 3, &bootstrap);
+    machines.ok(&all, "health --wait --timeout 30s").await;
+}
+
 async fn a_healthy_restart_needs_nobody(machines: &mut Machines, bootstrap: &str) {
     let all = ["a", "b", "c"];
     for name in all {

@@ -67,16 +67,29 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
                 greeting.map_err(|why| format!("`{}`: {why}", address.peer)),
             )
         });
-        let greetings = join_all(greetings);
+        let (greetings, is_reached) = tokio::join!(join_all(greetings), peers.is_reached_at(&own));
+        for (node, greeting) in &greetings {
+            if let Some(greeting) = greeting.as_ref().ok().filter(|it| is_gone(it.standing)) {
+                return replica.fail(&used(me, *node, greeting));
+            }
+        }
+        let mut waits_for = Vec::new();
+        // Two that found a cluster under one number would be granted each other's votes. And just after the founding, the log gives a
+        // number to whichever disk asks first.
+        let may_enter = match is_reached {
+            Ok(true) => true,
+            Ok(false) => return replica.fail(&twice(me, &own)),
+            Err(why) => {
+                waits_for.push(format!("this node at its own address, `{own}`: {why}"));
+                began.elapsed() >= limits::OWN_ADDRESS_WAIT_MAX
+            }
+        };
         let mut founding = 1;
         // A member anywhere means that the cluster is there, and that it decides.
         let mut is_there = false;
-        let mut waits_for = Vec::new();
-        for (node, greeting) in greetings.await {
+        for (node, greeting) in greetings {
             match greeting {
-                Ok(greeting) if is_gone(greeting.standing) => {
-                    return replica.fail(&used(me, node, &greeting));
-                }
+                Ok(_) if !may_enter => {}
                 Ok(greeting) if greeting.stage == Stage::Member => match peers.admit(node).await {
                     Ok(()) => {
                         tracing::info!(%node, "the cluster is there and takes this node in");
@@ -98,19 +111,7 @@ async fn found_or_follow(replica: &Replica, peers: &Peers, members: BTreeMap<Nod
                 Err(why) => waits_for.push(format!("node {node} at {why}")),
             }
         }
-        let mut founds = founding * 2 > members.len() && !is_there;
-        if founds {
-            // Two that found a cluster under one number would be granted each other's votes.
-            match peers.is_reached_at(&own).await {
-                Ok(true) => {}
-                Ok(false) => return replica.fail(&twice(me, &own)),
-                Err(why) => {
-                    founds = began.elapsed() >= limits::OWN_ADDRESS_WAIT_MAX;
-                    waits_for.push(format!("this node at its own address, `{own}`: {why}"));
-                }
-            }
-        }
-        if founds {
+        if may_enter && founding * 2 > members.len() && !is_there {
             peers.join_barrier().open();
             match replica.bootstrap(members).await {
                 // Another member was quicker.
@@ -164,7 +165,7 @@ pub(super) fn used(me: NodeId, by: NodeId, greeting: &Greeting) -> String {
     }
 }
 
-/// A node that is to found a cluster, and whose own address leads to another one.
+/// A first member whose own address leads to another one.
 fn twice(me: NodeId, address: &str) -> String {
     format!(
         "another node answers at `{address}`, where `bootstrap` has node {me}: give this one its own `node_id`, or correct its address \
