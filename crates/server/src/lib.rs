@@ -40,7 +40,7 @@ pub use config::{
     Bootstrap, ConfigError, Entrance, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
     ServerConfig, Snapshots, TlsConfig, UsersConfig, WrittenConfig, WrittenConsole, WrittenLimits,
     WrittenLog, WrittenMetrics, WrittenSnapshots, WrittenStop, WrittenTls, WrittenTracing,
-    WrittenUsers, setting_called,
+    WrittenUsers, setting_called, toml_mistake, toml_syntax_mistake,
 };
 pub use host::files::has_files_to_spare;
 pub use panics::end_at_a_panic;

@@ -2,6 +2,7 @@
 //! ([`ServerConfig`]). Only the second one can start a node.
 
 mod entrance;
+mod mistake;
 mod names;
 mod overload;
 mod snapshots;
@@ -13,6 +14,7 @@ mod written;
 
 pub use entrance::{Bootstrap, Entrance};
 pub(crate) use entrance::{member_text, members};
+pub use mistake::{toml_mistake, toml_syntax_mistake};
 pub use names::setting_called;
 pub use overload::OverloadLimits;
 pub use snapshots::{Snapshots, WrittenSnapshots};

@@ -3,7 +3,7 @@
 use super::WrittenConfig;
 
 /// The sections of the file; settings at its top have none.
-const SECTIONS: [&str; 11] = [
+pub(super) const SECTIONS: [&str; 11] = [
     "",
     "tls",
     "users",

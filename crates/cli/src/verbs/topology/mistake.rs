@@ -1,6 +1,7 @@
 //! What is wrong in a file, in which line, and the way out.
 
 use ticketrail_proto::error::nearest_name;
+use ticketrail_server::toml_syntax_mistake;
 use toml::de::Error;
 
 /// How the library names what it wants, and how people would.
@@ -49,7 +50,7 @@ impl<'a> Lines<'a> {
             Some((what, wrong, known)) => {
                 unquoted(written, wrong).unwrap_or_else(|| unknown_in_words(what, wrong, &known))
             }
-            None => other(error.message()),
+            None => toml_syntax_mistake(self.text, error).unwrap_or_else(|| other(error.message())),
         };
         (number, mistake)
     }
@@ -87,9 +88,6 @@ fn unquoted(written: &str, wrong: &str) -> Option<String> {
 fn other(message: &str) -> String {
     if let Some(missing) = message.strip_prefix("missing field ") {
         return format!("{missing} is missing here");
-    }
-    if message == "duplicate key" {
-        return "this is here for the second time".to_owned();
     }
     let known = WANTED.iter().find(|(wanted, _)| message.ends_with(wanted));
     match known {
