@@ -23,6 +23,7 @@ mod pem;
 mod provider;
 mod settings;
 mod stream;
+pub mod text;
 mod trust;
 mod verify;
 

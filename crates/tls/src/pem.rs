@@ -10,11 +10,33 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::certificate::Certificate;
 use crate::error::Error;
-use crate::{der, limits};
+use crate::{der, limits, text};
 
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
+const JAVA_KEYSTORE: &[u8] = b"\xfe\xed\xfe\xed";
+
+/// What is mistaken for a certificate or a key, by a part of its text; and the remedy.
+const LOOKALIKES: [(&str, &str); 5] = [
+    (
+        "BEGIN PKCS7",
+        ": convert it with `openssl pkcs7 -print_certs`",
+    ),
+    (
+        "BEGIN TRUSTED",
+        ": convert it with `openssl x509 -in FILE -out NEW`",
+    ),
+    (
+        "CERTIFICATE REQUEST",
+        ": that is the request, which a CA answers with the certificate",
+    ),
+    ("BEGIN OPENSSH", ": that is a key for SSH"),
+    (
+        "LS0tLS1CRUdJTi",
+        ": it is PEM in base64, as in a Secret of Kubernetes, so decode it with `base64 -d`",
+    ),
+];
 
 /// PEM text, and where it is from. Neither its errors nor its `Debug` show the text, which may contain a key.
 #[derive(Clone, PartialEq, Eq)]
@@ -25,22 +47,29 @@ pub struct Pem {
 }
 
 impl Pem {
-    /// Reads a file, in UTF-8 or UTF-16 and with any line ends.
+    /// Reads a file, in any encoding and with any line ends.
     ///
     /// # Errors
     /// The file cannot be read, or is no text.
     pub fn file(path: impl AsRef<Path>) -> Result<Self, Error> {
         let path = path.as_ref();
         let origin = format!("`{}`", path.display());
-        let text = decode(&read(path, &origin)?).ok_or_else(|| {
-            Error(format!(
+        let bytes = read(path, &origin)?;
+        if bytes.starts_with(JAVA_KEYSTORE) {
+            return Err(Error(format!(
+                "{origin} is binary (a Java keystore), and PEM is needed: convert it with `keytool -importkeystore \
+                 -deststoretype pkcs12`, then `openssl pkcs12 -nodes`"
+            )));
+        }
+        if bytes.starts_with(&[der::SEQUENCE]) && str::from_utf8(&bytes).is_err() {
+            return Err(Error(format!(
                 "{origin} is binary (DER or PKCS #12), and PEM is needed: convert it with `openssl x509 -inform der`, \
                  `openssl pkey -inform der` or `openssl pkcs12 -nodes`"
-            ))
-        })?;
+            )));
+        }
         Ok(Self {
             path: Some(path.to_owned()),
-            ..Self::text(origin, &text)
+            ..Self::text(origin, &text::ascii(&bytes))
         })
     }
 
@@ -156,12 +185,15 @@ impl Pem {
             .filter_map(|line| line.split(DASHES).next())
             .collect();
         labels.dedup();
+        let lookalike = LOOKALIKES.iter().find(|(part, _)| self.text.contains(part));
+        let remedy = lookalike.map_or("", |(_, remedy)| remedy);
         match labels.is_empty() {
+            true if lookalike.is_some() => self.error(&format!("has no {wanted}{remedy}")),
             true => self.error(&format!(
                 "has no {wanted}: it is not PEM, which begins with `-----BEGIN`"
             )),
             false => self.error(&format!(
-                "has no {wanted}, only {}",
+                "has no {wanted}, only {}{remedy}",
                 crate::certificate::quoted(labels)
             )),
         }
@@ -192,19 +224,5 @@ fn read(path: &Path, origin: &str) -> Result<Vec<u8>, Error> {
             "{origin} cannot be read: permission denied; let this process's user or group read the file and enter its folders"
         ))),
         Err(error) => Err(Error(format!("{origin} cannot be read: {error}"))),
-    }
-}
-
-/// `None` for DER. PowerShell's `>` writes UTF-16.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        String::from_utf16_lossy(&units.collect::<Vec<_>>())
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)),
-        [0xfe, 0xff, rest @ ..] => Some(utf16(rest, u16::from_be_bytes)),
-        [der::SEQUENCE, ..] if std::str::from_utf8(bytes).is_err() => None,
-        _ => Some(String::from_utf8_lossy(bytes).into_owned()),
     }
 }

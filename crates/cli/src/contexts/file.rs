@@ -8,6 +8,8 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use ticketrail_server::toml_mistake;
+use ticketrail_tls::text;
 
 use super::StoredLogin;
 use crate::failure::{Failure, Result};
@@ -15,6 +17,8 @@ use crate::failure::{Failure, Result};
 /// Names another file.
 pub(crate) const FILE_VARIABLE: &str = "TICKETRAIL_CONTEXTS_FILE";
 const IN_CONFIG_FOLDER: &str = "ticketrail/contexts.toml";
+/// Enough for hundreds of contexts that each have a bundle of all public CAs.
+const FILE_MIB_MAX: u64 = 64;
 
 /// All contexts of a user. Unknown keys are refused, because writing the file again would drop them.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -49,7 +53,9 @@ impl ContextsFile {
     fn read_at(path: PathBuf) -> Result<Self> {
         // Also in a folder that cannot be entered: `sudo -u` may keep the home of another user.
         let text = match path.exists() {
-            true => fs::read_to_string(&path).map_err(|error| failed(&path, error))?,
+            true => fs::File::open(&path)
+                .and_then(|file| text::read(file, FILE_MIB_MAX))
+                .map_err(|error| failed(&path, error))?,
             false => String::new(),
         };
         Self::parse(path, &text)
@@ -57,13 +63,8 @@ impl ContextsFile {
 
     pub(super) fn parse(path: PathBuf, text: &str) -> Result<Self> {
         let mut file: Self = toml::from_str(text).map_err(|error| {
-            let before = error.span().and_then(|span| text.get(..span.start));
-            let line = before.unwrap_or_default().split('\n').count();
-            let what = error.message();
-            failed(
-                &path,
-                format!("line {line}: {what}; correct it, or remove the file"),
-            )
+            let what = toml_mistake(text, &error);
+            failed(&path, format!("{what}; correct it, or remove the file"))
         })?;
         file.path = Some(path);
         Ok(file)

@@ -1,6 +1,5 @@
 //! Cuts real input into messages: lines, stanzas, or records between separators; and reads a text as a whole.
 
-mod encoding;
 mod text;
 
 use std::io::{self, BufRead};
@@ -16,23 +15,8 @@ const RECORD_BYTES_MAX: usize = 16 * 1024 * 1024;
 ///
 /// What cannot be read is an error that names its line.
 pub(crate) fn read_text(input: Box<dyn BufRead + Send>) -> io::Result<String> {
-    let invalid = |cause: String| io::Error::new(io::ErrorKind::InvalidData, cause);
-    let mut text = Text::new(input, CutBy::Lines);
-    let mut bytes = Vec::new();
-    io::Read::read_to_end(
-        &mut io::Read::take(&mut text, RECORD_BYTES_MAX as u64 + 1),
-        &mut bytes,
-    )?;
-    if bytes.len() > RECORD_BYTES_MAX {
-        return Err(invalid("this text is longer than 16 MiB".to_owned()));
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-        invalid(format!(
-            "line {line}: this is neither UTF-8 nor UTF-16: save the text as UTF-8"
-        ))
-    })
+    let text = ticketrail_tls::text::read(input, RECORD_BYTES_MAX as u64 >> 20)?;
+    Ok(text.replace("\r\n", "\n"))
 }
 
 /// Where one record ends and the next begins.

@@ -4,7 +4,8 @@
 
 use std::io::{self, BufRead, Read};
 
-use super::encoding::Encoding;
+use ticketrail_tls::text::Encoding;
+
 use super::{CutBy, RECORD_BYTES_MAX};
 
 /// An input that is text where it is [cut by](CutBy) text, and else gives its bytes.
@@ -65,10 +66,27 @@ impl Text {
         Ok(())
     }
 
+    /// The encoding, and the length of its mark; nothing where it takes more of the first message to tell.
+    fn detect(&self) -> Option<(Encoding, usize)> {
+        let head = &self.raw;
+        if !self.ended && Encoding::may_become_a_mark(head) {
+            return None;
+        }
+        Encoding::marked(head).or_else(|| match self.cut_by {
+            CutBy::Lines | CutBy::TextOfLines if !self.ended && !Encoding::holds_a_line(head) => {
+                None
+            }
+            CutBy::Lines | CutBy::TextOfLines | CutBy::Text => {
+                Some((Encoding::unmarked(head, self.is_growing), 0))
+            }
+            // Zeros may stand between messages.
+            CutBy::Control | CutBy::Nothing => Some((Encoding::Bytes, 0)),
+        })
+    }
+
     fn decode(&mut self) {
         if self.encoding.is_none()
-            && let Some((encoding, mark)) =
-                Encoding::of(&self.raw, self.ended, self.cut_by, self.is_growing)
+            && let Some((encoding, mark)) = self.detect()
         {
             self.raw.drain(..mark);
             self.encoding = Some(encoding);

@@ -4,15 +4,17 @@
 //! node never reads half a file, and a full disk changes nothing.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
+
+use ticketrail_tls::text;
 
 use super::suggest::quoted;
 use crate::failure::{Failure, Result};
 
 /// No file of settings or certificates is nearly as large.
-const BYTES_MAX: u64 = 4 << 20;
+const FILE_MIB_MAX: u64 = 4;
 
 /// Who may read a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -215,15 +217,8 @@ fn take_back(done: &[Change], path: &Path, error: &io::Error) -> Failure {
 }
 
 fn read(path: &Path) -> Result<String> {
-    let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_string(&mut text));
-    match read.map_err(|error| failed(path, &error))? as u64 > BYTES_MAX {
-        true => Err(Failure::local(
-            path.display(),
-            "it is too large for a file of settings or certificates",
-        )),
-        false => Ok(text),
-    }
+    let read = File::open(path).and_then(|file| text::read(file, FILE_MIB_MAX));
+    read.map_err(|error| failed(path, &error))
 }
 
 fn failed(path: &Path, error: &io::Error) -> Failure {
@@ -232,9 +227,6 @@ fn failed(path: &Path, error: &io::Error) -> Failure {
             "`{}` is there already, and is left as it is: it may be a node's; remove it, or name another folder with --to",
             path.display()
         )),
-        io::ErrorKind::InvalidData => {
-            Failure::local(path.display(), "it is not text in UTF-8: convert it")
-        }
         io::ErrorKind::ResourceBusy => Failure::local(
             path.display(),
             "it is mounted, so it cannot be replaced: mount its folder, or run the command outside of the container",

@@ -1,11 +1,12 @@
 //! How a secret comes in and goes out: never by an option, and never with an echo.
 
 use std::fs;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ticketrail_client::Client;
+use ticketrail_tls::text::{self, Encoding};
 
 use super::file_set::{FileSet, Readers, folder_of, is_there, quoted_path};
 use crate::contexts::Token;
@@ -71,10 +72,19 @@ pub(super) async fn read_new(what: &str) -> Result<String> {
 
 /// Blanks belong to a password. The end of the line, and the mark with which some shells begin a pipe, do not.
 fn line(input: impl BufRead) -> io::Result<String> {
-    let mut text = String::new();
-    input.take(LINE_BYTES_MAX).read_line(&mut text)?;
-    let text = text.trim_start_matches('\u{feff}');
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+    let (mut input, mut bytes) = (input.take(LINE_BYTES_MAX), Vec::new());
+    input.read_until(b'\n', &mut bytes)?;
+    // In UTF-16 that byte is only half of a character.
+    if bytes.contains(&0) || matches!(Encoding::marked(&bytes), Some((Encoding::Utf16(_), _))) {
+        input.read_to_end(&mut bytes)?;
+    }
+    let text = text::decode(&bytes)?;
+    Ok(text
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .trim_end_matches('\r')
+        .to_owned())
 }
 
 /// The terminal shows nothing that is typed, while this lives.
@@ -195,6 +205,7 @@ mod tests {
 
     #[test]
     fn a_password_keeps_its_blanks_and_loses_its_line_end() {
+        assert_eq!(line(&b"\xff\xfe\x0a\x4ea\0\r\0\n\0"[..]).unwrap(), "上a");
         let read = line("\u{feff} open sesame \r\nnext".as_bytes());
         assert_eq!(read.unwrap(), " open sesame ");
     }

@@ -167,7 +167,9 @@ fn read(path: &Path) -> Result<Value> {
     let size = fs::metadata(path).map_err(failed)?.len();
     let text = match size > FILE_BYTES_MAX {
         true => String::new(),
-        false => fs::read_to_string(path).map_err(failed)?,
+        false => fs::read(path)
+            .and_then(|bytes| ticketrail_tls::text::decode(&bytes))
+            .map_err(failed)?,
     };
     match serde_json::from_str::<Value>(&text) {
         Ok(result) if result["format"] == FORMAT => Ok(result),

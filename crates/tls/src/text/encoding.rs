@@ -1,0 +1,156 @@
+//! How a text is written as bytes, told by its beginning.
+
+/// The most that is looked at where the first line does not end.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
+
+/// Characters below are those of Latin, Greek, Cyrillic, Hebrew, Arabic and their neighbours.
+const SMALL_CODES: u32 = 0x900;
+
+/// The marks that editors put before a text; a longer one stands before its own beginning.
+const MARKS: [(&[u8], Encoding); 5] = [
+    (b"\xEF\xBB\xBF", Encoding::Bytes),
+    (b"\xFF\xFE\0\0", Encoding::Utf32),
+    (b"\0\0\xFE\xFF", Encoding::Utf32),
+    (b"\xFF\xFE", Encoding::Utf16(Order::Little)),
+    (b"\xFE\xFF", Encoding::Utf16(Order::Big)),
+];
+
+/// How characters become bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Encoding {
+    /// UTF-8, or another one in which ASCII is ASCII: it passes as it is.
+    Bytes,
+    /// As PowerShell's `>` writes it.
+    Utf16(Order),
+    /// Nobody means it; it is named, and refused.
+    Utf32,
+}
+
+/// Which byte of a number comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// The lowest.
+    Little,
+    /// The highest.
+    Big,
+}
+
+impl Encoding {
+    /// The encoding of a text that begins with a mark, and the length of that.
+    #[must_use]
+    pub fn marked(head: &[u8]) -> Option<(Self, usize)> {
+        let found = MARKS.iter().find(|(mark, _)| head.starts_with(mark));
+        found.map(|(mark, encoding)| (*encoding, mark.len()))
+    }
+
+    /// Whether more bytes could make a mark of these.
+    #[must_use]
+    pub fn may_become_a_mark(head: &[u8]) -> bool {
+        MARKS
+            .iter()
+            .any(|(mark, _)| mark.len() > head.len() && mark.starts_with(head))
+    }
+
+    /// Whether the first line is here, with all bytes of its end.
+    #[must_use]
+    pub fn holds_a_line(head: &[u8]) -> bool {
+        let is_whole = !head.contains(&0) || head.len().is_multiple_of(2);
+        (head.contains(&b'\n') && is_whole) || head.len() >= HEAD_BYTES_MAX
+    }
+
+    /// The encoding of a text without a mark: one of wide characters only where that is beyond doubt.
+    /// `is_growing`: its end may be in the middle of a character.
+    #[must_use]
+    pub fn unmarked(head: &[u8], is_growing: bool) -> Self {
+        let head = &head[..head.len().min(HEAD_BYTES_MAX)];
+        let order_of = |width| {
+            let mut orders = [Order::Little, Order::Big].into_iter();
+            orders.find(|order| is_text(head, width, *order))
+        };
+        // One byte too many is half of a character where the text is still written, or has whole lines of wide characters.
+        let fits = |order: &Order| {
+            let mut numbers = head.chunks_exact(2).map(|pair| order.number(pair));
+            head.len().is_multiple_of(2) || is_growing || numbers.any(|number| number == 0x0A)
+        };
+        match order_of(4) {
+            Some(_) => Self::Utf32,
+            None => order_of(2).filter(fits).map_or(Self::Bytes, Self::Utf16),
+        }
+    }
+
+    /// Moves what is whole from `raw` to the end of `text`, as UTF-8; what cannot be read on an error, behind all before it.
+    ///
+    /// # Errors
+    /// The cause, for people.
+    pub fn decode(
+        self,
+        raw: &mut Vec<u8>,
+        text: &mut Vec<u8>,
+        ended: bool,
+    ) -> Result<(), &'static str> {
+        match self {
+            Self::Bytes => text.append(raw),
+            Self::Utf16(order) => decode_utf16(order, raw, text, ended)?,
+            Self::Utf32 => return Err("this text is in UTF-32: save it as UTF-8"),
+        }
+        Ok(())
+    }
+}
+
+impl Order {
+    fn number(self, bytes: &[u8]) -> u32 {
+        let add = |number: u32, byte: &u8| (number << 8) | u32::from(*byte);
+        match self {
+            Self::Little => bytes.iter().rev().fold(0, add),
+            Self::Big => bytes.iter().fold(0, add),
+        }
+    }
+}
+
+/// Whether these bytes are text in characters of this width. No number is a control character, and then either most are
+/// small, which as single bytes would be zeros and control characters between letters; or (Chinese, say) most line ends
+/// are as wide as that, in what is no UTF-8 either.
+fn is_text(head: &[u8], width: usize, order: Order) -> bool {
+    let (mut all, mut small, mut line_ends) = (0, 0, 0);
+    for number in head.chunks_exact(width).map(|bytes| order.number(bytes)) {
+        if number < 0x20 && !matches!(number, 0x09 | 0x0A | 0x0C | 0x0D) {
+            return false;
+        }
+        all += 1;
+        small += usize::from(number < SMALL_CODES);
+        line_ends += usize::from(number == 0x0A);
+    }
+    let line_feeds = head.iter().filter(|byte| **byte == b'\n').count();
+    // The last character may be incomplete.
+    let is_no_utf8 = std::str::from_utf8(head).is_err_and(|error| error.error_len().is_some());
+    small * 2 > all || (line_ends * 2 > line_feeds && is_no_utf8)
+}
+
+fn decode_utf16(
+    order: Order,
+    raw: &mut Vec<u8>,
+    text: &mut Vec<u8>,
+    ended: bool,
+) -> Result<(), &'static str> {
+    let unit = |pair: &[u8]| order.number(pair) as u16;
+    let pairs = raw.chunks_exact(2);
+    // The first half of a character waits for the other one.
+    let is_half = |pair: &[u8]| (0xD800..0xDC00).contains(&unit(pair));
+    let waits = !ended && pairs.clone().next_back().is_some_and(is_half);
+    let whole = pairs.len() - usize::from(waits);
+    for character in char::decode_utf16(pairs.take(whole).map(unit)) {
+        let Ok(character) = character else {
+            return Err(
+                "here is half of a UTF-16 character (a lone surrogate), which cannot be read",
+            );
+        };
+        text.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+    }
+    raw.drain(..2 * whole);
+    if ended && !raw.is_empty() {
+        return Err(
+            "UTF-16 has an even number of bytes, and this has one more: is the end missing?",
+        );
+    }
+    Ok(())
+}
