@@ -12,11 +12,13 @@ use crate::limits;
 const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 const DNS_NAME: u8 = 0x82;
+pub(crate) const DIRECTORY_NAME: u8 = 0xa4;
 const URI: u8 = 0x86;
 const IP_ADDRESS: u8 = 0x87;
 const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
 const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
+const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x1e];
 
 /// A certificate. Nothing here says that it can be trusted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +39,11 @@ pub struct Certificate {
     pub is_ca: bool,
     /// Its common name, DNS names and URIs, with nothing left out or replaced.
     pub(crate) login_names: Vec<String>,
+    pub(crate) is_version_3: bool,
+    /// Their ids, with dots.
+    pub(crate) critical_extensions: Vec<String>,
+    /// The tags of the forms of names that its name constraints permit or exclude.
+    pub(crate) constrained_forms: Vec<u8>,
     pub(crate) public_key: Vec<u8>,
     pub(crate) der: CertificateDer<'static>,
 }
@@ -51,9 +58,15 @@ impl Certificate {
         let mut validity = fields.next()?.inner();
         let (subject, public_key) = (fields.next()?, fields.next()?);
         let extensions = fields.find(|field| field.tag == EXTENSIONS);
+        let extensions = || {
+            extensions
+                .into_iter()
+                .flat_map(Value::inner)
+                .flat_map(Value::inner)
+        };
         let extension = |id: &[u8]| {
-            let mut all = extensions?.inner().next()?.inner();
-            let found = all.find(|one| one.inner().next().is_some_and(|own| own.content == id))?;
+            let found =
+                extensions().find(|one| one.inner().next().is_some_and(|own| own.content == id))?;
             found.inner().last()?.inner().next()
         };
         let names = || {
@@ -66,6 +79,12 @@ impl Certificate {
             .chain(texts.map(|name| name.content))
             .filter_map(|name| String::from_utf8(name.to_vec()).ok());
         let is_ca = extension(BASIC_CONSTRAINTS).and_then(|constraints| constraints.inner().next());
+        let is_true = |flag: Value<'_>| flag.tag == der::BOOLEAN && flag.content != [0];
+        let critical = extensions().filter(|one| one.inner().any(is_true));
+        let constraints = extension(NAME_CONSTRAINTS)
+            .into_iter()
+            .flat_map(Value::inner);
+        let constraints = constraints.flat_map(Value::inner);
         let serial = serial.strip_prefix(&[0]).unwrap_or(serial);
         Some(Self {
             subject: name_text(subject),
@@ -75,7 +94,14 @@ impl Certificate {
             serial_number: serial.iter().map(|byte| format!("{byte:02x}")).collect(),
             not_before: time(validity.next()?)?,
             not_after: time(validity.next()?)?,
-            is_ca: is_ca.is_some_and(|flag| flag.tag == der::BOOLEAN && flag.content != [0]),
+            is_ca: is_ca.is_some_and(is_true),
+            is_version_3: signed.inner().next()?.tag == VERSION,
+            critical_extensions: critical
+                .filter_map(|one| Some(one.inner().next()?.dotted()))
+                .collect(),
+            constrained_forms: constraints
+                .filter_map(|one| Some(one.inner().next()?.tag))
+                .collect(),
             public_key: public_key.whole.to_vec(),
             der: der.clone().into_owned(),
         })

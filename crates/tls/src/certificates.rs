@@ -7,6 +7,7 @@ use crate::accept::{Configs, Turns};
 use crate::certificate::Certificate;
 use crate::connect::Connector;
 use crate::error::Error;
+use crate::explain::flaw;
 use crate::identity::Identity;
 use crate::settings::Settings;
 use crate::trust::Trust;
@@ -122,6 +123,24 @@ impl Certificates {
     #[must_use]
     pub fn reload_failure(&self) -> Option<Error> {
         self.state().failure.clone()
+    }
+
+    /// Checks whether a node that has used `old` is still accepted after a restart with these.
+    ///
+    /// # Errors
+    /// They are out of date, of another CA, or for other names.
+    pub fn may_restart_after(&self, old: &Self) -> Result<(), Error> {
+        let (new, old) = (self.configs(), old.configs());
+        new.checked
+            .may_restart_after(&old.checked, SystemTime::now())
+    }
+
+    /// Why clients in Rust refuse the certificate for clients, whichever CA they trust. Others may accept it, so it is used.
+    #[must_use]
+    pub fn flaw(&self) -> Option<String> {
+        let configs = self.configs();
+        let mut path = configs.checked.for_clients.path.iter();
+        path.find_map(|one| Some(format!("`{}` {}", one.subject, flaw(one)?)))
     }
 
     /// The certificates in use. Each `not_after` is the earliest of its chain.

@@ -1,26 +1,29 @@
 //! The certificates of clients: what a client shows, and what a node makes of it.
 //!
 //! A node asks each client for a certificate, and takes any or none. So a client that has one for another purpose still connects, and
-//! one whose certificate is not trusted can be told why in a sentence. The handshake proves only that the client has the key.
+//! one whose certificate is not trusted can be told why in a sentence. The handshake proves at most that the client has the key.
 
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, Error as Rustls};
+use tokio::time::sleep;
 
+use crate::accept::Configs;
 use crate::certificate::Certificate;
 use crate::certificates::Certificates;
 use crate::error::Error;
+use crate::explain::{explain, flaw};
 use crate::identity::certified;
+use crate::limits;
 use crate::provider::provider;
-use crate::settings::KeyPair;
+use crate::settings::{Checked, KeyPair};
 use crate::stream::Stream;
 use crate::trust::Trust;
-use crate::verify::explain;
+use crate::verify::{intermediates, unix_time};
 
 /// A certificate and its key, with which a client logs in. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -68,34 +71,90 @@ pub struct ShownCertificate {
 
 impl Certificates {
     /// Checks the certificate that the client of this connection has shown, if any.
-    #[must_use]
-    pub fn shown_by<S>(&self, stream: &Stream<S>) -> Option<ShownCertificate> {
+    ///
+    /// The future resolves when the verdict is outdated: a certificate has expired or become valid, or the CAs have changed. End the
+    /// connection then.
+    pub fn shown_by<S>(
+        &self,
+        stream: &Stream<S>,
+    ) -> Option<(
+        ShownCertificate,
+        impl Future<Output = ()> + Send + Sync + use<S>,
+    )> {
         let sent = stream.peer_certificates()?;
         let chain: Vec<Certificate> = sent.iter().map(Certificate::parse).collect::<Option<_>>()?;
-        let leaf = chain.first()?;
         let (configs, now) = (self.configs(), SystemTime::now());
-        let trust = configs.checked.trust_of_clients()?;
-        let is_node = configs.checked.nodes.as_ref().is_some_and(|nodes| {
-            leaf.has_name(&nodes.name) && nodes.verifier.check(&chain, None, now).is_ok()
-        });
-        let names = match check_issuer(trust, sent) {
-            Ok(()) => Ok(leaf.login_names.clone()),
-            Err(Rustls::InvalidCertificate(
-                CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
-            )) => Err("does not allow client authentication".to_owned()),
-            Err(error) => Err(explain(&error, trust, &chain, now)),
-        };
-        let names = names.map_err(|why| format!("the certificate `{}` {why}", leaf.subject));
-        Some(ShownCertificate { names, is_node })
+        let shown = judge(&configs.checked, &chain, now)?;
+        let outdated = self
+            .clone()
+            .until_other_than(shown.verdict(), chain, configs, now);
+        Some((shown, outdated))
+    }
+
+    async fn until_other_than(
+        self,
+        verdict: (bool, bool),
+        chain: Vec<Certificate>,
+        mut configs: Arc<Configs>,
+        mut judged_at: SystemTime,
+    ) {
+        loop {
+            let dates = chain.iter().flat_map(|one| {
+                // A certificate is valid throughout its last second.
+                let end = one.not_after + Duration::from_secs(1);
+                [one.not_before, end, end + limits::NODE_GRACE]
+            });
+            let next = dates.filter(|date| *date > judged_at).min();
+            while Arc::ptr_eq(&configs, &self.configs()) {
+                match next.map_or(Ok(Duration::MAX), |next| {
+                    next.duration_since(SystemTime::now())
+                }) {
+                    Ok(left) => sleep(left.min(limits::VERDICT_LOOK)).await,
+                    Err(_) => break,
+                }
+            }
+            (configs, judged_at) = (self.configs(), SystemTime::now());
+            if judge(&configs.checked, &chain, judged_at).is_none_or(|now| now.verdict() != verdict)
+            {
+                return;
+            }
+        }
     }
 }
 
-fn check_issuer(trust: &Trust, sent: &[CertificateDer<'_>]) -> Result<(), Rustls> {
+impl ShownCertificate {
+    /// Without the sentence, which may contain the time.
+    fn verdict(&self) -> (bool, bool) {
+        (self.names.is_ok(), self.is_node)
+    }
+}
+
+fn judge(checked: &Checked, chain: &[Certificate], now: SystemTime) -> Option<ShownCertificate> {
+    let (leaf, trust) = (chain.first()?, checked.trust_of_clients()?);
+    let sentence = |why| format!("the certificate `{}` {why}", leaf.subject);
+    // First of all, since the client has not proved that it has the key of such a certificate: see `AnyClient`.
+    if let Some(why) = flaw(leaf) {
+        return Some(ShownCertificate {
+            names: Err(sentence(why)),
+            is_node: false,
+        });
+    }
+    let is_node = checked.nodes.as_ref().is_some_and(|nodes| {
+        leaf.has_name(&nodes.name) && nodes.verifier.check(chain, None, now).is_ok()
+    });
+    let names = match check_issuer(trust, chain, now) {
+        Ok(()) => Ok(leaf.login_names.clone()),
+        Err(error) => Err(sentence(explain(&error, trust, chain, "client", now))),
+    };
+    Some(ShownCertificate { names, is_node })
+}
+
+fn check_issuer(trust: &Trust, chain: &[Certificate], now: SystemTime) -> Result<(), Rustls> {
     let roots = Arc::new(trust.roots().clone());
     let verifier: Arc<dyn ClientCertVerifier> =
         WebPkiClientVerifier::builder_with_provider(roots, provider())
             .build()
             .map_err(|_| CertificateError::UnknownIssuer)?;
-    verifier.verify_client_cert(&sent[0], &sent[1..], UnixTime::now())?;
+    verifier.verify_client_cert(&chain[0].der, &intermediates(trust, chain), unix_time(now))?;
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! Just enough DER to read the fields of a certificate that people are shown. rustls decides whether it is trusted.
 
+use crate::limits::ID_NUMBERS_MAX;
+
 pub(crate) const BOOLEAN: u8 = 0x01;
 pub(crate) const UTC_TIME: u8 = 0x17;
 pub(crate) const SEQUENCE: u8 = 0x30;
@@ -18,6 +20,26 @@ impl<'a> Value<'a> {
     pub(crate) fn inner(self) -> impl Iterator<Item = Value<'a>> {
         values(self.content)
     }
+
+    /// An object identifier as people write it: `2.5.29.32`.
+    pub(crate) fn dotted(self) -> String {
+        let add = |number: u128, digit: &u8| number << 7 | u128::from(digit & 0x7f);
+        let numbers = self.content.split_inclusive(|digit| digit & 0x80 == 0);
+        let mut numbers = numbers.map(|digits| digits.iter().fold(0, add));
+        let both = numbers.next().unwrap_or(0);
+        let first = (both / 40).min(2);
+        let all = [first, both - 40 * first].into_iter().chain(numbers);
+        let all = all.take(ID_NUMBERS_MAX).map(|number| number.to_string());
+        all.collect::<Vec<_>>().join(".")
+    }
+}
+
+/// Writes a value of up to 255 bytes.
+pub(crate) fn short(tag: u8, content: &[u8]) -> Option<Vec<u8>> {
+    Some(match u8::try_from(content.len()).ok()? {
+        length @ ..0x80 => [&[tag, length], content].concat(),
+        length => [&[tag, 0x81, length], content].concat(),
+    })
 }
 
 /// The values in these bytes, up to the first that is malformed.

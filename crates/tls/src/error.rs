@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use rustls::{AlertDescription, CertificateError, InvalidMessage, OtherError};
+use rustls::{AlertDescription, CertificateError, InvalidMessage, OtherError, PeerIncompatible};
 
 /// A certificate, key or CA that cannot be used. The text says what was found, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,8 +129,22 @@ impl From<io::Error> for HandshakeError {
             ),
             rustls::Error::AlertReceived(alert) if is_about_a_certificate(*alert) => Self::new(
                 Refused,
-                format!("it does not accept this side's certificate ({alert:?})"),
+                format!(
+                    "it does not accept this side's certificate: {}",
+                    match alert {
+                        AlertDescription::UnknownCA =>
+                            "it does not trust the CA, or lacks an intermediate one",
+                        AlertDescription::CertificateExpired => "that is out of date by its clock",
+                        _ => "its own error says why, such as another CA, name or date",
+                    }
+                ),
             ),
+            rustls::Error::PeerIncompatible(PeerIncompatible::NoSignatureSchemesInCommon) => {
+                Self::new(
+                    Refused,
+                    "it does not support the key of this side's certificate: use ECDSA P-256, which all clients do",
+                )
+            }
             other => Self::new(Refused, format!("the TLS handshake failed: {other}")),
         }
     }

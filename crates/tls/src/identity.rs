@@ -7,7 +7,7 @@ use rustls::sign::CertifiedKey;
 
 use crate::certificate::Certificate;
 use crate::error::Error;
-use crate::provider::provider;
+use crate::key::{self, Work};
 use crate::settings::KeyPair;
 use crate::trust::Trust;
 
@@ -59,23 +59,27 @@ impl Identity {
 /// The certificates with that of the key first, and both as rustls wants them.
 pub(crate) fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
     let mut chain = pair.certificate.certificates()?;
-    let key = pair.key.key()?;
-    let key = provider().key_provider.load_private_key(key).map_err(|_| {
-        pair.key.error(
-            "has a key of a kind that is not supported: use ECDSA P-256 or P-384, Ed25519, or RSA with 2,048 to 4,096 bits",
-        )
-    })?;
-    let is_of_key = |certificate: &Certificate| {
-        key.public_key()
-            .is_some_and(|public| *public == certificate.public_key[..])
-    };
-    let Some(place) = chain.iter().position(is_of_key) else {
-        return Err(Error(format!(
-            "the key in {} is not that of the certificate `{}` in {}: copy the two that were issued together",
-            pair.key.origin(),
-            chain[0].subject,
+    let loaded = key::load(&pair.key.key()?, &chain);
+    let public = loaded.as_ref().and_then(|key| key.public_key());
+    let place =
+        public.and_then(|public| chain.iter().position(|one| *public == one.public_key[..]));
+    let Some((key, place)) = loaded.zip(place) else {
+        let leaf = chain.iter().find(|one| !one.is_ca).unwrap_or(&chain[0]);
+        let certificate = format!(
+            "the certificate `{}` in {}",
+            leaf.subject,
             pair.certificate.origin()
-        )));
+        );
+        return Err(Error(match key::unsupported(leaf, Work::Sign) {
+            Some(kind) => format!(
+                "{certificate} has a key that is not supported ({kind}): use {}",
+                key::SUPPORTED
+            ),
+            None => format!(
+                "the key in {} is not that of {certificate}: copy the two that were issued together",
+                pair.key.origin()
+            ),
+        }));
     };
     chain[..=place].rotate_right(1);
     let sent = chain.iter().map(|one| one.der.clone()).collect();

@@ -15,9 +15,11 @@ mod client_certificate;
 mod connect;
 mod der;
 mod error;
+mod explain;
 mod identity;
 #[cfg(feature = "issue")]
 mod issue;
+mod key;
 mod limits;
 mod pem;
 mod provider;

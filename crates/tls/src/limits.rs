@@ -20,8 +20,12 @@ pub(crate) const PEM_BYTES_MAX: u64 = 4 << 20;
 pub(crate) const KEY_CHARS_MIN: usize = 64;
 /// The most names of one list that a sentence quotes.
 pub(crate) const NAMES_TOLD_MAX: usize = 8;
+/// The most certificates that are examined for the cause of a refusal. rustls allows six intermediate ones.
+pub(crate) const PATH_LENGTH_MAX: usize = 8;
 /// The most characters of a name that are kept. A stranger chooses them, and a log shows them.
 pub(crate) const NAME_CHARS_MAX: usize = 253;
+/// The same for the numbers of an object identifier.
+pub(crate) const ID_NUMBERS_MAX: usize = 20;
 
 /// How long the addresses of a host may take to be looked up.
 pub(crate) const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -31,6 +35,8 @@ pub(crate) const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long a handshake may wait for its turn at a node. Both sides must have time left to finish it, or a crowd would get nothing done.
 pub(crate) const TURN_WAIT_MAX: Duration = Duration::from_secs(HANDSHAKE_WAIT_MAX.as_secs() / 2);
+/// How often an open connection looks whether the CAs have changed, or the clock has jumped.
+pub(crate) const VERDICT_LOOK: Duration = Duration::from_secs(10);
 
 /// The bytes that one read takes from a socket. rustls alone would take 4 KiB.
 pub(crate) const READ_BYTES: usize = 64 << 10;

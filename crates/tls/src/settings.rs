@@ -5,11 +5,12 @@ use std::time::SystemTime;
 use crate::certificate::{Certificate, quoted};
 use crate::connect::name_of;
 use crate::error::Error;
+use crate::explain::{expired, not_valid_yet};
 use crate::identity::Identity;
 use crate::limits;
 use crate::pem::Pem;
 use crate::trust::Trust;
-use crate::verify::{Verifier, Wanted, check_issuer, expired, not_valid_yet};
+use crate::verify::{Verifier, Wanted, check_issuer};
 
 const RESTART: &str = "If this is meant, restart the node";
 
@@ -95,10 +96,12 @@ impl Settings {
         };
         verifier.check(&identity.chain, None, now).map_err(|why| {
             let advice = match identity.leaf().has_name(name) {
-                true => "Check that `tls.ca` is this cluster's, and that the certificate is valid and has its intermediate ones after it",
-                false => "Issue it with that name, or set `tls.node_name` on all nodes to one that only their certificates have",
+                true if why.starts_with("was issued by") => ". Check that `tls.ca` is this cluster's",
+                true if identity.not_after() < now => ". Renew it",
+                true => "",
+                false => ". Issue it with that name, or set `tls.node_name` on all nodes to one that only their certificates have",
             };
-            refusal(&identity, &format!("{why}. {advice}"))
+            refusal(&identity, &format!("{why}{advice}"))
         })?;
         Ok(BetweenNodes {
             identity,
@@ -138,11 +141,28 @@ impl Checked {
 
     /// Whether a running node may change from `old` to these. A wrong file would show only at the next connection, maybe months later.
     pub(crate) fn may_follow(&self, old: &Self, now: SystemTime) -> Result<(), Error> {
-        let name = |checked: &Self| checked.nodes.as_ref().map(|nodes| nodes.name.clone());
-        if name(self) != name(old) {
+        if self.node_name() != old.node_name() {
             return Err(Error::new(
                 "`tls.between_nodes` or `tls.node_name` has changed, which takes a restart of the node",
             ));
+        }
+        self.may_restart_after(old, now)
+    }
+
+    fn node_name(&self) -> Option<&String> {
+        self.nodes.as_ref().map(|nodes| &nodes.name)
+    }
+
+    /// Whether the clients and nodes that accept `old` would accept these, too.
+    pub(crate) fn may_restart_after(&self, old: &Self, now: SystemTime) -> Result<(), Error> {
+        if let Some((new, before)) = self.nodes.as_ref().zip(old.nodes.as_ref())
+            && !(new.identity.leaf().has_name(&before.name)
+                && before.identity.leaf().has_name(&new.name))
+        {
+            return Err(Error(format!(
+                "`tls.node_name` has changed from `{}` to `{}`: first give all nodes certificates with both names",
+                before.name, new.name
+            )));
         }
         for (new, before) in self.identities().zip(old.identities()) {
             if new.leaf() == before.leaf() && new.chain.len() >= before.chain.len() {
@@ -152,7 +172,7 @@ impl Checked {
             self.check_same_ca(new, old, before)?;
         }
         let (new, before) = (&self.for_clients, old.for_clients.leaf());
-        let is_for_clients = |own: &&String| Some(*own) != name(old).as_ref();
+        let is_for_clients = |own: &&String| Some(*own) != old.node_name();
         let mut kept: Vec<&String> = before.names.iter().filter(is_for_clients).collect();
         if kept.len() > 1 {
             // The file of another node has that name, too.

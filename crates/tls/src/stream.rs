@@ -50,6 +50,14 @@ impl<S> Stream<S> {
             Inner::Tls(stream) => &stream.get_ref().0.inner,
         }
     }
+
+    /// The same, to change it.
+    pub fn get_mut(&mut self) -> &mut S {
+        match &mut self.0 {
+            Inner::Plain(stream) => stream,
+            Inner::Tls(stream) => &mut stream.get_mut().0.inner,
+        }
+    }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {

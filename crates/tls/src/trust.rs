@@ -95,16 +95,22 @@ impl Trust {
         &self.0.certificates
     }
 
-    /// The end of a sentence that has named an issuer.
-    pub(crate) fn instead_of(&self, issuer: &str) -> String {
-        let Some(origin) = &self.0.origin else {
-            return "which is not among this machine's CAs".to_owned();
-        };
+    /// The end of a sentence that has named the issuer of this certificate.
+    pub(crate) fn instead_of(&self, issued: &Certificate) -> String {
         let subjects = self.certificates().iter().map(|one| &one.subject);
-        if subjects.clone().any(|subject| subject == issuer) {
-            format!("but the CA of that name in {origin} has another key")
-        } else {
-            format!("but {origin} trusts only {}", quoted(subjects))
+        let chain = match issued.is_self_signed() {
+            true => "",
+            false => " (an intermediate CA must follow the certificate in its file)",
+        };
+        match &self.0.origin {
+            None if self.certificates().is_empty() => {
+                "which is not among this machine's CAs: it has none, and public ones are in the package `ca-certificates`".to_owned()
+            }
+            None => "which is not among this machine's CAs".to_owned(),
+            Some(origin) if subjects.clone().any(|subject| *subject == issued.issuer) => {
+                format!("but the CA of that name in {origin} has another key")
+            }
+            Some(origin) => format!("but {origin} trusts only {}{chain}", quoted(subjects)),
         }
     }
 }

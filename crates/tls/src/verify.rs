@@ -16,8 +16,9 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
 
-use crate::certificate::{Certificate, quoted, time_text};
+use crate::certificate::{Certificate, quoted};
 use crate::error::Error;
+use crate::explain::{explain, flaw};
 use crate::limits;
 use crate::provider::provider;
 use crate::trust::Trust;
@@ -52,7 +53,7 @@ impl Verifier {
             Wanted::Node(_) => check_issuer_leniently(&self.trust, chain, now),
             _ => check_issuer(&self.trust, chain, now),
         }
-        .map_err(|error| explain(&error, &self.trust, chain, now))?;
+        .map_err(|error| explain(&error, &self.trust, chain, "server", now))?;
         self.check_name(&chain[0], host)
     }
 
@@ -93,7 +94,8 @@ impl Verifier {
         let chain: Vec<Certificate> = chain
             .collect::<Option<_>>()
             .ok_or(CertificateError::BadEncoding)?;
-        self.check(&chain, host, system_time(now))
+        flaw(&chain[0])
+            .map_or_else(|| self.check(&chain, host, system_time(now)), Err)
             .map_err(|why| Error(format!("its certificate {why}")).into())
     }
 }
@@ -109,13 +111,20 @@ pub(crate) fn check_issuer(
         // It is trusted itself, as `openssl req -x509` makes them. rustls would refuse it for being a CA.
         return check_dates(leaf, now);
     }
-    let others: Vec<CertificateDer<'_>> = chain[1..].iter().map(|one| one.der.clone()).collect();
+    let others = intermediates(trust, chain);
     let leaf = ParsedCertificate::try_from(&leaf.der)?;
     let (roots, now) = (trust.roots(), unix_time(now));
     verify_server_cert_signed_by_trust_anchor(&leaf, roots, &others, now, algorithms().all)
 }
 
-/// The same at the nearest time at which the chain is valid, if that is not too far from now.
+/// Without trusted roots. After a failure rustls would go round in one until it gives up, and report only that.
+pub(crate) fn intermediates(trust: &Trust, chain: &[Certificate]) -> Vec<CertificateDer<'static>> {
+    let is_root = |one: &Certificate| one.is_self_signed() && trust.certificates().contains(one);
+    let others = chain[1..].iter().filter(|one| !is_root(one));
+    others.map(|one| one.der.clone()).collect()
+}
+
+/// [`check_issuer`] at the nearest time at which the chain is valid, if that is not too far from now.
 fn check_issuer_leniently(
     trust: &Trust,
     chain: &[Certificate],
@@ -150,57 +159,7 @@ fn check_dates(certificate: &Certificate, now: SystemTime) -> Result<(), rustls:
     Ok(())
 }
 
-pub(crate) fn explain(
-    error: &rustls::Error,
-    trust: &Trust,
-    chain: &[Certificate],
-    now: SystemTime,
-) -> String {
-    let rustls::Error::InvalidCertificate(error) = error else {
-        return format!("is not valid: {error}");
-    };
-    match error {
-        CertificateError::ExpiredContext { not_after, .. } => expired(system_time(*not_after), now),
-        CertificateError::NotValidYetContext { not_before, .. } => {
-            not_valid_yet(system_time(*not_before), now)
-        }
-        CertificateError::InvalidPurposeContext { .. } | CertificateError::InvalidPurpose => {
-            format!(
-                "is a client's (`{}`): that of a node must allow server authentication",
-                chain[0].subject
-            )
-        }
-        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => format!(
-            "was signed by `{}` in a way that is not supported: use RSA with SHA-256, SHA-384 or SHA-512, ECDSA P-256 or P-384 with \
-             SHA-256 or SHA-384, or Ed25519",
-            chain[0].issuer
-        ),
-        _ if chain[0].is_ca && !chain[0].is_self_signed() => {
-            format!("is that of a CA (`{}`), not of a node", chain[0].subject)
-        }
-        CertificateError::UnknownIssuer | CertificateError::BadSignature => unknown(trust, chain),
-        _ if chain[0].is_ca => unknown(trust, chain),
-        other => format!("is not valid: {other}"),
-    }
-}
-
-fn unknown(trust: &Trust, chain: &[Certificate]) -> String {
-    let issuer = &chain[chain.len() - 1].issuer;
-    format!("was issued by `{issuer}`, {}", trust.instead_of(issuer))
-}
-
-pub(crate) fn expired(not_after: SystemTime, now: SystemTime) -> String {
-    let (end, now) = (time_text(not_after), time_text(now));
-    format!("expired on {end}, and this machine's clock says {now}")
-}
-
-pub(crate) fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
-    let (begin, now) = (time_text(not_before), time_text(now));
-    format!("is valid only from {begin}, and this machine's clock says {now}")
-}
-
-fn unix_time(time: SystemTime) -> UnixTime {
+pub(crate) fn unix_time(time: SystemTime) -> UnixTime {
     UnixTime::since_unix_epoch(time.duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
@@ -208,11 +167,11 @@ fn system_time(time: UnixTime) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(time.as_secs())
 }
 
-fn algorithms() -> WebPkiSupportedAlgorithms {
+pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
     provider().signature_verification_algorithms
 }
 
-/// The proof that the other side has the key, which is the same for both traits.
+/// The proof that the other side has the key, which is the same for both traits of [`Verifier`].
 macro_rules! verify_signatures {
     () => {
         fn verify_tls12_signature(
@@ -274,6 +233,9 @@ impl ClientCertVerifier for Verifier {
 }
 
 /// Asks a client for a certificate, and takes none or any whose key it has. `Certificates::shown_by` says whether it is trusted.
+///
+/// A certificate with a [`flaw`] passes without that proof, which cannot be verified. `shown_by` never trusts it, and the client gets
+/// the cause in the answer to its call. A failed handshake would tell it nothing.
 #[derive(Debug)]
 pub(crate) struct AnyClient;
 
@@ -295,5 +257,37 @@ impl ClientCertVerifier for AnyClient {
         Ok(ClientCertVerified::assertion())
     }
 
-    verify_signatures!();
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signed, &algorithms())
+            .or_else(|error| never_trusted(certificate).ok_or(error))
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signed, &algorithms())
+            .or_else(|error| never_trusted(certificate).ok_or(error))
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        let mut schemes = algorithms().supported_schemes();
+        // Without these, a client with such a key would show no certificate, and nobody would learn why.
+        schemes.extend([
+            SignatureScheme::ECDSA_NISTP521_SHA512,
+            SignatureScheme::ED448,
+        ]);
+        schemes
+    }
+}
+
+fn never_trusted(certificate: &CertificateDer<'_>) -> Option<HandshakeSignatureValid> {
+    flaw(&Certificate::parse(certificate)?).map(|_| HandshakeSignatureValid::assertion())
 }

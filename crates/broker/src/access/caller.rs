@@ -387,7 +387,11 @@ impl Caller {
     fn shut_out_now(&self) -> Problem {
         let (cause, problem) = match self.is_anonymous() {
             true => (
-                "no login",
+                match self.0.source.certificate {
+                    Some(Ok(_)) => "the certificate belongs to no user",
+                    Some(Err(_)) => "the certificate is not trusted",
+                    None => "no login",
+                },
                 Problem::login_missing(None, self.remark().as_deref()),
             ),
             false => ("the login is over", Problem::login_over(self.name())),
@@ -397,14 +401,19 @@ impl Caller {
         problem
     }
 
-    /// Why the certificate that `anonymous` has shown is no login.
+    /// Why the certificate that `anonymous` has shown is no login. It is for a refusal, of which the connection learns here.
     fn remark(&self) -> Option<String> {
         Some(match self.0.source.certificate.as_ref()? {
             Ok(names) => {
                 let name = names.first().map_or("", String::as_str).escape_debug();
                 format!("the certificate `{name}` belongs to no user")
             }
-            Err(why) => why.clone(),
+            Err(why) => {
+                if !self.is_let_in() {
+                    self.0.source.certificate_refused.notify_one();
+                }
+                why.clone()
+            }
         })
     }
 }

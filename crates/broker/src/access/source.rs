@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use ticketrail_core::UserId;
 use ticketrail_proto::error::Problem;
+use tokio::sync::Notify;
 
 use super::directory::Account;
 use super::lock;
@@ -27,6 +28,7 @@ pub struct Source {
     is_on_this_machine: bool,
     /// The names of its certificate, or why that is not trusted.
     pub(super) certificate: Option<Result<Vec<String>, String>>,
+    pub(super) certificate_refused: Notify,
     program: OnceLock<String>,
     seats: Mutex<BTreeMap<UserId, Seat>>,
 }
@@ -62,6 +64,7 @@ impl Source {
             is_admin_socket: false,
             is_on_this_machine: false,
             certificate: None,
+            certificate_refused: Notify::new(),
             program: OnceLock::new(),
             seats: Mutex::default(),
         }
@@ -72,6 +75,11 @@ impl Source {
     pub fn with_certificate(mut self, names: Result<Vec<String>, String>) -> Self {
         self.certificate = Some(names);
         self
+    }
+
+    /// Resolves once a closed cluster has refused a call, because the certificate is not trusted and there was no other login.
+    pub async fn refused_for_its_certificate(&self) {
+        self.certificate_refused.notified().await;
     }
 
     /// Says whether it comes from the node's own machine.

@@ -17,6 +17,10 @@ pub(crate) fn advice(error: &Error) -> Option<&'static str> {
         ("TLS_FAILED", Some("not_tls")) => {
             "for a cluster without TLS write --endpoints http://HOST:PORT, without --ca, --server-name and their variables"
         }
+        ("TLS_FAILED", Some("client_certificate")) => return None,
+        ("TLS_FAILED", _) if error.message().contains("its certificate") => {
+            "the node is running, and its operator must give it another certificate"
+        }
         ("TLS_FAILED", _) => {
             "check that --endpoints names the port for clients, and --ca the cluster's CA"
         }

@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use futures::future::{MaybeDone, maybe_done};
 use ticketrail_broker::PublishBudget;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -20,13 +21,15 @@ use crate::tcp_watch::TcpWatch;
 use crate::when_woken::WhenWoken;
 use crate::{limits, metrics};
 
+type End = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
+
 /// A connection that ends when `kill` is cancelled, or when the other side's machine is gone.
 pub(super) struct Guarded {
     /// Before the stream, so that it is dropped first.
     _loan: Option<Loan>,
     stream: TcpStream,
     killed: WhenWoken<WaitForCancellationFutureOwned>,
-    revoked: Option<WhenWoken<WaitForCancellationFutureOwned>>,
+    revoked: Option<WhenWoken<MaybeDone<End>>>,
     watch: TcpWatch,
     pub(super) from: SocketAddr,
     pub(super) publish: PublishBudget,
@@ -87,9 +90,10 @@ impl Guarded {
         }
     }
 
-    /// Ends the connection when this token is cancelled, too.
-    pub(super) fn also_ends_with(&mut self, token: CancellationToken) {
-        self.revoked = Some(WhenWoken::new(token.cancelled_owned()));
+    /// Ends the connection when this future resolves, too.
+    pub(super) fn also_ends_with(&mut self, end: impl Future<Output = ()> + Send + Sync + 'static) {
+        let end: End = Box::pin(end);
+        self.revoked = Some(WhenWoken::new(maybe_done(end)));
     }
 
     /// A connection that waits to write may not be read any more, and must end all the same.
@@ -105,10 +109,12 @@ impl Guarded {
     }
 
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let mut ends = [Some(&mut self.killed), self.revoked.as_mut()]
-            .into_iter()
-            .flatten();
-        if ends.any(|end| Pin::new(end).poll(cx).is_ready()) {
+        if Pin::new(&mut self.killed).poll(cx).is_ready()
+            || self
+                .revoked
+                .as_mut()
+                .is_some_and(|end| Pin::new(end).poll(cx).is_ready())
+        {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         self.watch.check(&self.stream, cx)

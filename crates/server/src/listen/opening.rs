@@ -4,6 +4,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::Source;
@@ -14,7 +15,7 @@ use ticketrail_tls::{
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
 use tonic::transport::server::Connected;
 
 use super::guarded::Guarded;
@@ -26,6 +27,8 @@ use crate::tls::{Encryption, Party, Protection};
 
 /// The HTTP/2 preface and an empty SETTINGS frame: the least that a client says at first. A peer's pipeline says more, too.
 const GREETING_BYTES: usize = 24 + 9;
+/// The time in which a refusal is sent, before its connection ends.
+const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 /// A connection that is ready for its protocol. It ends if the other side does not greet in time.
 pub(crate) struct Accepted {
@@ -99,10 +102,17 @@ async fn open(
             |error: &HandshakeError| encryption.handshake_failed(party, &from.to_string(), error);
         let (stream, is_pipeline) = shaken.inspect_err(failed).ok()?;
         let shown = (caller == Caller::Client).then(|| certificates.shown_by(&stream));
-        return Some(Accepted {
-            is_pipeline,
-            ..Accepted::new(stream, Protection::Tls, shown.flatten(), deadline)
-        });
+        let (shown, outdated) = shown.flatten().unzip();
+        if let Some(Err(why)) = shown.as_ref().map(|shown| &shown.names) {
+            encryption.certificate_not_trusted(from.ip(), why);
+        }
+        let mut accepted = Accepted::new(stream, Protection::Tls, shown, deadline);
+        accepted.is_pipeline = is_pipeline;
+        if let Some(outdated) = outdated {
+            let end = needs_a_new_handshake(outdated, accepted.login());
+            accepted.stream.get_mut().also_ends_with(end);
+        }
+        return Some(accepted);
     }
 
     let protection = match caller {
@@ -110,7 +120,7 @@ async fn open(
         Caller::Client | Caller::Peer => encryption.without_tls(party, from.ip()),
     };
     if protection == Protection::Exposed {
-        guarded.also_ends_with(encryption.end_of_exposed(party));
+        guarded.also_ends_with(encryption.end_of_exposed(party).cancelled_owned());
     }
     let mut accepted = Accepted::new(Stream::plain(guarded), protection, None, deadline);
     accepted.is_pipeline = party == Party::Node && first_byte == PIPELINE_FIRST_BYTE;
@@ -122,6 +132,14 @@ async fn open(
         accepted.greeting.as_mut()?.bytes_left = usize::MAX;
     }
     Some(accepted)
+}
+
+/// A client can show a renewed certificate only on a new connection.
+async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, login: Arc<Login>) {
+    tokio::select! {
+        () = outdated => {}
+        () = login.source().refused_for_its_certificate() => sleep(REFUSAL_TIME).await,
+    }
 }
 
 /// The encrypted connection, and whether it is a pipeline.

@@ -8,6 +8,7 @@ mod policy_file;
 mod report;
 mod watch;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -65,6 +66,9 @@ struct State {
     /// By [`Party`], like the next.
     exposed: [CancellationToken; 2],
     told: [LogThrottle; 2],
+    /// What the log has lately said of the certificates of clients.
+    causes_told: BTreeSet<String>,
+    causes_forgotten: LogThrottle,
 }
 
 impl Party {
@@ -103,6 +107,8 @@ impl Encryption {
                     is_inherited: false,
                     exposed: Default::default(),
                     told: Default::default(),
+                    causes_told: BTreeSet::new(),
+                    causes_forgotten: LogThrottle::default(),
                 }),
                 handshake_failures: Default::default(),
             })
@@ -217,6 +223,22 @@ impl Encryption {
             Party::Node => {
                 tracing::warn!(with, why = %error, "a TLS handshake between nodes failed")
             }
+        }
+    }
+
+    /// Logs why the certificate of a client is not trusted. One client that keeps trying hides no other.
+    pub(crate) fn certificate_not_trusted(&self, from: IpAddr, why: &str) {
+        let is_new = self.state().is_some_and(|mut state| {
+            let State {
+                causes_told,
+                causes_forgotten,
+                ..
+            } = &mut *state;
+            causes_forgotten.again_after(limits::HANDSHAKE_FAILURE_TELL, || causes_told.clear());
+            causes_told.len() < limits::STRANGERS_TOLD_MAX && causes_told.insert(why.to_owned())
+        });
+        if is_new {
+            tracing::info!(%from, why, "the certificate of a client is not trusted");
         }
     }
 

@@ -51,6 +51,12 @@ fn tell_in_use(certificates: &Certificates, message: &str) {
         between_nodes = certificates.is_between_nodes(),
         "{message}"
     );
+    if let Some(why) = certificates.flaw() {
+        tracing::warn!(
+            why,
+            "the command line and clients in Rust may refuse this node's certificate"
+        );
+    }
 }
 
 fn warn_of_expiry(certificates: &Certificates) {

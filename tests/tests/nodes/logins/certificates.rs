@@ -5,7 +5,9 @@ use std::time::SystemTime;
 
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient;
 use ticketrail_server::{Listeners, WrittenConfig, WrittenTls, run_on};
-use ticketrail_tls::{CLUSTER_NAME, Ca, ClientIdentity, Connector, Issued, NODE_NAME, Pem, Trust};
+use ticketrail_tls::{
+    CLUSTER_NAME, Ca, ClientIdentity, Connector, Issued, KeyPair, NODE_NAME, Pem, Trust,
+};
 use tokio::net::TcpListener;
 use tonic::Request;
 
@@ -93,6 +95,38 @@ async fn only_the_ca_for_clients_vouches_for_a_name() {
         let said = refused(answer, Reason::NotLoggedIn);
         assert!(said.contains(words), "{said}");
     }
+}
+
+#[tokio::test]
+async fn a_login_ends_with_its_certificate_and_a_renewed_one_gets_in_on_the_same_channel() {
+    let (settings, connector, ca) = of_a_new_ca();
+    let cluster = Cluster::start_closed_with_tls(vec![settings], connector.clone()).await;
+    cluster.user_with("shop", &[], certificate("shop")).await;
+    let file = cluster.folder().join("shop.pem");
+    let issue = |end| {
+        let issued = ca.issue_client("shop", valid().start..end).unwrap();
+        std::fs::write(&file, issued.certificate + &issued.key).unwrap();
+    };
+    issue(SystemTime::now() + Duration::from_secs(1));
+    let key = Pem::file(&file).unwrap();
+    let pair = KeyPair {
+        certificate: key.clone(),
+        key,
+    };
+    let connector = connector.with_identity(Some(ClientIdentity::read(&pair).unwrap()));
+    let channel = over_tls(endpoint(&cluster.nodes[0].client_address), connector);
+    let status = async || {
+        let mut client = ClusterServiceClient::new(channel.clone());
+        client.get_cluster(v1::GetClusterRequest {}).await
+    };
+    until("the expiry", async || {
+        status()
+            .await
+            .is_err_and(|refusal| refusal.message().contains("expired on"))
+    })
+    .await;
+    issue(valid().end);
+    until("a new login", async || status().await.is_ok()).await;
 }
 
 fn as_node_2<T>(request: T) -> Request<T> {
