@@ -27,6 +27,7 @@ mod node;
 mod panics;
 mod peer;
 mod quorum_loss;
+mod restart_check;
 mod run;
 mod spans;
 pub mod standard_error;

@@ -10,6 +10,7 @@ use crate::last_backup::LastBackup;
 use crate::metrics::Calls;
 use crate::peer::Peers;
 use crate::quorum_loss::QuorumLoss;
+use crate::restart_check::RestartCheck;
 use crate::spans::Spans;
 use crate::stopping::{Stopping, Streams};
 use crate::tls::Encryption;
@@ -48,6 +49,8 @@ pub(crate) struct Node {
     pub(crate) reachable_by_others: bool,
     /// Its TLS.
     pub(crate) encryption: Encryption,
+    /// Whether it would come back after a restart.
+    pub(crate) restart_check: Arc<RestartCheck>,
 }
 
 /// A [`Node`], shared.

@@ -12,7 +12,8 @@ pub(crate) enum Cluster {
     },
     /// Check whether the cluster keeps working if a node is stopped now
     ///
-    /// The exit code is 0 if the node can be stopped, and 3 if not.
+    /// It also checks that the node would come back with its settings file and certificates as they are now. The exit code is 0 if
+    /// the node can be stopped, and 3 if not.
     #[command(
         after_help = "Example, before the restart of node 2:\n  ticketrail cluster can-stop 2 --wait --timeout 10m"
     )]
@@ -22,6 +23,9 @@ pub(crate) enum Cluster {
         /// Wait until the node can be stopped, up to --timeout
         #[arg(long)]
         wait: bool,
+        /// Do not check the node's files: it stops for good, their change is meant, or they are for a newer release
+        #[arg(long)]
+        ignore_files: bool,
     },
     /// List the connected clients: their address, their node, and what they publish to and consume
     Clients {

@@ -35,6 +35,7 @@ use crate::metrics::{Connections, Started, Watched};
 use crate::node::{Node, SharedNode};
 use crate::peer::{Me, PeerEndpoint, Peers, without_pipelines};
 use crate::quorum_loss::QuorumLoss;
+use crate::restart_check::RestartCheck;
 use crate::spans::Spans;
 use crate::stopping::{Stopping, Streams};
 use crate::tls::{self, Encryption, PolicyFile};
@@ -67,6 +68,8 @@ impl Running {
         // From the first moment: a node that waits to join may wait for a right certificate.
         let reload = tls::reload_certificates(encryption.clone());
         peer_tasks.spawn(until(stop_peers.clone(), reload));
+        let restart_check = RestartCheck::new(&config, &encryption);
+        peer_tasks.spawn(until(stop_peers.clone(), Arc::clone(&restart_check).run()));
         // Like the others bound before anything else; and served, since what comes now may take long.
         if let Some(address) = &config.metrics.listen {
             let listener = super::bind(address).await?;
@@ -194,6 +197,7 @@ impl Running {
             clients: Arc::default(),
             reachable_by_others: !listens_on.is_ok_and(|own| own.ip().to_canonical().is_loopback()),
             encryption,
+            restart_check,
         });
         let mut running = Self {
             node,

@@ -25,6 +25,7 @@ use crate::log_throttle::LogThrottle;
 
 pub(crate) use change::{set_policy, why_not_ready};
 pub(crate) use policy_file::PolicyFile;
+pub(crate) use report::describe;
 pub(crate) use watch::{follow_policy, reload_certificates};
 
 /// The TLS of this node; by default it has none. Cheap to clone.
@@ -136,6 +137,27 @@ impl Encryption {
             Some(shared) if shared.between_nodes => TlsPolicy::Require,
             Some(_) => TlsPolicy::RequireForClients,
         }
+    }
+
+    /// Whether this node is still accepted after a restart with these certificates, or with none.
+    pub(crate) fn may_restart_with(&self, next: Option<&Certificates>) -> Result<(), String> {
+        let lacks = match (next, self.config()) {
+            (None, _) if self.refuses_plain(Party::Client) => {
+                "its settings have no `tls.certificate`"
+            }
+            (Some(next), _) if self.refuses_plain(Party::Node) && !next.is_between_nodes() => {
+                "`tls.between_nodes` is false"
+            }
+            (Some(next), Some(now)) => {
+                return next
+                    .may_restart_after(&now.certificates)
+                    .map_err(|why| why.to_string());
+            }
+            _ => return Ok(()),
+        };
+        Err(format!(
+            "the cluster requires TLS, but {lacks}: first run `ticketrail cluster tls allow-plain`"
+        ))
     }
 
     /// The policy in force on this node.

@@ -2,7 +2,7 @@
 
 use ticketrail_core::TlsPolicy;
 use ticketrail_proto::v1;
-use ticketrail_tls::{Certificate, Use};
+use ticketrail_tls::{Certificate, Certificates, Use};
 
 use super::Party;
 use crate::limits;
@@ -21,8 +21,6 @@ impl Node {
         let plain_peers = self.peers.plain_peers().into_iter();
         Some(v1::NodeTls {
             policy: policy.into(),
-            between_nodes: certificates.is_between_nodes(),
-            certificates: certificates.in_use().into_iter().map(in_use).collect(),
             reload_failure: failure.map(|why| why.to_string()).unwrap_or_default(),
             plain_peers: plain_peers
                 .map(|(node, why)| v1::PlainPeer {
@@ -30,13 +28,23 @@ impl Node {
                     why,
                 })
                 .collect(),
-            trusted_cas: certificates
-                .trusted_cas()
-                .into_iter()
-                .take(limits::CAS_TOLD_MAX)
-                .collect(),
             plain_client_count: self.clients.plain.connection_count(),
+            ..describe(certificates)
         })
+    }
+}
+
+/// The part that follows from the certificates alone.
+pub(crate) fn describe(certificates: &Certificates) -> v1::NodeTls {
+    v1::NodeTls {
+        between_nodes: certificates.is_between_nodes(),
+        certificates: certificates.in_use().into_iter().map(in_use).collect(),
+        trusted_cas: certificates
+            .trusted_cas()
+            .into_iter()
+            .take(limits::CAS_TOLD_MAX)
+            .collect(),
+        ..v1::NodeTls::default()
     }
 }
 

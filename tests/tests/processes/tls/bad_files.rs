@@ -130,11 +130,22 @@ pub(super) async fn a_running_node_keeps_its_certificate(site: &Site) {
     for (id, good, _) in &nodes {
         put(&cluster.settings_file(*id), good);
     }
+    can_stop_judges_the_files_as_they_are_now(site, &nodes[0].1, nodes[0].0).await;
     for (id, _, serial) in &nodes {
         let is_well = |tls: &NodeTls| tls.reload_failure.is_empty();
         let tls = cluster.tls_when(*id, "the good files", is_well).await;
         assert_eq!(&in_use(&tls, CertificateUse::Clients).serial_number, serial);
     }
+}
+
+async fn can_stop_judges_the_files_as_they_are_now(site: &Site, good: &str, id: NodeId) {
+    let can_stop = format!("ticketrail cluster can-stop {id}");
+    let patiently = format!("{can_stop} --wait --timeout 1m");
+    site.ok(&patiently).await;
+    Fault::AnotherCluster.put_in_place(site, id, good);
+    site.refused(&can_stop, &["must stay"]).await;
+    site.ok(&format!("{patiently} --ignore-files")).await;
+    put(&site.cluster.settings_file(id), good);
 }
 
 pub(super) async fn a_node_does_not_start_with_them(site: &Site) {

@@ -8,11 +8,14 @@ use ticketrail_client::proto::Node;
 use tokio::time::sleep;
 
 use super::super::Context;
+use super::comes_back;
 use crate::failure::{Effect, Failure, Result};
 use crate::show;
 use crate::units::show_count;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long a node may take to read its files again. After that its last check counts.
+const CHECK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node that did not speak to the leader for so long is away.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// One that lags by more would not help at once.
@@ -31,10 +34,12 @@ enum Verdict {
     NoSuchNode(Vec<u64>),
 }
 
-pub(super) async fn run(context: &Context, node: u64, wait: bool) -> Result {
-    let until = Instant::now() + context.global.timeout;
+pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: bool) -> Result {
+    let began = Instant::now();
+    let until = began + context.global.timeout;
     let mut told = None;
     loop {
+        let waited = began.elapsed();
         let answers = super::status::ask_members(context).await;
         if answers.newest().is_none()
             && let Some(error) = answers.first_error()
@@ -42,7 +47,23 @@ pub(super) async fn run(context: &Context, node: u64, wait: bool) -> Result {
         {
             return Err(Failure::from(error.clone()).with_effect(Effect::Nothing));
         }
-        match verdict(&answers, node) {
+        let mut verdict = verdict(&answers, node);
+        if let Verdict::Yes { .. } = verdict
+            && !ignore_files
+            && let Some(own) = answers.seen().find(|seen| seen.answering_node_id == node)
+        {
+            // A script copies the files, and asks at once.
+            if !comes_back::is_checked_within(own, waited) && waited < CHECK_WAIT_MAX {
+                sleep(LOOK_EVERY).await;
+                continue;
+            }
+            if let Some(why) = comes_back::why_not(own, answers.seen()) {
+                verdict = Verdict::No(format!(
+                    "its files would cut it off at a restart (--ignore-files skips this check): {why}"
+                ));
+            }
+        }
+        match verdict {
             Verdict::Yes { next } => return yes(context, node, next),
             Verdict::NoSuchNode(members) => {
                 let members: Vec<String> = members.iter().map(u64::to_string).collect();

@@ -2,6 +2,7 @@
 
 mod can_stop;
 mod clients;
+mod comes_back;
 mod members;
 mod openness;
 mod status;
@@ -18,7 +19,11 @@ pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
     match verb {
         Cluster::Status { watch: false } => status::show(context).await,
         Cluster::Status { watch: true } => status::watch(context).await,
-        Cluster::CanStop { node, wait } => can_stop::run(context, node, wait).await,
+        Cluster::CanStop {
+            node,
+            wait,
+            ignore_files,
+        } => can_stop::run(context, node, wait, ignore_files).await,
         Cluster::Clients {
             queue,
             publishes_to,
