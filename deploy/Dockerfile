@@ -24,6 +24,10 @@ RUN if [ ! -e ticketrail ]; then \
 
 # --- the image that runs ---
 FROM ${RUN_BASE}
+# Commands and a node that joins need the system's CAs for a public certificate. A build without a network goes on without them.
+RUN [ -s /etc/ssl/certs/ca-certificates.crt ] \
+    || { apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*; } \
+    || echo "warning: this image has no system CAs, so give it the CA of a public certificate as a file" >&2
 # The number is fixed, so that the files on a volume belong to the user of the next image, too.
 RUN groupadd --system --gid 10001 ticketrail \
     && useradd --system --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/ticketrail \

@@ -39,7 +39,7 @@ fi
 folder=$(mktemp -d)
 trap 'rm -rf --one-file-system "$folder"' EXIT
 say "debootstrap of $suite from $mirror"
-if ! debootstrap --variant=minbase "$suite" "$folder/root" "$mirror" >"$folder/log" 2>&1; then
+if ! debootstrap --variant=minbase --include=ca-certificates "$suite" "$folder/root" "$mirror" >"$folder/log" 2>&1; then
     tail -n 20 "$folder/log" >&2
     say "debootstrap failed"
     exit 1

@@ -62,7 +62,7 @@ Architecture: $architecture
 Maintainer: The Ticketrail authors <noreply@ticketrail.invalid>
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
 Depends: libc6 (>= ${libc#GLIBC_})
-Recommends: systemd
+Recommends: systemd, ca-certificates
 Section: net
 Priority: optional
 Description: replicated message broker
