@@ -208,3 +208,24 @@ async fn clients_see_a_certificate_of_certbot_and_nodes_their_own() {
     files.run(&issue(2));
     is_renewed(&mut cluster, &before).await;
 }
+
+#[test]
+fn the_manuals_hook_for_certbot_replaces_its_file_at_each_renewal() {
+    let page = include_str!("../../../../docs/tls.md");
+    let (_, rest) = page.split_once("--deploy-hook").unwrap();
+    let hook = rest.split('\'').nth(1).unwrap();
+    let hook = hook
+        .replace("-o ticketrail", "")
+        .replace("/etc/ticketrail", ".");
+    // The `install` of uutils cannot replace a file with what comes from a pipe.
+    assert!(!hook.contains("/dev/stdin"));
+    Files::made_by(&format!(
+        "RENEWED_LINEAGE=.
+        for round in 1 2; do
+            echo key $round > privkey.pem; echo chain $round > fullchain.pem
+            {hook}
+            cat privkey.pem fullchain.pem | cmp - public.pem
+            test $(stat -c %a public.pem) = 600
+        done"
+    ));
+}
