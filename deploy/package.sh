@@ -70,7 +70,7 @@ Description: replicated message broker
  program, which is server and command line, and a service that runs one node with the
  settings in /etc/ticketrail/ticketrail.toml.
 CONTROL
-install -m 0755 /dev/stdin "$root/DEBIAN/postinst" <<'SCRIPT'
+cat >"$root/DEBIAN/postinst" <<'SCRIPT'
 #!/bin/sh
 set -e
 if [ "$1" = configure ]; then
@@ -96,14 +96,14 @@ if [ "$1" = configure ]; then
     fi
 fi
 SCRIPT
-install -m 0755 /dev/stdin "$root/DEBIAN/prerm" <<'SCRIPT'
+cat >"$root/DEBIAN/prerm" <<'SCRIPT'
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
     systemctl disable --now ticketrail.service || true
 fi
 SCRIPT
-install -m 0755 /dev/stdin "$root/DEBIAN/postrm" <<'SCRIPT'
+cat >"$root/DEBIAN/postrm" <<'SCRIPT'
 #!/bin/sh
 set -e
 if [ -d /run/systemd/system ]; then
@@ -113,6 +113,8 @@ if [ "$1" = purge ] && [ -d /var/lib/ticketrail ]; then
     echo "ticketrail: the messages of this node stay in /var/lib/ticketrail; remove them by hand"
 fi
 SCRIPT
+
+chmod 0755 "$root"/DEBIAN/{postinst,prerm,postrm}
 
 mkdir -p "$to"
 file=$to/ticketrail_${version}_$architecture.deb
