@@ -138,6 +138,8 @@ pub(crate) const JOIN_UNREACHED_TELL: Duration = Duration::from_secs(2);
 pub(crate) const OWN_ADDRESS_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A node without a leader asks this often whether it still belongs to the cluster.
 pub(crate) const STANDING_LOOK: Duration = Duration::from_secs(1);
+/// The largest settings file. It may contain bundles of CAs.
+pub(crate) const SETTINGS_MIB_MAX: u64 = 16;
 /// After a restart of machines a majority waits so long for the other voters, unless `trust_disk` is set.
 pub(crate) const VOTERS_WAIT_MAX: Duration = Duration::from_secs(30);
 /// The file `past` is written so often while members acknowledge entries.

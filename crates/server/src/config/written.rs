@@ -206,21 +206,14 @@ impl WrittenConfig {
             path: path.to_owned(),
             why,
         };
-        let text = std::fs::read_to_string(path).map_err(|e| unreadable(e.to_string()))?;
+        let text = std::fs::File::open(path)
+            .and_then(|file| ticketrail_tls::text::read(file, crate::limits::SETTINGS_MIB_MAX))
+            .map_err(|e| unreadable(e.to_string()))?;
         Self::parse(&text).map_err(unreadable)
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        toml::from_str(text).map_err(|error: toml::de::Error| {
-            if !text.contains("-----BEGIN") {
-                return error.to_string();
-            }
-            // The error would quote its line or its value, which may be a key.
-            let before = error.span().and_then(|span| text.get(..span.start));
-            let line = before.unwrap_or_default().matches('\n').count() + 1;
-            let message = error.message().split(" \"").next().unwrap_or_default();
-            format!("line {line}: {message}. If the file is incomplete, copy it again")
-        })
+        toml::from_str(text).map_err(|error| super::mistake::in_settings(text, &error))
     }
 
     /// This, and where it says nothing, what `other` says.
