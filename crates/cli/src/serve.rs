@@ -136,7 +136,12 @@ pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
     let (path, test_segment_bytes) = (args.config.clone(), args.test_segment_bytes);
     let flags = written(args);
     let tls_flags = flags.tls.clone();
-    let mut config = flags.or(file).validate().map_err(|error| usage(&error))?;
+    let mut config = flags
+        .clone()
+        .or(file)
+        .validate()
+        .map_err(|error| usage(&error))?;
+    config.file = path.clone().map(|path| (path, flags));
     config.test_segment_bytes = test_segment_bytes;
     if let (Some(tls), Some(path)) = (&mut config.tls, path) {
         tls.follow_file(&path, tls_flags);
