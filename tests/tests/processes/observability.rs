@@ -5,6 +5,7 @@ pub(crate) mod certificates;
 mod full_node;
 pub(crate) mod http;
 mod prometheus;
+mod quotas;
 mod streams;
 
 use std::collections::BTreeMap;
