@@ -38,11 +38,15 @@ type UserServiceClient interface {
 	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 	//
 	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-	// These end no later than that password does.
+	// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+	//
+	// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+	// secrets of one kind, the oldest of them ends.
 	AddSecret(ctx context.Context, in *AddSecretRequest, opts ...grpc.CallOption) (*AddSecretResponse, error)
 	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 	//
-	// A user needs no right to end, at once, the token with which it logged in.
+	// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+	// of its tokens.
 	//
 	// Errors:
 	//
@@ -51,8 +55,10 @@ type UserServiceClient interface {
 	// Says whether a user has a right on a name, and by which permission.
 	ExplainAccess(ctx context.Context, in *ExplainAccessRequest, opts ...grpc.CallOption) (*ExplainAccessResponse, error)
 	// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+	// Needs the right `audit`.
 	ListAuditEntries(ctx context.Context, in *ListAuditEntriesRequest, opts ...grpc.CallOption) (*ListAuditEntriesResponse, error)
 	// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+	// Needs the right `audit`.
 	GetLoginActivity(ctx context.Context, in *GetLoginActivityRequest, opts ...grpc.CallOption) (*GetLoginActivityResponse, error)
 }
 
@@ -188,11 +194,15 @@ type UserServiceServer interface {
 	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 	//
 	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-	// These end no later than that password does.
+	// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+	//
+	// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+	// secrets of one kind, the oldest of them ends.
 	AddSecret(context.Context, *AddSecretRequest) (*AddSecretResponse, error)
 	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 	//
-	// A user needs no right to end, at once, the token with which it logged in.
+	// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+	// of its tokens.
 	//
 	// Errors:
 	//
@@ -201,8 +211,10 @@ type UserServiceServer interface {
 	// Says whether a user has a right on a name, and by which permission.
 	ExplainAccess(context.Context, *ExplainAccessRequest) (*ExplainAccessResponse, error)
 	// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+	// Needs the right `audit`.
 	ListAuditEntries(context.Context, *ListAuditEntriesRequest) (*ListAuditEntriesResponse, error)
 	// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+	// Needs the right `audit`.
 	GetLoginActivity(context.Context, *GetLoginActivityRequest) (*GetLoginActivityResponse, error)
 	mustEmbedUnimplementedUserServiceServer()
 }

@@ -26,6 +26,10 @@ impl Right {
             Self::Configure => "configure",
             Self::Operate => "operate",
             Self::Admin => "admin",
+            Self::Redrive => "redrive",
+            Self::Pause => "pause",
+            Self::Backup => "backup",
+            Self::Audit => "audit",
         }
     }
 
@@ -33,6 +37,31 @@ impl Right {
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Self::all().find(|right| right.word() == word)
+    }
+
+    /// Whether it holds for the whole cluster, and so takes no pattern.
+    #[must_use]
+    pub const fn is_cluster_wide(self) -> bool {
+        matches!(self, Self::Admin | Self::Backup | Self::Audit)
+    }
+
+    /// Whether it can be limited to some consumer groups.
+    #[must_use]
+    pub const fn takes_groups(self) -> bool {
+        matches!(
+            self,
+            Self::Consume | Self::Operate | Self::Redrive | Self::Pause
+        )
+    }
+
+    /// Whether a user with this right also has the other one, on the same names.
+    #[must_use]
+    pub fn includes(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Admin, _) | (Self::Operate, Self::Redrive | Self::Pause) => true,
+            (_, Self::Watch) => !self.is_cluster_wide(),
+            _ => self == other,
+        }
     }
 }
 

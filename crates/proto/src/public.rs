@@ -92,6 +92,10 @@ pub fn right(right: core::Right) -> v1::Right {
         core::Right::Configure => v1::Right::Configure,
         core::Right::Operate => v1::Right::Operate,
         core::Right::Admin => v1::Right::Admin,
+        core::Right::Redrive => v1::Right::Redrive,
+        core::Right::Pause => v1::Right::Pause,
+        core::Right::Backup => v1::Right::Backup,
+        core::Right::Audit => v1::Right::Audit,
     }
 }
 

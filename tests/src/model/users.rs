@@ -28,7 +28,7 @@ pub(super) fn at_first() -> Users {
         name: ANONYMOUS.to_owned(),
         description: String::new(),
         disabled: false,
-        permissions: Right::ALL.map(on_everything).to_vec(),
+        permissions: Right::BROAD.map(on_everything).to_vec(),
         secrets: Vec::new(),
         max_connections: 0,
         key: 0,
@@ -48,7 +48,12 @@ pub(super) fn may(user: &UserRow, right: Right, [namespace, name, group]: [&str;
             "" => right == Right::Watch,
             group => matches(&p.group, group),
         };
-        ([right, Right::Admin].contains(&p.right) || right == Right::Watch)
+        let is_part = match right {
+            Right::Watch => ![Right::Backup, Right::Audit].contains(&p.right),
+            Right::Redrive | Right::Pause => p.right == Right::Operate,
+            _ => false,
+        };
+        ([right, Right::Admin].contains(&p.right) || is_part)
             && matches(&p.namespace, namespace)
             && matches(&p.name, name)
             && (p.group.is_empty() || is_in_its_groups)
@@ -277,7 +282,9 @@ fn with_more(there: Vec<Permission>, new: &[Permission]) -> Result<Vec<Permissio
 
 fn check_permission(p: &Permission) -> Result<(), Rejection> {
     let is_pattern = |text: &str| is_text(text, limits::PATTERN_BYTES_MAX);
-    let may_have_a_group = [Right::Consume, Right::Operate].contains(&p.right);
+    let may_have_a_group =
+        [Right::Consume, Right::Operate, Right::Redrive, Right::Pause].contains(&p.right);
+    let is_on_names = ![Right::Admin, Right::Backup, Right::Audit].contains(&p.right);
     let is_everything = p.namespace == "*" && p.name == "*";
     let rules = [
         ("permission.namespace", is_pattern(&p.namespace)),
@@ -286,7 +293,7 @@ fn check_permission(p: &Permission) -> Result<(), Rejection> {
             "permission.group",
             p.group.is_empty() || is_pattern(&p.group) && may_have_a_group,
         ),
-        ("permission.right", p.right != Right::Admin || is_everything),
+        ("permission.right", is_on_names || is_everything),
     ];
     match rules.into_iter().find(|(_, holds)| !holds) {
         Some((field, _)) => Err(invalid(field)),

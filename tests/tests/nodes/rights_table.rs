@@ -113,15 +113,18 @@ impl Line {
     fn allows(&self, who: &Who) -> bool {
         let is_enough = |has: &[Right]| {
             let includes = |wanted: &Right| {
-                let gives = |one: &Right| one == wanted || *one == Right::Admin;
-                has.iter().any(|one| gives(one) || *wanted == Right::Watch)
+                has.iter().any(|one| match (one, wanted) {
+                    (Right::Admin, _) | (Right::Operate, Right::Redrive | Right::Pause) => true,
+                    (Right::Backup | Right::Audit, Right::Watch) => false,
+                    _ => one == wanted || *wanted == Right::Watch,
+                })
             };
             self.needs.iter().any(|all| all.iter().all(includes))
         };
         self.needs.is_empty()
             || match who {
                 Who::With(rights) => is_enough(rights),
-                Who::OnOtherNames if self.somewhere => is_enough(&shop::all_but_admin()),
+                Who::OnOtherNames if self.somewhere => is_enough(&shop::rights_on_names()),
                 Who::OnOtherNames | Who::InAnotherNamespace => is_enough(&[]),
                 Who::Anonymous => false,
             }

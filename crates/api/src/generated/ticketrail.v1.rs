@@ -13720,13 +13720,13 @@ pub struct Permission {
     /// The right.
     #[prost(enumeration = "Right", tag = "1")]
     pub right: i32,
-    /// A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN it means `*`, which is all that it may be.
+    /// A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN and its parts it means `*`, which is all that it may be.
     #[prost(string, tag = "2")]
     pub namespace: ::prost::alloc::string::String,
-    /// A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN it is empty or `*`.
+    /// A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN and its parts it is empty or `*`.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
-    /// A pattern of consumer groups, only for RIGHT_CONSUME and RIGHT_OPERATE. Empty means the queue itself and all its groups.
+    /// A pattern of consumer groups, only for RIGHT_CONSUME, RIGHT_OPERATE and its parts. Empty means the queue itself and all its groups.
     #[prost(string, tag = "4")]
     pub group: ::prost::alloc::string::String,
 }
@@ -13748,6 +13748,9 @@ pub struct Secret {
     /// For a certificate, the name that it must have.
     #[prost(string, tag = "5")]
     pub certificate_name: ::prost::alloc::string::String,
+    /// For a session (see AddSecret), the id of its password. Since release 0.4.0.
+    #[prost(string, tag = "6")]
+    pub session_of: ::prost::alloc::string::String,
 }
 /// A secret to add.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -13792,7 +13795,7 @@ pub struct User {
     /// Up to 100 permissions. The user may do what any of them allows.
     #[prost(message, repeated, tag = "4")]
     pub permissions: ::prost::alloc::vec::Vec<Permission>,
-    /// Up to 32 secrets, the oldest first. One that has ended is listed until the next change of the user.
+    /// Its secrets, the oldest first. One that has ended is listed until the next change of the user.
     #[prost(message, repeated, tag = "5")]
     pub secrets: ::prost::alloc::vec::Vec<Secret>,
     /// How many connections it may have on each node. 0 means no limit of its own.
@@ -14161,7 +14164,7 @@ pub struct AccessCount {
     #[prost(message, optional, tag = "8")]
     pub last_at: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// A kind of access. Each right includes `watch` on the same names.
+/// A kind of access. Each right except `backup` and `audit` includes `watch` on the same names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Right {
@@ -14181,6 +14184,14 @@ pub enum Right {
     Operate = 6,
     /// Everything, in the whole cluster: also users, namespaces, nodes and backups.
     Admin = 7,
+    /// A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below.
+    Redrive = 8,
+    /// A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases.
+    Pause = 9,
+    /// A part of RIGHT_ADMIN: make a backup, which contains all messages.
+    Backup = 10,
+    /// A part of RIGHT_ADMIN: read the audit log and the activity of logins.
+    Audit = 11,
 }
 impl Right {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -14197,6 +14208,10 @@ impl Right {
             Self::Configure => "RIGHT_CONFIGURE",
             Self::Operate => "RIGHT_OPERATE",
             Self::Admin => "RIGHT_ADMIN",
+            Self::Redrive => "RIGHT_REDRIVE",
+            Self::Pause => "RIGHT_PAUSE",
+            Self::Backup => "RIGHT_BACKUP",
+            Self::Audit => "RIGHT_AUDIT",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -14210,6 +14225,10 @@ impl Right {
             "RIGHT_CONFIGURE" => Some(Self::Configure),
             "RIGHT_OPERATE" => Some(Self::Operate),
             "RIGHT_ADMIN" => Some(Self::Admin),
+            "RIGHT_REDRIVE" => Some(Self::Redrive),
+            "RIGHT_PAUSE" => Some(Self::Pause),
+            "RIGHT_BACKUP" => Some(Self::Backup),
+            "RIGHT_AUDIT" => Some(Self::Audit),
             _ => None,
         }
     }
@@ -14513,7 +14532,10 @@ pub mod user_service_client {
         /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
         ///
         /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        /// These end no later than that password does.
+        /// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+        ///
+        /// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+        /// secrets of one kind, the oldest of them ends.
         pub async fn add_secret(
             &mut self,
             request: impl tonic::IntoRequest<super::AddSecretRequest>,
@@ -14540,7 +14562,8 @@ pub mod user_service_client {
         }
         /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
         ///
-        /// A user needs no right to end, at once, the token with which it logged in.
+        /// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+        /// of its tokens.
         ///
         /// Errors:
         ///
@@ -14595,6 +14618,7 @@ pub mod user_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        /// Needs the right `audit`.
         pub async fn list_audit_entries(
             &mut self,
             request: impl tonic::IntoRequest<super::ListAuditEntriesRequest>,
@@ -14622,6 +14646,7 @@ pub mod user_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        /// Needs the right `audit`.
         pub async fn get_login_activity(
             &mut self,
             request: impl tonic::IntoRequest<super::GetLoginActivityRequest>,
@@ -14714,7 +14739,10 @@ pub mod user_service_server {
         /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
         ///
         /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        /// These end no later than that password does.
+        /// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+        ///
+        /// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+        /// secrets of one kind, the oldest of them ends.
         async fn add_secret(
             &self,
             request: tonic::Request<super::AddSecretRequest>,
@@ -14724,7 +14752,8 @@ pub mod user_service_server {
         >;
         /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
         ///
-        /// A user needs no right to end, at once, the token with which it logged in.
+        /// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+        /// of its tokens.
         ///
         /// Errors:
         ///
@@ -14745,6 +14774,7 @@ pub mod user_service_server {
             tonic::Status,
         >;
         /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        /// Needs the right `audit`.
         async fn list_audit_entries(
             &self,
             request: tonic::Request<super::ListAuditEntriesRequest>,
@@ -14753,6 +14783,7 @@ pub mod user_service_server {
             tonic::Status,
         >;
         /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        /// Needs the right `audit`.
         async fn get_login_activity(
             &self,
             request: tonic::Request<super::GetLoginActivityRequest>,

@@ -16,6 +16,13 @@ pub struct On<'a> {
 }
 
 impl<'a> On<'a> {
+    /// What a cluster-wide right is wanted on.
+    pub const CLUSTER: Self = Self {
+        namespace: "*",
+        name: "*",
+        group: "",
+    };
+
     /// A queue, stream or exchange.
     #[must_use]
     pub fn name(namespace: &'a str, name: &'a str) -> Self {

@@ -1,6 +1,6 @@
 //! How open a cluster is.
 
-use ticketrail_core::{Permission, UserRow};
+use ticketrail_core::{Permission, Right, UserRow};
 
 /// What a client without a login may do, from the least to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +20,8 @@ impl OpenTo {
     #[must_use]
     pub fn of(row: &UserRow) -> Self {
         let is_on_all = |permission: &Permission| {
-            permission.namespace == "*"
+            permission.right.includes(Right::Watch)
+                && permission.namespace == "*"
                 && permission.name == "*"
                 && matches!(permission.group.as_str(), "" | "*")
         };

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use ticketrail_core::Act;
+use ticketrail_core::{Act, Right};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_raft::Source;
 use tokio::time::{Instant, timeout_at};
 
 use super::on_behalf::OnBehalf;
+use crate::access::On;
 use crate::runtime::half_way;
 
 /// Who asks for a copy and gets none asks again after so long.
@@ -20,9 +21,9 @@ impl OnBehalf {
     /// was confirmed before this call.
     ///
     /// # Errors
-    /// The caller is no administrator; no leader in time; too many copies are made already, or this one was not made in time.
+    /// The caller lacks the right `backup`; no leader in time; too many copies are made already, or this one was not made in time.
     pub async fn export(&self, deadline: Instant) -> Result<Source, Problem> {
-        self.caller().require_admin().await?;
+        self.caller().require(Right::Backup, On::CLUSTER).await?;
         self.log().read_barrier(deadline).await?;
         self.try_to_note(
             self.caller().act_in_cluster("Backup", "", String::new()),

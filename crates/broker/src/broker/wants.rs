@@ -92,12 +92,12 @@ impl Wants {
     fn to_update(update: &UpdateQueue) -> Self {
         let (namespace, name) = (&update.namespace, &update.queue);
         if pauses(&update.changes).is_some() {
-            return Self::on(Right::Operate, namespace, name);
+            return Self::on(Right::Pause, namespace, name);
         }
         let target = update.changes.dead_letter.as_ref().and_then(Option::as_ref);
         let wants = Self::to_create_queue(namespace, name, target);
         match update.changes.paused {
-            Some(_) => wants.and(Right::Operate, name),
+            Some(_) => wants.and(Right::Pause, name),
             None => wants,
         }
     }
@@ -150,7 +150,7 @@ impl OnBehalf {
             Command::UpdateLabels(c) => Wants::to_label(&c.namespace, &c.subject),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),
             Command::SeekGroup(c) => operate(&c.namespace, &c.name),
-            Command::EndLeases(c) => operate(&c.namespace, &c.queue),
+            Command::EndLeases(c) => Wants::on(Right::Pause, &c.namespace, &c.queue),
             Command::RemoveMessages(c) => {
                 operate(&c.namespace, &c.queue).sending(&c.queue, c.to_queue.as_deref())
             }
@@ -159,7 +159,7 @@ impl OnBehalf {
                     JobTask::Redrive { to } => to.as_ref().map(target_name),
                     JobTask::Delete | JobTask::Undo { .. } => None,
                 };
-                operate(&c.namespace, &c.queue).sending(&c.queue, target)
+                Wants::on(right_for_job(&c.task), &c.namespace, &c.queue).sending(&c.queue, target)
             }
             _ => Wants::of("", Want::Admin),
         }
@@ -220,6 +220,14 @@ impl OnBehalf {
             let queue = state.queue(namespace, name).filter(|view| view.exclusive);
             queue.is_some_and(|view| state.sessions_of(view.id).any(|one| one.user == user))
         })
+    }
+}
+
+/// The right to start such a job, and to pause, resume or cancel it.
+pub(crate) fn right_for_job(task: &JobTask) -> Right {
+    match task {
+        JobTask::Redrive { .. } | JobTask::Undo { .. } => Right::Redrive,
+        JobTask::Delete => Right::Operate,
     }
 }
 

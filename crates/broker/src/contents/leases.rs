@@ -59,7 +59,7 @@ impl OnBehalf {
         deadline: Instant,
     ) -> Result<Written<u64>, Problem> {
         // What is granted again meanwhile is not meant.
-        let held = self.read_queue_as(Right::Operate, namespace, queue, deadline, |_, view| {
+        let held = self.read_queue_as(Right::Pause, namespace, queue, deadline, |_, view| {
             view.in_flight
         });
         let held = held.await?;

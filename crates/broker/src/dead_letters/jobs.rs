@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::broker::on_behalf::OnBehalf;
 use crate::broker::state::{Written, done};
+use crate::broker::wants::right_for_job;
 use crate::broker::wants::target_name;
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::ANSWER_BYTES_MAX;
@@ -85,8 +86,10 @@ impl OnBehalf {
         change: JobChange,
         deadline: Instant,
     ) -> Result<Written<()>, Problem> {
-        let queue = self.job(namespace, job, deadline).await?.queue_name;
-        self.require(Right::Operate, namespace, &queue).await?;
+        let row = self.job(namespace, job, deadline).await?;
+        let queue = row.queue_name;
+        self.require(right_for_job(&row.task), namespace, &queue)
+            .await?;
         let action = match change {
             JobChange::Pause => "PauseJob",
             JobChange::Resume => "ResumeJob",

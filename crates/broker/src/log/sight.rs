@@ -142,6 +142,7 @@ impl Sight {
         name: fn(&T) -> &'a str,
     ) -> impl Iterator<Item = T> + 'a {
         let permissions = self.0.permissions.iter();
+        let permissions = permissions.filter(|given| given.right.includes(Right::Watch));
         let here = permissions.filter(|given| pattern_matches(&given.namespace, namespace));
         let spans = spans(here.map(|given| given.name.as_str()));
         spans.into_iter().flat_map(move |span| {

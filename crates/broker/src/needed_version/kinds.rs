@@ -3,8 +3,8 @@
 
 use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, STREAMS,
-    TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, NARROW_RIGHTS,
+    STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, ExchangeType, JobTask, OnKeyFailure, OnReject,
@@ -164,5 +164,9 @@ pub(super) fn right(right: Right) -> Needs {
         | Right::Configure
         | Right::Operate
         | Right::Admin => A_USER,
+        Right::Redrive => since(NARROW_RIGHTS, "the right `redrive`"),
+        Right::Pause => since(NARROW_RIGHTS, "the right `pause`"),
+        Right::Backup => since(NARROW_RIGHTS, "the right `backup`"),
+        Right::Audit => since(NARROW_RIGHTS, "the right `audit`"),
     }
 }

@@ -1,9 +1,10 @@
 //! Reading the audit log.
 
-use ticketrail_core::{AuditRow, State, WallTime, pattern_matches};
+use ticketrail_core::{AuditRow, Right, State, WallTime, pattern_matches};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
+use crate::access::On;
 use crate::broker::OnBehalf;
 
 /// Rows that one page looks at. No entry is applied meanwhile.
@@ -52,7 +53,7 @@ impl OnBehalf {
         count: usize,
         deadline: Instant,
     ) -> Result<AuditPage, Problem> {
-        self.caller().require_admin().await?;
+        self.caller().require(Right::Audit, On::CLUSTER).await?;
         self.read(deadline, |state| page(state, query, count)).await
     }
 }

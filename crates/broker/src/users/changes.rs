@@ -183,8 +183,8 @@ fn update_words(update: &UpdateUser) -> Vec<String> {
 fn permission_words(verb: &str, permissions: &[Permission]) -> Option<String> {
     let words = |one: &Permission| {
         let (right, name, namespace) = (one.right.word(), &one.name, &one.namespace);
-        match (one.right, one.group.as_str()) {
-            (Right::Admin, _) => right.to_owned(),
+        match (one.right.is_cluster_wide(), one.group.as_str()) {
+            (true, _) => right.to_owned(),
             (_, "") => format!("{right} `{name}` in `{namespace}`"),
             (_, group) => format!("{right} group `{group}` of `{name}` in `{namespace}`"),
         }

@@ -1,6 +1,6 @@
 //! Why a user may do something, or may not.
 
-use ticketrail_core::{Permission, Right, UserRow, pattern_matches};
+use ticketrail_core::{Permission, UserRow, pattern_matches};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
@@ -49,7 +49,7 @@ fn explain(row: &UserRow, wanted: &Permission) -> ExplainedAccess {
 /// How many parts fit, and then how far the names agree.
 fn likeness(permission: &Permission, wanted: &Permission) -> (usize, usize) {
     let fits = [
-        permission.right == wanted.right || wanted.right == Right::Watch,
+        permission.right.includes(wanted.right),
         pattern_matches(&permission.namespace, &wanted.namespace),
         pattern_matches(&permission.name, &wanted.name),
     ];

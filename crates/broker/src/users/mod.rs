@@ -10,10 +10,11 @@ pub(crate) mod secrets;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_core::{Rejection, UserRow};
+use ticketrail_core::{Rejection, Right, UserRow};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout};
 
+use crate::access::On;
 use crate::access::activity::LoginActivity;
 use crate::broker::OnBehalf;
 use crate::input::limits::USER_NAME_BYTES_MAX;
@@ -64,9 +65,9 @@ impl OnBehalf {
     /// What this node has seen of one user, or of all if the name is empty.
     ///
     /// # Errors
-    /// The caller is no administrator.
+    /// The caller lacks the right `audit`.
     pub async fn login_activity(&self, user: &str) -> Result<LoginActivity, Problem> {
-        self.caller().require_admin().await?;
+        self.caller().require(Right::Audit, On::CLUSTER).await?;
         Ok(self.access().activity.report(user, self.log().wall_now()))
     }
 

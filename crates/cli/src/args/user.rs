@@ -11,13 +11,17 @@ use crate::units::parse_duration;
 
 const ALLOW_HELP: &str = "\
 Rights:
-  watch      see settings, counts and consumers, but no message; every other right includes it
+  watch      see settings, counts and consumers, but no message; every right on names includes it
   publish    publish messages
   consume    receive and settle messages; on an exchange, bind a queue to it
   peek       read messages and dead letters without taking them
   configure  create, change and delete queues, exchanges and bindings
   operate    purge, pause, end leases, redrive, set labels, manage consumer groups
+  redrive    of operate, only: redrive dead letters, and stop or undo that
+  pause      of operate, only: pause, resume, end leases
   admin      everything in the cluster, also users, namespaces, nodes and backups; takes no pattern
+  backup     of admin, only: make backups; takes no pattern
+  audit      of admin, only: read the audit log and the refusals; takes no pattern
 
 Examples:
   ticketrail user allow billing publish 'orders*'
@@ -96,7 +100,7 @@ pub(crate) enum User {
         /// The right
         #[arg(value_parser = parse_right)]
         right: Right,
-        /// The queue or exchange. `admin` needs none
+        /// The queue or exchange. `admin`, `backup` and `audit` need none
         queue: Option<String>,
         /// A consumer group of that stream
         #[arg(long)]
@@ -236,13 +240,13 @@ pub(crate) struct UserSettings {
 pub(crate) struct Permissions {
     /// The user
     pub(crate) name: String,
-    /// The rights, separated by commas: watch, publish, consume, peek, configure, operate, admin
+    /// The rights, separated by commas: watch, publish, consume, peek, configure, operate, redrive, pause, admin, backup, audit
     #[arg(value_parser = parse_rights)]
     pub(crate) rights: Rights,
     /// Names of queues and exchanges, or their beginnings followed by `*`. Quote a `*` for the shell. --namespace takes a pattern, too
     #[arg(value_name = "PATTERN")]
     pub(crate) patterns: Vec<String>,
-    /// For consume and operate: only in the consumer groups that match this pattern
+    /// For consume, operate, redrive and pause: only in the consumer groups that match this pattern
     #[arg(long, value_name = "PATTERN")]
     pub(crate) group: Option<String>,
 }
@@ -289,7 +293,10 @@ mod tests {
         assert_eq!(parse_rights("peek, publish,peek"), Ok(both));
         for (typed, meant) in [("pubish", "`publish`?"), ("watch,read", "`consume`?")] {
             let told = parse_rights(typed).unwrap_err();
-            assert!(told.contains(meant) && told.ends_with("admin"), "{told}");
+            assert!(
+                told.contains(meant) && told.contains("operate, admin"),
+                "{told}"
+            );
         }
         assert!(parse_rights("").is_err() && parse_rights("all,peek").is_err());
     }

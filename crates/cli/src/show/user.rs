@@ -21,17 +21,18 @@ pub(crate) struct Grant<'a> {
     pub(crate) group: &'a str,
 }
 
-/// `admin` comes first, and stands alone.
+/// Cluster-wide rights come first, and each stands alone.
 pub(crate) fn grants<'a>(permissions: impl IntoIterator<Item = &'a Permission>) -> Vec<Grant<'a>> {
     let mut on: BTreeMap<_, BTreeSet<Right>> = BTreeMap::new();
     for one in permissions {
         let names = (&*one.namespace, &*one.name, &*one.group);
-        let key = (one.right() != Right::Admin, names);
+        let alone = Some(one.right()).filter(|right| right.is_cluster_wide());
+        let key = (alone.is_none(), alone, names);
         on.entry(key).or_default().insert(one.right());
     }
     let grants = on
         .into_iter()
-        .map(|((_, (namespace, name, group)), rights)| Grant {
+        .map(|((_, _, (namespace, name, group)), rights)| Grant {
             rights: rights.into_iter().collect(),
             namespace,
             name,
@@ -41,14 +42,17 @@ pub(crate) fn grants<'a>(permissions: impl IntoIterator<Item = &'a Permission>) 
 }
 
 impl Grant<'_> {
-    pub(crate) fn is_admin(&self) -> bool {
-        self.rights == [Right::Admin]
+    pub(crate) fn is_cluster_wide(&self) -> bool {
+        self.rights.iter().any(|right| right.is_cluster_wide())
     }
 
     /// What follows "may": "publish `orders*` in namespace `shop`".
     pub(crate) fn in_words(&self) -> String {
-        if self.is_admin() {
-            return "administer the cluster".to_owned();
+        match self.rights[..] {
+            [Right::Admin] => return "administer the cluster".to_owned(),
+            [Right::Backup] => return "make backups".to_owned(),
+            [Right::Audit] => return "read the audit log".to_owned(),
+            _ => {}
         }
         let rights = rights(&self.rights, ", ");
         // Only in a refusal, where any name would have done.
@@ -69,7 +73,7 @@ impl Grant<'_> {
     pub(crate) fn command(&self, verb: &str, user: &str, here: &str) -> String {
         let (user, rights) = (quoted(user), rights(&self.rights, ","));
         let mut command = format!("ticketrail user {verb} {user} {rights}");
-        if self.is_admin() {
+        if self.is_cluster_wide() {
             return command;
         }
         command += &format!(" {}", quoted(self.name));

@@ -35,8 +35,8 @@ pub(super) async fn is_shut_out(client: &Client) -> bool {
 
 /// A permission in the form in which the cluster keeps it, so that two can be compared.
 pub(super) fn permission(right: Right, namespace: &str, name: &str, group: &str) -> Permission {
-    let (namespace, name, group) = match (right, namespace) {
-        (Right::Admin, _) => ("*", "*", ""),
+    let (namespace, name, group) = match (right.is_cluster_wide(), namespace) {
+        (true, _) => ("*", "*", ""),
         (_, "") => ("default", name, group),
         _ => (namespace, name, group),
     };
@@ -48,17 +48,12 @@ pub(super) fn permission(right: Right, namespace: &str, name: &str, group: &str)
     }
 }
 
-/// Whether a right brings another along.
-pub(super) fn includes(right: Right, other: Right) -> bool {
-    right == other || right == Right::Admin || other == Right::Watch
-}
-
 /// Whether `own` allows all that `wanted` does.
 pub(super) fn covers(own: &Permission, wanted: &Permission) -> bool {
     // Who works in some groups may watch their stream.
     let is_stream_watched = wanted.right() == Right::Watch && wanted.group.is_empty();
     let is_in_groups = !wanted.group.is_empty() && matches(&own.group, &wanted.group);
-    includes(own.right(), wanted.right())
+    own.right().includes(wanted.right())
         && matches(&own.namespace, &wanted.namespace)
         && matches(&own.name, &wanted.name)
         && (own.group.is_empty() || is_stream_watched || is_in_groups)
@@ -67,7 +62,7 @@ pub(super) fn covers(own: &Permission, wanted: &Permission) -> bool {
 /// Whether `own` allows anything of what `wanted` does.
 pub(super) fn overlaps(own: &Permission, wanted: &Permission) -> bool {
     let meet = |one: &str, other: &str| matches(one, other) || matches(other, one);
-    includes(own.right(), wanted.right())
+    own.right().includes(wanted.right())
         && meet(&own.namespace, &wanted.namespace)
         && meet(&own.name, &wanted.name)
         && (own.group.is_empty() || wanted.group.is_empty() || meet(&own.group, &wanted.group))

@@ -8,7 +8,7 @@ use crate::command::{CreateUser, DeleteUser, UpdateUser};
 use crate::data::id::UserId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::permission::{Permission, Right};
+use crate::data::permission::Permission;
 use crate::data::user::UserRow;
 use crate::state::State;
 
@@ -163,13 +163,14 @@ fn check_permission(permission: &Permission) -> Result<(), Rejection> {
     if !permission.group.is_empty() {
         check_pattern("permission.group", &permission.group)?;
         check(
-            matches!(permission.right, Right::Consume | Right::Operate),
+            permission.right.takes_groups(),
             "permission.group",
             "be left out: only `consume` and `operate` can be limited to groups",
         )?;
     }
     check(
-        permission.right != Right::Admin || *permission == Permission::everywhere(Right::Admin),
+        !permission.right.is_cluster_wide()
+            || *permission == Permission::everywhere(permission.right),
         "permission.right",
         "not be `admin` on some names: it holds for the whole cluster",
     )

@@ -17,8 +17,8 @@
 //! | --- | --- |
 //! | `permission.namespace`, then `permission.name` | `be a pattern of 1 to 256 bytes without control characters` |
 //! | `permission.group`, unless it is empty | the same |
-//! | `permission.group`, unless it is empty | ``be left out: only `consume` and `operate` can be limited to groups`` |
-//! | `permission.right`, for `Admin` | ``not be `admin` on some names: it holds for the whole cluster`` (both patterns must be `*`) |
+//! | `permission.group`, unless it is empty | ``be left out: only `consume` and `operate` can be limited to groups`` (and so can the parts of `operate`) |
+//! | `permission.right`, for `Admin` and its parts | ``not be `admin` on some names: it holds for the whole cluster`` (both patterns must be `*`) |
 //!
 //! A [`NewSecret`] is checked in this order. All are `InvalidField`. A secret is *taken* while any user lists it, unless the command drops it
 //! because it has ended.

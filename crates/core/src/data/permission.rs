@@ -5,7 +5,7 @@ use alloc::string::String;
 /// The pattern that matches every name.
 const EVERYTHING: &str = "*";
 
-/// A kind of access. Each includes `Watch` on the same names, and `Admin` includes all.
+/// A kind of access. Some [include](Right::includes) others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Right {
     /// See that a queue or exchange exists, its settings and its counts.
@@ -22,6 +22,14 @@ pub enum Right {
     Operate,
     /// Everything, in the whole cluster.
     Admin,
+    /// The part of `Operate` that redrives dead letters.
+    Redrive,
+    /// The part of `Operate` that pauses and resumes deliveries, and ends leases.
+    Pause,
+    /// The part of `Admin` that makes backups.
+    Backup,
+    /// The part of `Admin` that reads the audit log and the activity of logins.
+    Audit,
 }
 
 /// A right on the names that match some patterns: see [`pattern_matches`].
@@ -29,11 +37,11 @@ pub enum Right {
 pub struct Permission {
     /// The right.
     pub right: Right,
-    /// A pattern of namespaces; never empty, and `*` for `Admin`.
+    /// A pattern of namespaces; never empty, and `*` for a cluster-wide right.
     pub namespace: String,
-    /// A pattern of queues and exchanges; never empty, and `*` for `Admin`.
+    /// A pattern of queues and exchanges; never empty, and `*` for a cluster-wide right.
     pub name: String,
-    /// A pattern of consumer groups, only for `Consume` and `Operate`. The right then holds only in these groups, and `Watch` holds for them
+    /// A pattern of consumer groups, if the right [takes one](Right::takes_groups). The right then holds only in these groups, and `Watch` holds for them
     /// and their stream. Empty means the queue itself and all its groups.
     pub group: String,
 }
@@ -50,7 +58,22 @@ pub fn pattern_matches(pattern: &str, name: &str) -> bool {
 
 impl Right {
     /// All rights, ascending.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 11] = [
+        Self::Watch,
+        Self::Publish,
+        Self::Consume,
+        Self::Peek,
+        Self::Configure,
+        Self::Operate,
+        Self::Admin,
+        Self::Redrive,
+        Self::Pause,
+        Self::Backup,
+        Self::Audit,
+    ];
+
+    /// The rights that version 3 knows, ascending. They include the others.
+    pub const BROAD: [Self; 7] = [
         Self::Watch,
         Self::Publish,
         Self::Consume,
@@ -71,11 +94,36 @@ impl Right {
             Self::Configure => "configure",
             Self::Operate => "operate",
             Self::Admin => "admin",
+            Self::Redrive => "redrive",
+            Self::Pause => "pause",
+            Self::Backup => "backup",
+            Self::Audit => "audit",
         }
     }
 
-    fn includes(self, wanted: Self) -> bool {
-        self == wanted || self == Self::Admin || wanted == Self::Watch
+    /// Whether it holds for the whole cluster, and so takes no pattern.
+    #[must_use]
+    pub const fn is_cluster_wide(self) -> bool {
+        matches!(self, Self::Admin | Self::Backup | Self::Audit)
+    }
+
+    /// Whether it can be limited to some consumer groups.
+    #[must_use]
+    pub const fn takes_groups(self) -> bool {
+        matches!(
+            self,
+            Self::Consume | Self::Operate | Self::Redrive | Self::Pause
+        )
+    }
+
+    /// Whether a user with this right also has the other one, on the same names.
+    #[must_use]
+    pub fn includes(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Admin, _) | (Self::Operate, Self::Redrive | Self::Pause) => true,
+            (_, Self::Watch) => !self.is_cluster_wide(),
+            _ => self == other,
+        }
     }
 }
 

@@ -83,7 +83,7 @@ impl UserRow {
             name: ANONYMOUS.into(),
             description: String::new(),
             disabled: false,
-            permissions: Right::ALL.map(Permission::everywhere).into(),
+            permissions: Right::BROAD.map(Permission::everywhere).into(),
             secrets: Vec::new(),
             max_connections: 0,
             key: 0,

@@ -27,8 +27,8 @@ pub struct Wanted<'a> {
 impl Wanted<'_> {
     /// What follows "may not".
     fn deed(&self) -> String {
-        if self.right == Right::Admin {
-            return "do this without the right `admin`".to_owned();
+        if self.right.is_cluster_wide() {
+            return format!("do this without the right `{}`", self.right.word());
         }
         let what = match (self.name, self.group) {
             ("", _) => "anything".to_owned(),
@@ -46,7 +46,7 @@ impl Wanted<'_> {
             quoted(user),
             self.right.word()
         );
-        if self.right == Right::Admin {
+        if self.right.is_cluster_wide() {
             return command;
         }
         let name = if self.name.is_empty() {
@@ -55,7 +55,7 @@ impl Wanted<'_> {
             self.name
         };
         command = format!("{command} {}", quoted(name));
-        if !self.group.is_empty() && matches!(self.right, Right::Consume | Right::Operate) {
+        if !self.group.is_empty() && self.right.takes_groups() {
             command = format!("{command} --group {}", quoted(self.group));
         }
         if self.namespace != DEFAULT_NAMESPACE {
@@ -71,7 +71,7 @@ impl Wanted<'_> {
             ("name", self.name),
             ("group", self.group),
         ];
-        let named = |(_, name): &(&str, &str)| !name.is_empty() && self.right != Right::Admin;
+        let named = |(_, name): &(&str, &str)| !name.is_empty() && !self.right.is_cluster_wide();
         let names = names.into_iter().filter(named);
         names.fold(problem, |problem, (key, name)| {
             problem.with(key, shown(name))

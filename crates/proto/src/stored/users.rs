@@ -239,6 +239,10 @@ fn right(right: Right) -> store::Right {
         Right::Configure => store::Right::Configure,
         Right::Operate => store::Right::Operate,
         Right::Admin => store::Right::Admin,
+        Right::Redrive => store::Right::Redrive,
+        Right::Pause => store::Right::Pause,
+        Right::Backup => store::Right::Backup,
+        Right::Audit => store::Right::Audit,
     }
 }
 

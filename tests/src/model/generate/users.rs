@@ -105,11 +105,11 @@ fn permissions(dice: &mut Dice) -> Vec<Permission> {
     let one = |dice: &mut Dice| {
         let right = *dice.pick(&Right::ALL);
         let mut permission = Permission::everywhere(right);
-        if right != Right::Admin {
+        if !right.is_cluster_wide() {
             permission.namespace = (*dice.pick(&["default", "o*", "*"])).to_owned();
             permission.name = (*dice.pick(&["orders", "orders*", "*s", "*"])).to_owned();
         }
-        if [Right::Consume, Right::Operate].contains(&right) {
+        if right.takes_groups() {
             permission.group = (*dice.pick(&["", "billing", "billing*", "*"])).to_owned();
         }
         permission

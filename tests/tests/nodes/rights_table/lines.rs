@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use futures::{FutureExt as _, StreamExt as _, stream};
 use prost_types::FieldMask;
-use ticketrail_proto::v1::Right::{Admin, Configure, Consume, Operate, Peek, Publish, Watch};
+use ticketrail_proto::v1::Right::{
+    Admin, Audit, Backup, Configure, Consume, Operate, Pause, Peek, Publish, Redrive, Watch,
+};
 use ticketrail_proto::v1::cluster_service_client::ClusterServiceClient as Cluster;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient as Consumers;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient as Letters;
@@ -103,9 +105,9 @@ fn operating() -> Vec<Line> {
         call!(Queues.get_queue_stats, GetQueueStatsRequest { queue: "orders" }).needs(&[Watch]),
         call!(Queues.list_leases, ListLeasesRequest { queue: "orders" }).needs(&[Watch]),
         call!(Queues.purge_queue, PurgeQueueRequest { queue: "orders" }).needs(&[Operate]),
-        call!(Queues.pause_queue, PauseQueueRequest { queue: "orders" }).needs(&[Operate]),
-        call!(Queues.resume_queue, ResumeQueueRequest { queue: "orders" }).needs(&[Operate]),
-        call!(Queues.end_leases, EndLeasesRequest { queue: "orders", holder: end_leases_request::Holder::Everybody(true) }).needs(&[Operate]),
+        call!(Queues.pause_queue, PauseQueueRequest { queue: "orders" }).needs(&[Pause]),
+        call!(Queues.resume_queue, ResumeQueueRequest { queue: "orders" }).needs(&[Pause]),
+        call!(Queues.end_leases, EndLeasesRequest { queue: "orders", holder: end_leases_request::Holder::Everybody(true) }).needs(&[Pause]),
         call!(Messages.search_messages, SearchMessagesRequest { queue: "orders", text: "coffee" }).needs(&[Peek]),
         call!(Messages.search_messages, SearchMessagesRequest { all_namespaces: true, text: "coffee" }).needs(&[Peek]).or_hides("orders"),
         call!(Messages.list_keys, ListKeysRequest { queue: "orders" }).needs(&[Peek]),
@@ -121,9 +123,9 @@ fn operating() -> Vec<Line> {
 fn dead_letters() -> Vec<Line> {
     vec![
         call!(Letters.summarize_dead_letters, SummarizeDeadLettersRequest { queue: "dead" }).needs(&[Peek]),
-        call!(Letters.redrive_dead_letters, RedriveDeadLettersRequest { queue: "dead" }).needs(&[Operate]),
+        call!(Letters.redrive_dead_letters, RedriveDeadLettersRequest { queue: "dead" }).needs(&[Redrive]),
         call!(Letters.redrive_dead_letters, RedriveDeadLettersRequest { queue: "dead", to: target("archive") })
-            .needs(&[Publish, Peek, Operate]).or(&[Publish, Consume, Operate]),
+            .needs(&[Publish, Peek, Redrive]).or(&[Publish, Consume, Redrive]),
         call!(Letters.delete_dead_letters, DeleteDeadLettersRequest { queue: "dead" }).needs(&[Operate]),
         // The count of what such a filter matches tells of the contents.
         call!(Letters.delete_dead_letters, DeleteDeadLettersRequest { queue: "dead", filter: with!(MessageFilter { body_text: "coffee" }) })
@@ -132,10 +134,10 @@ fn dead_letters() -> Vec<Line> {
             .needs(&[Publish, Peek, Operate]),
         call!(Letters.list_jobs, ListJobsRequest {}).needs(&[Watch]).or_hides("archive"),
         call!(Letters.get_job, |s| GetJobRequest { job_id: s.job_id }).needs(&[Watch]).or_hides("archive"),
-        call!(Letters.undo_redrive, |s| UndoRedriveRequest { job_id: s.job_id }).needs(&[Operate]).or_hides("archive"),
-        call!(Letters.pause_job, |s| PauseJobRequest { job_id: s.job_id }).needs(&[Operate]).or_hides("archive"),
-        call!(Letters.resume_job, |s| ResumeJobRequest { job_id: s.job_id }).needs(&[Operate]).or_hides("archive"),
-        call!(Letters.cancel_job, |s| CancelJobRequest { job_id: s.job_id }).needs(&[Operate]).or_hides("archive"),
+        call!(Letters.undo_redrive, |s| UndoRedriveRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
+        call!(Letters.pause_job, |s| PauseJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
+        call!(Letters.resume_job, |s| ResumeJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
+        call!(Letters.cancel_job, |s| CancelJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
     ]
 }
 
@@ -213,7 +215,7 @@ fn cluster() -> Vec<Line> {
         call!(Cluster.remove_node, RemoveNodeRequest { node_id: 9_u64 }).needs(&[Admin]),
         call!(Cluster.transfer_leadership, TransferLeadershipRequest { node_id: 1_u64 }).needs(&[Admin]),
         call!(Cluster.set_tls_policy, SetTlsPolicyRequest { policy: TlsPolicy::AllowPlain }).needs(&[Admin]),
-        first_of!(Cluster.backup, BackupRequest {}).needs(&[Admin]),
+        first_of!(Cluster.backup, BackupRequest {}).needs(&[Backup]),
     ]
 }
 
@@ -229,8 +231,8 @@ fn users() -> Vec<Line> {
         call!(Users.add_secret, AddSecretRequest { user: "spare", secret: token() }).needs(&[Admin]),
         call!(Users.end_secret, |s| EndSecretRequest { user: "spare", secret_id: &s.secret_id }).needs(&[Admin]),
         call!(Users.explain_access, ExplainAccessRequest { user: "spare", wanted: with!(Permission { right: Peek, name: "orders" }) }).needs(&[Admin]),
-        call!(Users.list_audit_entries, ListAuditEntriesRequest {}).needs(&[Admin]),
-        call!(Users.get_login_activity, GetLoginActivityRequest {}).needs(&[Admin]),
+        call!(Users.list_audit_entries, ListAuditEntriesRequest {}).needs(&[Audit]),
+        call!(Users.get_login_activity, GetLoginActivityRequest {}).needs(&[Audit]),
     ]
 }
 

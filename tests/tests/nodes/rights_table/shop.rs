@@ -33,16 +33,16 @@ pub(super) use with;
 pub(super) enum Who {
     /// Has these rights on all names there.
     With(Vec<Right>),
-    /// Has all but `admin` there, on names that no call uses.
+    /// Has all rights there, on names that no call uses.
     OnOtherNames,
-    /// Has all but `admin` on all names of another namespace.
+    /// Has all rights on all names of another namespace.
     InAnotherNamespace,
     /// Has no login, and no right.
     Anonymous,
 }
 
-pub(super) fn all_but_admin() -> Vec<Right> {
-    Right::all().filter(|one| *one != Right::Admin).collect()
+pub(super) fn rights_on_names() -> Vec<Right> {
+    Right::all().filter(|one| !one.is_cluster_wide()).collect()
 }
 
 /// The metadata `authorization` of each call, if it has any.
@@ -315,12 +315,12 @@ pub(super) fn earliest() -> StreamPosition {
 fn permissions(who: &Who) -> Vec<Permission> {
     let (rights, namespace, name) = match who {
         Who::With(rights) => (rights.clone(), "default", "*"),
-        Who::OnOtherNames => (all_but_admin(), "default", "other*"),
-        Who::InAnotherNamespace => (all_but_admin(), "other", "*"),
+        Who::OnOtherNames => (rights_on_names(), "default", "other*"),
+        Who::InAnotherNamespace => (rights_on_names(), "other", "*"),
         Who::Anonymous => (Vec::new(), "", ""),
     };
     let one = |right: Right| match right {
-        Right::Admin => with!(Permission { right: right }),
+        Right::Admin | Right::Backup | Right::Audit => with!(Permission { right: right }),
         _ => with!(Permission {
             right: right,
             namespace: namespace,

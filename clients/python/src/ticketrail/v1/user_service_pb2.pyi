@@ -44,9 +44,17 @@ class _RightEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumType
     """Purge, pause, end leases, redrive and delete messages, set labels; create, move and delete consumer groups."""
     RIGHT_ADMIN: _Right.ValueType  # 7
     """Everything, in the whole cluster: also users, namespaces, nodes and backups."""
+    RIGHT_REDRIVE: _Right.ValueType  # 8
+    """A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below."""
+    RIGHT_PAUSE: _Right.ValueType  # 9
+    """A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases."""
+    RIGHT_BACKUP: _Right.ValueType  # 10
+    """A part of RIGHT_ADMIN: make a backup, which contains all messages."""
+    RIGHT_AUDIT: _Right.ValueType  # 11
+    """A part of RIGHT_ADMIN: read the audit log and the activity of logins."""
 
 class Right(_Right, metaclass=_RightEnumTypeWrapper):
-    """A kind of access. Each right includes `watch` on the same names."""
+    """A kind of access. Each right except `backup` and `audit` includes `watch` on the same names."""
 
 RIGHT_UNSPECIFIED: Right.ValueType  # 0
 """Not a right."""
@@ -64,6 +72,14 @@ RIGHT_OPERATE: Right.ValueType  # 6
 """Purge, pause, end leases, redrive and delete messages, set labels; create, move and delete consumer groups."""
 RIGHT_ADMIN: Right.ValueType  # 7
 """Everything, in the whole cluster: also users, namespaces, nodes and backups."""
+RIGHT_REDRIVE: Right.ValueType  # 8
+"""A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below."""
+RIGHT_PAUSE: Right.ValueType  # 9
+"""A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases."""
+RIGHT_BACKUP: Right.ValueType  # 10
+"""A part of RIGHT_ADMIN: make a backup, which contains all messages."""
+RIGHT_AUDIT: Right.ValueType  # 11
+"""A part of RIGHT_ADMIN: read the audit log and the activity of logins."""
 global___Right = Right
 
 class _SecretKind:
@@ -107,11 +123,11 @@ class Permission(google.protobuf.message.Message):
     right: global___Right.ValueType
     """The right."""
     namespace: builtins.str
-    """A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN it means `*`, which is all that it may be."""
+    """A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN and its parts it means `*`, which is all that it may be."""
     name: builtins.str
-    """A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN it is empty or `*`."""
+    """A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN and its parts it is empty or `*`."""
     group: builtins.str
-    """A pattern of consumer groups, only for RIGHT_CONSUME and RIGHT_OPERATE. Empty means the queue itself and all its groups."""
+    """A pattern of consumer groups, only for RIGHT_CONSUME, RIGHT_OPERATE and its parts. Empty means the queue itself and all its groups."""
     def __init__(
         self,
         *,
@@ -135,12 +151,15 @@ class Secret(google.protobuf.message.Message):
     CREATED_AT_FIELD_NUMBER: builtins.int
     ENDS_AT_FIELD_NUMBER: builtins.int
     CERTIFICATE_NAME_FIELD_NUMBER: builtins.int
+    SESSION_OF_FIELD_NUMBER: builtins.int
     id: builtins.str
     """16 hexadecimal digits. A token contains its id."""
     kind: global___SecretKind.ValueType
     """Its kind."""
     certificate_name: builtins.str
     """For a certificate, the name that it must have."""
+    session_of: builtins.str
+    """For a session (see AddSecret), the id of its password. Since release 0.4.0."""
     @property
     def created_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """When it was added."""
@@ -157,9 +176,10 @@ class Secret(google.protobuf.message.Message):
         created_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         ends_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         certificate_name: builtins.str = ...,
+        session_of: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at", "ends_at", b"ends_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "session_of", b"session_of"]) -> None: ...
 
 global___Secret = Secret
 
@@ -224,7 +244,7 @@ class User(google.protobuf.message.Message):
 
     @property
     def secrets(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Secret]:
-        """Up to 32 secrets, the oldest first. One that has ended is listed until the next change of the user."""
+        """Its secrets, the oldest first. One that has ended is listed until the next change of the user."""
 
     @property
     def created_at(self) -> google.protobuf.timestamp_pb2.Timestamp:

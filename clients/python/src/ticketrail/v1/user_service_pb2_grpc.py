@@ -156,7 +156,10 @@ class UserServiceServicer(object):
         """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
         A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        These end no later than that password does.
+        These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+
+        A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+        secrets of one kind, the oldest of them ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -165,7 +168,8 @@ class UserServiceServicer(object):
     def EndSecret(self, request, context):
         """Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 
-        A user needs no right to end, at once, the token with which it logged in.
+        A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+        of its tokens.
 
         Errors:
 
@@ -184,6 +188,7 @@ class UserServiceServicer(object):
 
     def ListAuditEntries(self, request, context):
         """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        Needs the right `audit`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -191,6 +196,7 @@ class UserServiceServicer(object):
 
     def GetLoginActivity(self, request, context):
         """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        Needs the right `audit`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -87,7 +87,10 @@ class UserServiceStub:
     """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
     A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-    These end no later than that password does.
+    These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+
+    A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+    secrets of one kind, the oldest of them ends.
     """
 
     EndSecret: grpc.UnaryUnaryMultiCallable[
@@ -96,7 +99,8 @@ class UserServiceStub:
     ]
     """Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 
-    A user needs no right to end, at once, the token with which it logged in.
+    A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+    of its tokens.
 
     Errors:
 
@@ -113,13 +117,17 @@ class UserServiceStub:
         ticketrail.v1.user_service_pb2.ListAuditEntriesRequest,
         ticketrail.v1.user_service_pb2.ListAuditEntriesResponse,
     ]
-    """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state."""
+    """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+    Needs the right `audit`.
+    """
 
     GetLoginActivity: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.user_service_pb2.GetLoginActivityRequest,
         ticketrail.v1.user_service_pb2.GetLoginActivityResponse,
     ]
-    """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up."""
+    """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+    Needs the right `audit`.
+    """
 
 class UserServiceAsyncStub:
     """Users, their secrets and their rights, and the audit log. Since release 0.3.0.
@@ -190,7 +198,10 @@ class UserServiceAsyncStub:
     """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
     A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-    These end no later than that password does.
+    These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+
+    A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+    secrets of one kind, the oldest of them ends.
     """
 
     EndSecret: grpc.aio.UnaryUnaryMultiCallable[
@@ -199,7 +210,8 @@ class UserServiceAsyncStub:
     ]
     """Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 
-    A user needs no right to end, at once, the token with which it logged in.
+    A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+    of its tokens.
 
     Errors:
 
@@ -216,13 +228,17 @@ class UserServiceAsyncStub:
         ticketrail.v1.user_service_pb2.ListAuditEntriesRequest,
         ticketrail.v1.user_service_pb2.ListAuditEntriesResponse,
     ]
-    """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state."""
+    """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+    Needs the right `audit`.
+    """
 
     GetLoginActivity: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.user_service_pb2.GetLoginActivityRequest,
         ticketrail.v1.user_service_pb2.GetLoginActivityResponse,
     ]
-    """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up."""
+    """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+    Needs the right `audit`.
+    """
 
 class UserServiceServicer(metaclass=abc.ABCMeta):
     """Users, their secrets and their rights, and the audit log. Since release 0.3.0.
@@ -307,7 +323,10 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
         """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
 
         A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        These end no later than that password does.
+        These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+
+        A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
+        secrets of one kind, the oldest of them ends.
         """
 
     @abc.abstractmethod
@@ -318,7 +337,8 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[ticketrail.v1.user_service_pb2.EndSecretResponse, collections.abc.Awaitable[ticketrail.v1.user_service_pb2.EndSecretResponse]]:
         """Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
 
-        A user needs no right to end, at once, the token with which it logged in.
+        A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
+        of its tokens.
 
         Errors:
 
@@ -339,7 +359,9 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.user_service_pb2.ListAuditEntriesRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.user_service_pb2.ListAuditEntriesResponse, collections.abc.Awaitable[ticketrail.v1.user_service_pb2.ListAuditEntriesResponse]]:
-        """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state."""
+        """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
+        Needs the right `audit`.
+        """
 
     @abc.abstractmethod
     def GetLoginActivity(
@@ -347,6 +369,8 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.user_service_pb2.GetLoginActivityRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.user_service_pb2.GetLoginActivityResponse, collections.abc.Awaitable[ticketrail.v1.user_service_pb2.GetLoginActivityResponse]]:
-        """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up."""
+        """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
+        Needs the right `audit`.
+        """
 
 def add_UserServiceServicer_to_server(servicer: UserServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -83,6 +83,15 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
             false => Ok(vec![permission(Right::Admin, "", "", "")]),
         };
     }
+    if let Some(wide) = rights.iter().find(|right| right.is_cluster_wide()) {
+        return match has_names || !rights.iter().all(|right| right.is_cluster_wide()) {
+            true => usage(&format!(
+                "`{}` holds for the whole cluster: give it by a command of its own, with no pattern and no --namespace",
+                wide.word()
+            )),
+            false => Ok(each(rights, "*", &["*".to_owned()], args)),
+        };
+    }
     if args.patterns.is_empty() {
         return usage(
             "name the queues and exchanges: a name, a beginning such as 'orders*', or '*' for all in the namespace",
@@ -92,14 +101,14 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
 }
 
 fn check_group(args: &Permissions) -> Result {
-    let has_groups = |right: &Right| matches!(right, Right::Consume | Right::Operate);
+    let has_groups = |right: &Right| right.takes_groups();
     let wrong = match (args.group.as_deref(), &args.rights) {
         // A variable that is not set must not widen a right to all groups.
         (Some(""), _) => {
             "--group is empty: give a pattern, or leave it out for the queue and all its groups"
         }
         (Some(_), Rights::These(rights)) if !rights.iter().all(has_groups) => {
-            "--group limits only the rights consume and operate: give the others by a command of their own"
+            "--group limits only the rights consume and operate, with redrive and pause: give the others by a command of their own"
         }
         _ => return Ok(()),
     };
@@ -189,7 +198,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
         let near = after
             .permissions
             .iter()
-            .filter(|one| one.right() != Right::Admin && anywhere.removes(one));
+            .filter(|one| !one.right().is_cluster_wide() && anywhere.removes(one));
         for grant in grants(near) {
             let command = grant.command("disallow", &args.name, &global.namespace);
             let text = format!(
@@ -249,7 +258,7 @@ impl<'a> Taking<'a> {
             ..
         } = self.args;
         let is_named = matches!(rights, Rights::These(rights) if rights.contains(&own.right()));
-        if own.right() == Right::Admin {
+        if own.right().is_cluster_wide() {
             return is_named
                 || (*rights == Rights::All && self.namespace.is_none() && group.is_none());
         }
@@ -273,7 +282,7 @@ pub(super) async fn explain(
     queue: Option<String>,
     group: Option<String>,
 ) -> Result {
-    if queue.is_none() && right != Right::Admin {
+    if queue.is_none() && !right.is_cluster_wide() {
         let text = format!("name the queue or exchange after `{}`", right.word());
         return Err(Failure::Usage(text));
     }
@@ -304,7 +313,7 @@ pub(super) async fn explain(
             |its| format!("its nearest permission is to {its}"),
         );
         let mut needed = wanted.clone();
-        if !matches!(right, Right::Consume | Right::Operate) {
+        if !right.takes_groups() {
             needed.group.clear();
         }
         let allow: String = grants([&needed])

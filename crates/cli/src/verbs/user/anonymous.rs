@@ -72,13 +72,14 @@ fn next_step(anonymous: &User, others: &[User], used: &BTreeSet<Right>) -> Strin
             None => first_admin(others),
         };
     }
-    if !used
-        .iter()
-        .any(|right| rights.contains(right) || *right == Right::Watch)
-    {
+    let is_used = |own: &Right| {
+        used.iter()
+            .any(|right| *right != Right::Watch && own.includes(*right))
+    };
+    if !rights.iter().any(is_used) && !used.contains(&Right::Watch) {
         return "next: when every program that runs only now and then has a login, too, close the cluster:\n  ticketrail user delete anonymous".to_owned();
     }
-    rights.retain(|right| !used.contains(right) && *right != Right::Watch);
+    rights.retain(|right| !is_used(right) && *right != Right::Watch);
     let log_in = "give each of these programs a login: ticketrail user create NAME, then ticketrail user allow NAME RIGHT PATTERN\n\
                   when none of them has come for long enough, close the cluster: ticketrail user delete anonymous";
     match rights.is_empty() {

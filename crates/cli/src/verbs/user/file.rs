@@ -109,8 +109,9 @@ impl Allow {
     fn all_of(permissions: &[Permission]) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for grant in grants(permissions) {
-            let unless =
-                |text: &str, usual| (!grant.is_admin() && text != usual).then(|| text.to_owned());
+            let unless = |text: &str, usual| {
+                (!grant.is_cluster_wide() && text != usual).then(|| text.to_owned())
+            };
             let one = Self {
                 rights: grant
                     .rights
@@ -136,17 +137,24 @@ impl Allow {
     fn permissions(&self) -> Result<Vec<Permission>, String> {
         let rights = self.rights.iter().map(|word| parse_right(word));
         let rights = rights.collect::<Result<Vec<Right>, String>>()?;
-        let has_groups = |right: &Right| matches!(right, Right::Consume | Right::Operate);
+        let has_groups = |right: &Right| right.takes_groups();
         let is_bare = self.names.is_empty() && self.namespace.is_none() && self.group.is_none();
-        let wrong = if rights == [Right::Admin] && is_bare {
-            return Ok(vec![permission(Right::Admin, "", "", "")]);
-        } else if rights.contains(&Right::Admin) {
-            "`admin` is every right in the whole cluster: give it an `allow` of its own, with no other key"
+        let wide = rights
+            .iter()
+            .filter(|right| right.is_cluster_wide())
+            .count();
+        let wrong = if wide > 0 && wide == rights.len() && is_bare {
+            return Ok(rights
+                .iter()
+                .map(|right| permission(*right, "", "", ""))
+                .collect());
+        } else if wide > 0 {
+            "`admin`, `backup` and `audit` hold for the whole cluster: give them an `allow` of their own, with no other key"
         } else if rights.is_empty() || self.names.is_empty() || self.names.contains(&String::new())
         {
             "each `allow` needs `rights` and `names`, such as names = [\"orders*\"]"
         } else if self.group.is_some() && !rights.iter().all(has_groups) {
-            "`group` limits only the rights consume and operate: give the others an `allow` of their own"
+            "`group` limits only the rights consume and operate, with redrive and pause: give the others an `allow` of their own"
         } else {
             let namespace = self.namespace.as_deref().unwrap_or_default();
             let group = self.group.as_deref().unwrap_or_default();
@@ -173,6 +181,7 @@ mod tests {
             ..User::default()
         };
         let billing = vec![
+            permission(Right::Backup, "", "", ""),
             permission(Right::Consume, "default", "events", "billing*"),
             permission(Right::Publish, "shop", "invoices", ""),
             permission(Right::Publish, "shop", "orders*", ""),

@@ -61,7 +61,14 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         max_connections: Some(0),
         replace_permissions: true,
         disallow: vec![in_groups()],
-        allow: Right::ALL.map(Permission::everywhere).into(),
+        allow: Right::BROAD.map(Permission::everywhere).into(),
+    };
+    let narrow = UpdateUser {
+        name: name(),
+        allow: [Right::Redrive, Right::Pause, Right::Backup, Right::Audit]
+            .map(Permission::everywhere)
+            .into(),
+        ..UpdateUser::default()
     };
     let add = AddSecret {
         user: name(),
@@ -82,6 +89,10 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     let all = [
         ("create_user", Command::CreateUser(create)),
         ("update_user", Command::UpdateUser(update)),
+        (
+            "update_user_with_narrow_rights",
+            Command::UpdateUser(narrow),
+        ),
         ("add_secret", Command::AddSecret(add)),
         ("end_secret", Command::EndSecret(end)),
         (

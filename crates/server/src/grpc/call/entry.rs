@@ -23,7 +23,7 @@ impl Node {
             Need::Nothing | Need::NoRight => true,
             Need::Status | Need::Rights => caller.is_let_in(),
             // These are rare, and their use by `anonymous` is noted.
-            Need::AdminOrNode | Need::AdminHere | Need::Admin => false,
+            Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
         };
         (passes && self.broker.knows_users()).then_some(caller)
     }
@@ -53,7 +53,8 @@ impl Node {
             Need::AdminOrNode if caller.node().is_some() => {}
             Need::Rights if caller.node().is_some() => caller.check(Right::Watch, On::default())?,
             Need::Status | Need::Rights => caller.require_login().await?,
-            Need::AdminOrNode | Need::AdminHere | Need::Admin => caller.require_admin().await?,
+            Need::AdminOrNode => caller.require_admin().await?,
+            Need::Here(right) | Need::Cluster(right) => caller.require(right, On::CLUSTER).await?,
         }
         Ok(caller)
     }

@@ -1,5 +1,7 @@
 //! What each call needs before its request is read. The rights on names are checked by the broker, which knows the names.
 
+use ticketrail_core::Right;
+
 /// Who gets past the call layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Need {
@@ -13,26 +15,28 @@ pub(super) enum Need {
     Rights,
     /// An administrator, or a node for itself.
     AdminOrNode,
-    /// An administrator, who asks the node about itself.
-    AdminHere,
-    /// An administrator.
-    Admin,
+    /// A user with this cluster-wide right, who asks the node about itself.
+    Here(Right),
+    /// A user with this cluster-wide right.
+    Cluster(Right),
 }
 
 impl Need {
+    const ADMIN: Self = Self::Cluster(Right::Admin);
+
     /// A call without a line is for administrators.
     pub(super) fn of(path: &str) -> Self {
         match path.strip_prefix("/ticketrail.v1.") {
-            Some(call) => line(call).unwrap_or(Self::Admin),
+            Some(call) => line(call).unwrap_or(Self::ADMIN),
             None if path.starts_with(super::HEALTH) => Self::Nothing,
             None if path.starts_with("/grpc.reflection.") => Self::Status,
-            None => Self::Admin,
+            None => Self::ADMIN,
         }
     }
 
     /// Whether a node answers the call before it has caught up since its start, as it must while there is no leader.
     pub(super) fn is_about_this_node(self) -> bool {
-        matches!(self, Self::NoRight | Self::Status | Self::AdminHere)
+        matches!(self, Self::NoRight | Self::Status | Self::Here(_))
     }
 }
 
@@ -107,12 +111,14 @@ fn line(call: &str) -> Option<Need> {
         "UserService/WhoAmI" => Need::NoRight,
         "ClusterService/GetCluster" | "ClusterService/WatchCluster" => Need::Status,
         "ClusterService/AddNode" | "ClusterService/PromoteNode" => Need::AdminOrNode,
-        "ClusterService/ListClients" | "UserService/GetLoginActivity" => Need::AdminHere,
+        "ClusterService/ListClients" => Need::Here(Right::Admin),
+        "UserService/GetLoginActivity" => Need::Here(Right::Audit),
+        "UserService/ListAuditEntries" => Need::Cluster(Right::Audit),
+        "ClusterService/Backup" => Need::Cluster(Right::Backup),
         "ClusterService/DemoteNode"
         | "ClusterService/RemoveNode"
         | "ClusterService/TransferLeadership"
         | "ClusterService/SetTlsPolicy"
-        | "ClusterService/Backup"
         | "TopologyService/DeleteNamespace"
         | "TopologyService/SetQuota"
         | "UserService/CreateUser"
@@ -120,8 +126,7 @@ fn line(call: &str) -> Option<Need> {
         | "UserService/ListUsers"
         | "UserService/UpdateUser"
         | "UserService/DeleteUser"
-        | "UserService/ExplainAccess"
-        | "UserService/ListAuditEntries" => Need::Admin,
+        | "UserService/ExplainAccess" => Need::ADMIN,
         _ => return None,
     })
 }
@@ -154,8 +159,8 @@ mod tests {
 
     #[test]
     fn what_has_no_line_is_for_administrators() {
-        assert_eq!(Need::of("/ticketrail.v1.UserService/New"), Need::Admin);
-        assert_eq!(Need::of("/other.Service/Call"), Need::Admin);
+        assert_eq!(Need::of("/ticketrail.v1.UserService/New"), Need::ADMIN);
+        assert_eq!(Need::of("/other.Service/Call"), Need::ADMIN);
         assert_eq!(Need::of("/grpc.health.v1.Health/Check"), Need::Nothing);
     }
 }

@@ -55,7 +55,7 @@ impl Sending {
         let ended = tokio::select! {
             ended = self.send_all(deadline) => ended,
             () = self.node.stopping.drains() => Err(self.node.shutting_down().into()),
-            refusal = self.broker.caller().lost(Right::Admin, On::default()) => Err(refusal.into()),
+            refusal = self.broker.caller().lost(Right::Backup, On::CLUSTER) => Err(refusal.into()),
             () = self.frames.closed() => Err(End::Gone),
         };
         match ended {

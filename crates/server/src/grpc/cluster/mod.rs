@@ -7,8 +7,8 @@ mod members;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use ticketrail_broker::{ClusterView, MembersRequest, Unwell, has_quorum};
-use ticketrail_core::{NodeId, TlsPolicy, WallTime};
+use ticketrail_broker::{ClusterView, MembersRequest, On, Unwell, has_quorum};
+use ticketrail_core::{NodeId, Right, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_server::ClusterService;
@@ -145,7 +145,7 @@ impl ClusterService for Cluster {
         request: Request<v1::BackupRequest>,
     ) -> Result<Response<Self::BackupStream>, Status> {
         let broker = self.0.on_behalf(&request)?;
-        broker.caller().require_admin().await?;
+        broker.caller().require(Right::Backup, On::CLUSTER).await?;
         let frames = backup::begin(&self.0, broker, Deadline::of(&request))?;
         Ok(Response::new(frames))
     }

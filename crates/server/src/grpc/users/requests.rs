@@ -25,7 +25,7 @@ pub(super) fn permission(given: v1::Permission, field: &str) -> Checked<Permissi
         let words = Right::ALL.map(Right::word).join(", ");
         return Err(wrong("right", &format!("one of {words}")));
     };
-    if right == Right::Admin {
+    if right.is_cluster_wide() {
         let parts = [
             ("namespace", &given.namespace),
             ("name", &given.name),
@@ -35,7 +35,10 @@ pub(super) fn permission(given: v1::Permission, field: &str) -> Checked<Permissi
             .iter()
             .find(|(_, text)| !["", "*"].contains(&text.as_str()))
         {
-            Some((part, _)) => Err(wrong(part, "left out: `admin` holds for the whole cluster")),
+            Some((part, _)) => {
+                let must = format!("left out: `{}` holds for the whole cluster", right.word());
+                Err(wrong(part, &must))
+            }
             None => Ok(Permission::everywhere(right)),
         };
     }
