@@ -117,6 +117,7 @@ fn secret(secret: &core::Secret) -> v1::Secret {
         kind: kind.into(),
         created_at: Some(timestamp(secret.created_at)),
         ends_at: secret.ends_at.map(timestamp),
+        session_of: secret.session_of.map(secret_id).unwrap_or_default(),
         certificate_name: match kind {
             v1::SecretKind::Certificate => String::from_utf8_lossy(&secret.verifier).into_owned(),
             _ => String::new(),

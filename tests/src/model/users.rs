@@ -131,8 +131,12 @@ impl Model {
             return Err(invalid("end_others_after_ms"));
         }
         let secret = self.secret(&c.user, new)?;
-        let working = user.secrets.iter().filter(|s| !self.has_ended(s));
-        if working.count() >= limits::SECRETS_MAX {
+        let mut working = user.secrets.clone();
+        working.retain(|s| !self.has_ended(s));
+        let may_be_refused =
+            self.version < 4 || c.end_others_after_ms.is_none() && secret.session_of.is_none();
+        let counted = working.iter().filter(|s| s.session_of.is_none());
+        if may_be_refused && counted.count() >= limits::SECRETS_MAX {
             let (what, limit) = ("secrets", limits::SECRETS_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
         }
@@ -140,6 +144,12 @@ impl Model {
             for other in user.secrets.iter_mut().filter(|s| s.kind == new.kind) {
                 other.ends_at = Some(other.ends_at.map_or(end, |earlier| earlier.min(end)));
             }
+        }
+        working.retain(|s| {
+            (s.kind, s.session_of.is_some()) == (new.kind, secret.session_of.is_some())
+        });
+        if working.len() >= 2 * limits::SECRETS_MAX {
+            user.secrets.retain(|s| s.id != working[0].id);
         }
         user.secrets.push(secret);
         self.change_user(user)
@@ -183,15 +193,22 @@ impl Model {
         found.ok_or(Rejection::UserNotFound { user })
     }
 
-    /// Keeps a user as a command leaves it. The secrets that it had are still the first of its list.
+    /// Keeps a user as a command leaves it.
     fn change_user(&mut self, mut user: UserRow) -> Answer {
         let before = self.users[&user.name].clone();
+        let all = user.secrets.clone();
+        for session in user.secrets.iter_mut().filter(|s| s.session_of.is_some()) {
+            let password = all.iter().rfind(|s| Some(s.id) == session.session_of);
+            if let Some(end) = password.map_or(Some(self.wall_now), |p| p.ends_at) {
+                session.ends_at = Some(session.ends_at.map_or(end, |own| own.min(end)));
+            }
+        }
         if user == before {
             return Ok(answer(user, false));
         }
-        let mut had_ended = before.secrets.iter().map(|s| self.has_ended(s));
+        let had_ended = |s: &Secret| self.has_ended(s) && before.secrets.contains(s);
         let listed = user.secrets.len();
-        user.secrets.retain(|_| had_ended.next() != Some(true));
+        user.secrets.retain(|s| !had_ended(s));
         let mut users = self.users.clone();
         users.insert(user.name.clone(), user.clone());
         self.keep_users(users)?;
@@ -240,12 +257,21 @@ impl Model {
         if is_certificate && taken.iter().any(has_its_name) {
             return Err(invalid("secret.certificate_name"));
         }
+        if let Some(secret) = new.made_with {
+            let mut own = self.users.get(owner).into_iter().flat_map(|u| &u.secrets);
+            if !own.any(|s| s.id == secret && s.kind == SecretKind::PASSWORD && !self.has_ended(s))
+            {
+                let user = owner.to_owned();
+                return Err(Rejection::SecretNotFound { user, secret });
+            }
+        }
         Ok(Secret {
             id: new.id,
             kind: new.kind,
             verifier: new.verifier.clone(),
             created_at: self.wall_now,
             ends_at: new.valid_for_ms.map(|ms| self.wall_now.plus_ms(ms)),
+            session_of: new.made_with.filter(|_| new.kind == SecretKind::TOKEN),
         })
     }
 

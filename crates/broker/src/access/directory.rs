@@ -301,6 +301,7 @@ mod tests {
             verifier: b"shop".to_vec(),
             created_at: WallTime(0),
             ends_at: ends_at.map(WallTime),
+            session_of: None,
         };
         Arc::new(UserRow {
             id: UserId(id),

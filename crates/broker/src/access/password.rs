@@ -47,7 +47,8 @@ impl Default for Hashers {
 }
 
 impl Hashers {
-    /// The verifier of a password with this salt. `host` is who asks; one host cannot take all places.
+    /// The verifier of a password with this salt. `host` is who asks; one host cannot take all places. Administrators who set a password
+    /// give none: they have places of their own, which no flood of logins takes.
     pub(crate) async fn verifier(
         &self,
         password: &str,
@@ -78,7 +79,7 @@ impl Hashers {
         let mut present = lock(&self.present);
         let of_host = present.get(&host).copied().unwrap_or(0);
         let all: usize = present.values().sum();
-        if of_host >= PASSWORDS_OF_HOST_MAX || all >= PASSWORDS_WAITING_MAX {
+        if of_host >= PASSWORDS_OF_HOST_MAX || (host.is_some() && all >= PASSWORDS_WAITING_MAX) {
             return None;
         }
         present.insert(host, of_host + 1);

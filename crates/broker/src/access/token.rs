@@ -42,6 +42,7 @@ impl TokenHash {
             kind: SecretKind::TOKEN,
             verifier: self.sha256.to_vec(),
             valid_for_ms,
+            made_with: None,
         }
     }
 }

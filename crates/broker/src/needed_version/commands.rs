@@ -5,9 +5,9 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::version::{
-    DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS,
-    LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES, SINGLE_MESSAGES, STREAMS,
-    TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
+    GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES,
+    SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, UserId,
@@ -150,8 +150,9 @@ fn of_secret(secret: &NewSecret) -> Needs {
         kind: _,
         verifier: _,
         valid_for_ms: _,
+        made_with,
     } = secret;
-    A_USER
+    A_USER.and(since(CREDENTIAL_CHANGES, "a session").when(made_with.is_some()))
 }
 
 fn of_run(run: &PublishRun) -> Needs {

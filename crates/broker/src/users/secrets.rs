@@ -1,9 +1,11 @@
 //! Giving a user a secret, and ending one. Tokens and passwords are hashed here, so the log never has them.
 
 use std::fmt;
+use std::net::Ipv4Addr;
 
 use ticketrail_core::command::{AddSecret, EndSecret};
 use ticketrail_core::limits::CERTIFICATE_NAME_BYTES_MAX;
+use ticketrail_core::version::CREDENTIAL_CHANGES;
 use ticketrail_core::{Command, NewSecret, SecretId, SecretKind, UserRow};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
@@ -62,14 +64,17 @@ impl OnBehalf {
             WantedSecret::Password(_) => true,
             WantedSecret::Certificate(_) => false,
         };
-        let has_password = matches!(caller.proof(), Proof::Secret(_, SecretKind::PASSWORD));
-        if !(is_modest && has_password && caller.name() == user) {
+        let is_own = is_modest && self.has_password_of(user);
+        if !is_own {
             caller.require_admin().await?;
         }
         let row = self.read_user(user, "user", deadline).await?;
         let mut made = self.make_secret(request, Some(&row), deadline).await?;
         // That took a while, and a password that was just replaced must not give itself a successor.
         caller.check_login()?;
+        if is_own && self.log().state_version() >= CREDENTIAL_CHANGES {
+            made.secret.made_with = caller.secret();
+        }
         if !caller.is_admin()
             && let Some(left) = self.login_ms_left(&row)
         {
@@ -85,12 +90,17 @@ impl OnBehalf {
             end_others_after_ms,
         });
         let change = self.change_user("AddSecret", user, words, command, deadline);
-        let mut written = change.await?;
+        let mut written = change.await.map_err(|problem| match problem.reason() {
+            // The caller's password was replaced meanwhile.
+            Reason::SecretNotFound => Problem::login_over(user),
+            _ => problem,
+        })?;
         (written.value.secret, written.value.token) = (Some(id), made.token);
         Ok(written)
     }
 
-    /// Sets the end of a secret. Everybody may end, at once, the token with which it logged in.
+    /// Sets the end of a secret. Everybody may end, at once, the token with which it logged in. A password may bring forward the
+    /// end of its user's tokens, as it may with [`Self::add_secret`].
     ///
     /// # Errors
     /// No such user or secret; `LAST_ADMIN`; no leader in time.
@@ -103,7 +113,13 @@ impl OnBehalf {
     ) -> Result<Written<ChangedUser>, Problem> {
         let caller = self.caller();
         let is_own = caller.proof() == Proof::Secret(secret, SecretKind::TOKEN);
-        if !(is_own && after_ms == 0 && caller.name() == user) {
+        let logs_out = is_own && after_ms == 0 && caller.name() == user;
+        let end = self.log().wall_now().plus_ms(after_ms);
+        let shortens_token = caller.row().secrets.iter().any(|own| {
+            (own.id, own.kind) == (secret, SecretKind::TOKEN)
+                && own.ends_at.is_none_or(|later| end <= later)
+        });
+        if !(logs_out || shortens_token && self.has_password_of(user)) {
             caller.require_admin().await?;
         }
         check_user_name(user, "user")?;
@@ -115,6 +131,11 @@ impl OnBehalf {
         });
         self.change_user("EndSecret", user, words, command, deadline)
             .await
+    }
+
+    fn has_password_of(&self, user: &str) -> bool {
+        let caller = self.caller();
+        matches!(caller.proof(), Proof::Secret(_, SecretKind::PASSWORD)) && caller.name() == user
     }
 
     /// How long the secret with which the caller logged in still works, if it is one of this user and has an end.
@@ -151,7 +172,9 @@ impl OnBehalf {
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
                 let salt = shared.unwrap_or_else(|| self.random().to_le_bytes());
                 let hashers = &self.access().hashers;
-                let verifier = hashers.verifier(password, salt, None, deadline).await?;
+                // All who set their own password share the places of one host.
+                let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
+                let verifier = hashers.verifier(password, salt, host, deadline).await?;
                 (SecretKind::PASSWORD, verifier)
             }
         };
@@ -160,6 +183,7 @@ impl OnBehalf {
             kind,
             verifier,
             valid_for_ms,
+            made_with: None,
         };
         let token = None;
         Ok(Made { secret, token })

@@ -19,7 +19,7 @@ pub(super) fn advice(error: &Error) -> Option<&'static str> {
         "USER_EXISTS" => "to give it a new token: `ticketrail user rotate NAME`",
         "SECRET_NOT_FOUND" => "`ticketrail user show NAME` lists the ids of its secrets",
         "QUOTA_EXCEEDED" if error.metadata("quota") == Some("secrets") => {
-            "an administrator can end one: `ticketrail user show NAME`, `ticketrail user end-secret NAME ID`"
+            "`ticketrail user rotate NAME --end-old TIME` works at the limit, too; an administrator can end one secret: `ticketrail user show NAME`, `ticketrail user end-secret NAME ID`"
         }
         _ => return None,
     })

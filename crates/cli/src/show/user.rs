@@ -174,7 +174,7 @@ pub(crate) fn pairs(user: &User) -> Vec<(&'static str, String)> {
 pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clock) -> String {
     let rows = user.secrets.iter().map(|secret| {
         let used = uses.get(secret.id.as_str());
-        let kind = kind(secret.kind());
+        let kind = text(&secret.session_of).map_or(kind(secret.kind()), |_| "session");
         [
             secret.id.clone(),
             format!("{kind} {}", name(&secret.certificate_name))
@@ -211,6 +211,7 @@ pub(crate) fn json(user: &User) -> Value {
             "created_at": time_json(secret.created_at.as_ref()),
             "ends_at": time_json(secret.ends_at.as_ref()),
             "certificate_name": text(&secret.certificate_name),
+            "session_of": text(&secret.session_of),
         })
     });
     json!({

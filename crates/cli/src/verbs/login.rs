@@ -107,21 +107,36 @@ async fn get_token(context: &Context, user: Option<String>) -> Result<(String, A
         )
     })?;
     let password = secret::read(&format!("the password of `{}`", name(&user))).await?;
-    let login = Login::Password {
-        user: user.clone(),
-        password,
-    };
+    let added = start_session(context, &user, password).await?;
+    Ok((user, added))
+}
+
+async fn start_session(
+    context: &Context,
+    user: &str,
+    password: String,
+) -> Result<AddSecretResponse> {
     let request = AddSecretRequest {
-        user: user.clone(),
+        user: user.to_owned(),
         secret: Some(user::new_secret(Kind::Token(true), Some(SESSION))),
         end_others_after: None,
     };
-    let added = context
+    let user = user.to_owned();
+    let client = context
         .client
-        .with_login(Some(login))?
-        .add_secret(request)
-        .await?;
-    Ok((user, added))
+        .with_login(Some(Login::Password { user, password }))?;
+    Ok(client.add_secret(request).await?)
+}
+
+/// Gives the context a session of a new password, in place of the one that ended with the old password.
+pub(super) async fn renew_session(context: &Context, user: &str, password: String) -> Result {
+    let added = start_session(context, user, password).await?;
+    let login = StoredLogin {
+        user: Some(user.to_owned()),
+        token: Token::read(&added.token, "the answer")?,
+        is_session: true,
+    };
+    store(keeping_context(context)?, Some(login))
 }
 
 fn end_of(added: &AddSecretResponse) -> Option<prost_types::Timestamp> {

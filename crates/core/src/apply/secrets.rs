@@ -1,5 +1,7 @@
 //! `AddSecret` and `EndSecret`. Their tests are in `stories/users.rs`.
 
+use alloc::collections::BTreeMap;
+
 use super::users::{is_line, unchanged};
 use super::{Answer, check};
 use crate::command::{AddSecret, EndSecret};
@@ -7,6 +9,7 @@ use crate::data::id::UserId;
 use crate::data::limits;
 use crate::data::outcome::Rejection;
 use crate::data::user::{NewSecret, Secret, SecretKind, UserRow};
+use crate::data::version::CREDENTIAL_CHANGES;
 use crate::state::State;
 use crate::state::users::certificates;
 
@@ -25,18 +28,14 @@ impl State {
         check_delay("end_others_after_ms", after_ms.unwrap_or(0))?;
         let mut user = self.without_ended_secrets(before);
         let secret = self.secret_for(&user, new)?;
-        if user.secrets.len() >= limits::SECRETS_MAX {
-            return Err(Rejection::TooMany {
-                what: "secrets",
-                limit: limits::SECRETS_MAX as u64,
-            });
-        }
+        self.make_room(&mut user, &secret, after_ms.is_some())?;
         if let Some(end) = after_ms.map(|ms| self.context.wall_now.plus_ms(ms)) {
             for other in user.secrets.iter_mut().filter(|it| it.kind == new.kind) {
                 other.ends_at = Some(other.ends_at.map_or(end, |earlier| earlier.min(end)));
             }
         }
         user.secrets.push(secret);
+        self.limit_sessions(&mut user);
         self.put_user(user)
     }
 
@@ -51,11 +50,46 @@ impl State {
         }
         let end = Some(self.context.wall_now.plus_ms(command.after_ms));
         let mut user = self.without_ended_secrets(before);
-        match user.secrets.iter_mut().find(|it| it.id == command.secret) {
-            Some(secret) if secret.ends_at != end => secret.ends_at = end,
-            _ => return Ok(unchanged(before)),
+        if let Some(secret) = user.secrets.iter_mut().find(|it| it.id == command.secret) {
+            secret.ends_at = end;
+        }
+        self.limit_sessions(&mut user);
+        if user == self.without_ended_secrets(before) {
+            return Ok(unchanged(before));
         }
         self.put_user(user)
+    }
+
+    /// A thief can fill the list with a stolen password, so a full list must not stop a login or a replacement.
+    fn make_room(&self, user: &mut UserRow, new: &Secret, replaces: bool) -> Result<(), Rejection> {
+        let is_session = |secret: &Secret| secret.session_of.is_some();
+        let is_exempt = self.has(CREDENTIAL_CHANGES) && (replaces || is_session(new));
+        let counted = user.secrets.iter().filter(|it| !is_session(it));
+        if !is_exempt && counted.count() >= limits::SECRETS_MAX {
+            return Err(Rejection::TooMany {
+                what: "secrets",
+                limit: limits::SECRETS_MAX as u64,
+            });
+        }
+        let is_alike = |it: &Secret| it.kind == new.kind && is_session(it) == is_session(new);
+        if user.secrets.iter().filter(|it| is_alike(it)).count() >= 2 * limits::SECRETS_MAX
+            && let Some(oldest) = user.secrets.iter().position(is_alike)
+        {
+            user.secrets.remove(oldest);
+        }
+        Ok(())
+    }
+
+    /// Ends each session no later than its password.
+    fn limit_sessions(&self, user: &mut UserRow) {
+        let ends: BTreeMap<_, _> = user.secrets.iter().map(|it| (it.id, it.ends_at)).collect();
+        let now = Some(self.context.wall_now);
+        for secret in &mut user.secrets {
+            if let Some(password) = secret.session_of {
+                let latest = ends.get(&password).copied().unwrap_or(now);
+                secret.ends_at = secret.ends_at.into_iter().chain(latest).min();
+            }
+        }
     }
 
     /// A new secret as it is kept, for a user who has dropped those that ended.
@@ -71,6 +105,14 @@ impl State {
             let must = "not be the name of a certificate that a user has already";
             check(!is_taken, "secret.certificate_name", must)?;
         }
+        // The node has checked the password, but a replacement may have been committed since.
+        if let Some(secret) = new.made_with {
+            let is_it = |it: &Secret| (it.id, it.kind) == (secret, SecretKind::PASSWORD);
+            if !user.secrets.iter().any(is_it) {
+                let user = user.name.clone();
+                return Err(Rejection::SecretNotFound { user, secret });
+            }
+        }
         let now = self.context.wall_now;
         Ok(Secret {
             id: new.id,
@@ -78,6 +120,7 @@ impl State {
             verifier: new.verifier.clone(),
             created_at: now,
             ends_at: new.valid_for_ms.map(|ms| now.plus_ms(ms)),
+            session_of: new.made_with.filter(|_| new.kind == SecretKind::TOKEN),
         })
     }
 }

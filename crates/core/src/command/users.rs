@@ -30,6 +30,9 @@
 //! | `secret.valid_for_ms` | `be 1 ms to 100 years` |
 //! | `secret.id` | `not be the id of another secret` |
 //! | `secret.certificate_name`, for a certificate | `not be the name of a certificate that a user has already` |
+//!
+//! Then it is `SecretNotFound` if its `made_with` is not a password of the user that still works. A token with `made_with` becomes a *session* of
+//! that password. After `AddSecret` and `EndSecret`, each session ends no later than its password, and at the wall time if that was dropped.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -102,8 +105,11 @@ pub struct UpdateUser {
 /// 3. If the user lists a secret with this id, kind and verifier, the same call has added it. Nothing changes, and `changed` is false.
 /// 4. `InvalidField` for `end_others_after_ms` over [`crate::data::limits::SECRET_MS_MAX`]: it must `be up to 100 years`.
 /// 5. The checks of `secret`.
-/// 6. `TooMany` `secrets` if the user has [`crate::data::limits::SECRETS_MAX`] that have not ended.
+/// 6. `TooMany` `secrets` if the user has [`crate::data::limits::SECRETS_MAX`] that have not ended. From version 4 on, sessions are not counted,
+///    and neither a session nor a command with `end_others_after_ms` is refused.
 /// 7. `LastAdmin`.
+///
+/// If the user has twice that many of the new secret's kind that have not ended, the oldest of them is dropped. Sessions are a kind of their own here.
 ///
 /// Answer: `UserChanged`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -46,6 +46,8 @@ pub struct Secret {
     pub created_at: WallTime,
     /// The first time at which it does not work; none if it has no end.
     pub ends_at: Option<WallTime>,
+    /// The password that this token was [made with](NewSecret::made_with). Such a token is a *session*, and ends no later than its password.
+    pub session_of: Option<SecretId>,
 }
 
 /// A secret to add. Nodes hash before they propose, so no token or password is ever in the log.
@@ -59,6 +61,8 @@ pub struct NewSecret {
     pub verifier: Vec<u8>,
     /// It ends so long after its commit, 1..=[`crate::data::limits::SECRET_MS_MAX`] ms of wall time; none means never.
     pub valid_for_ms: Option<u64>,
+    /// The password with which the user asks for this secret itself. It must still work. Not known before version 4.
+    pub made_with: Option<SecretId>,
 }
 
 /// A kind of secret. Other numbers than these are stored as they are, so a new kind needs no new version of the state machine.
@@ -169,6 +173,7 @@ impl fmt::Debug for Secret {
             .field("kind", &self.kind)
             .field("created_at", &self.created_at)
             .field("ends_at", &self.ends_at)
+            .field("session_of", &self.session_of)
             .finish_non_exhaustive()
     }
 }
@@ -179,6 +184,7 @@ impl fmt::Debug for NewSecret {
             .field("id", &self.id)
             .field("kind", &self.kind)
             .field("valid_for_ms", &self.valid_for_ms)
+            .field("made_with", &self.made_with)
             .finish_non_exhaustive()
     }
 }

@@ -26,6 +26,21 @@ fn token(id: u64) -> NewSecret {
         kind: SecretKind::TOKEN,
         verifier: vec![171; 32],
         valid_for_ms: None,
+        made_with: None,
+    }
+}
+
+fn password(id: u64) -> NewSecret {
+    NewSecret {
+        kind: SecretKind::PASSWORD,
+        ..token(id)
+    }
+}
+
+fn made_with(password: u64, secret: NewSecret) -> NewSecret {
+    NewSecret {
+        made_with: Some(SecretId(password)),
+        ..secret
     }
 }
 
@@ -371,6 +386,59 @@ fn users_and_their_secrets_are_bounded() {
     );
     script.changed(end("u0", 0, 0));
     script.changed(add("u0", token(99), None));
+}
+
+#[test]
+fn a_session_ends_with_its_password_and_other_tokens_stay() {
+    for (ending, at) in [
+        (add("ada", password(4), Some(0)), 0),
+        (add("ada", password(4), Some(500)), 500),
+        (end("ada", 2, 0), 0),
+    ] {
+        let mut script = Script::newest();
+        script.changed(create("ada", 1, &[]));
+        script.changed(add("ada", password(2), None));
+        script.changed(add("ada", made_with(2, token(3)), None));
+        let user = script.changed(ending);
+        assert_eq!(ends(&user)[..3], [(1, None), (2, Some(at)), (3, Some(at))]);
+        script.unchanged(end("ada", 3, 60_000));
+
+        script.pass(500);
+        for late in [token(5), password(5)] {
+            let refusal = script.refused(add("ada", made_with(2, late), None));
+            assert!(matches!(refusal, Rejection::SecretNotFound { .. }));
+        }
+    }
+}
+
+#[test]
+fn a_full_list_of_secrets_refuses_no_login_and_no_replacement_and_stays_bounded() {
+    let mut script = Script::new();
+    script.changed(create("ada", 0, &[]));
+    for id in 1..SECRETS_MAX as u64 {
+        script.changed(add("ada", password(id), None));
+    }
+    let before_version_4 = script.refused(add("ada", password(99), Some(0)));
+    assert!(matches!(before_version_4, Rejection::TooMany { .. }));
+    let version = version::CREDENTIAL_CHANGES;
+    script.run(Command::SetVersion(command::SetVersion { version }));
+
+    for id in 100..200 {
+        script.changed(add("ada", made_with(1, token(id)), None));
+    }
+    let secrets = &script.state.user("ada").unwrap().secrets;
+    assert_eq!(
+        (secrets.len(), secrets[0].id),
+        (3 * SECRETS_MAX, SecretId(0))
+    );
+    for id in 200..300 {
+        script.changed(add("ada", password(id), Some(60_000)));
+    }
+    // The sessions went with the first password.
+    let user = script.changed(add("ada", password(300), Some(0)));
+    assert_eq!(user.secrets.len(), 1 + 2 * SECRETS_MAX);
+    let user = script.changed(add("ada", token(301), Some(0)));
+    assert_eq!(ends(&user), [(0, Some(0)), (300, None), (301, None)]);
 }
 
 #[test]

@@ -113,6 +113,7 @@ pub(super) fn user(row: &UserRow) -> store::UserRow {
         verifier: secret.verifier.clone().into(),
         created_at_ms: secret.created_at.0,
         ends_at_ms: secret.ends_at.map(|time| time.0),
+        session_of: secret.session_of.map(|id| id.0),
     });
     store::UserRow {
         id: row.id.0,
@@ -134,6 +135,7 @@ pub(super) fn user_from(row: store::UserRow) -> Result<UserRow, DecodeError> {
         verifier: secret.verifier.to_vec(),
         created_at: WallTime(secret.created_at_ms),
         ends_at: secret.ends_at_ms.map(WallTime),
+        session_of: secret.session_of.map(SecretId),
     });
     Ok(UserRow {
         id: UserId(row.id),
@@ -196,6 +198,7 @@ fn new_secret(secret: &NewSecret) -> store::NewSecret {
         kind: secret.kind.0,
         verifier: secret.verifier.clone().into(),
         valid_for_ms: secret.valid_for_ms,
+        made_with: secret.made_with.map(|id| id.0),
     }
 }
 
@@ -205,6 +208,7 @@ fn new_secret_from(stored: &store::NewSecret) -> NewSecret {
         kind: SecretKind(stored.kind),
         verifier: stored.verifier.to_vec(),
         valid_for_ms: stored.valid_for_ms,
+        made_with: stored.made_with.map(SecretId),
     }
 }
 

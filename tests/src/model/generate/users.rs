@@ -3,7 +3,7 @@
 use ticketrail_core::command::{
     AddSecret, Command, CreateUser, DeleteUser, EndSecret, Entry, SetQuota, UpdateUser,
 };
-use ticketrail_core::version::USERS;
+use ticketrail_core::version::{CREDENTIAL_CHANGES, USERS};
 use ticketrail_core::{
     ANONYMOUS, NewSecret, Permission, Right, SecretId, SecretKind, UserId, limits,
 };
@@ -79,11 +79,20 @@ fn command(dice: &mut Dice, model: &Model) -> Command {
                 allow: permissions(dice),
             })
         }
-        8..=11 => Command::AddSecret(AddSecret {
-            user: name,
-            secret: secret(dice),
-            end_others_after_ms: dice.maybe(3, time_ms),
-        }),
+        8..=11 => {
+            let mut has = model.users.get(&name).into_iter().flat_map(|u| &u.secrets);
+            let password = has.find(|s| s.kind == SecretKind::PASSWORD).map(|s| s.id);
+            let made_with =
+                password.filter(|_| model.version >= CREDENTIAL_CHANGES && !dice.one_in(4));
+            Command::AddSecret(AddSecret {
+                user: name,
+                secret: NewSecret {
+                    made_with,
+                    ..secret(dice)
+                },
+                end_others_after_ms: dice.maybe(3, time_ms),
+            })
+        }
         12 | 13 => {
             let has = model.users.get(&name).into_iter();
             let mut ids: Vec<SecretId> = has.flat_map(|u| &u.secrets).map(|s| s.id).collect();
@@ -121,9 +130,14 @@ fn permissions(dice: &mut Dice) -> Vec<Permission> {
 fn secret(dice: &mut Dice) -> NewSecret {
     NewSecret {
         id: SecretId(dice.below(12)),
-        kind: *dice.pick(&[SecretKind::TOKEN, SecretKind::CERTIFICATE]),
+        kind: *dice.pick(&[
+            SecretKind::TOKEN,
+            SecretKind::PASSWORD,
+            SecretKind::CERTIFICATE,
+        ]),
         verifier: dice.below(2).to_string().into(),
         valid_for_ms: dice.maybe(3, time_ms),
+        made_with: None,
     }
 }
 

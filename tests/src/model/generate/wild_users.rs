@@ -131,5 +131,6 @@ fn secret(dice: &mut Dice) -> NewSecret {
             false => name(dice).into(),
         },
         valid_for_ms: dice.maybe(3, number),
+        made_with: dice.maybe(8, number).map(SecretId),
     }
 }

@@ -15,10 +15,11 @@ use crate::contexts::{Origin, Token};
 use crate::failure::{Failure, Result};
 use crate::show::user::{self as shown, ANONYMOUS};
 use crate::show::{self, name, second};
-use crate::verbs::Context;
+use crate::units::plural;
 use crate::verbs::file_set::quoted_path;
 use crate::verbs::secret::{self, TokenFile};
 use crate::verbs::suggest::quoted;
+use crate::verbs::{Context, login};
 
 pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     let file = args
@@ -177,27 +178,41 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
     let password = secret::read_new(&format!("the new password of `{}`", name(&user))).await?;
     let request = AddSecretRequest {
         user,
-        secret: Some(new_secret(Kind::Password(password), None)),
+        secret: Some(new_secret(Kind::Password(password.clone()), None)),
         end_others_after: Some(wire(Duration::ZERO)),
     };
     let added = client.add_secret(request).await?;
     let user = added.user.unwrap_or_default();
-    let sentence = format!("{} has a new password", named(&user.name));
+    let tokens = user
+        .secrets
+        .iter()
+        .filter(|one| one.kind() == SecretKind::Token);
+    let (others, sessions): (Vec<_>, Vec<_>) = tokens.partition(|one| one.session_of.is_empty());
+    if sessions.iter().any(|one| is_in_context(context, &one.id))
+        && login::renew_session(context, &user.name, password)
+            .await
+            .is_err()
+    {
+        show::remark("warning: your own session has ended, too: ticketrail login");
+    }
+    let ended = match sessions.len() as u64 {
+        0 => String::new(),
+        count => format!("; {count} session{} of the old one ended", plural(count)),
+    };
+    let sentence = format!("{} has a new password{ended}", named(&user.name));
     context
         .show
         .done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
-    let has_tokens = user
-        .secrets
-        .iter()
-        .any(|one| one.kind() == SecretKind::Token);
-    if has_tokens && !context.show.is_json() {
-        let user = quoted(&user.name);
-        remark(
-            context,
-            &format!(
-                "its tokens still work; an administrator sees them with: ticketrail user show {user}"
-            ),
+    for token in others.iter().filter(|_| !context.show.is_json()) {
+        let (id, made, user) = (
+            &token.id,
+            second(token.created_at.as_ref()),
+            quoted(&user.name),
         );
+        let text = format!(
+            "its token {id} of {made} still works; an administrator can end it: ticketrail user end-secret {user} {id}"
+        );
+        remark(context, &text);
     }
     Ok(())
 }

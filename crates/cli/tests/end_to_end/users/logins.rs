@@ -114,9 +114,16 @@ pub(super) fn a_context_keeps_a_login_for_its_own_nodes(shell: &Shell) {
     );
     assert_eq!(who(""), "ada");
     assert!(!shell.read("contexts.toml").contains("sesame"));
+    shell.ok("echo 'open sesame' | ticketrail login ada --write-token stolen.token");
     shell.says(
         &format!("printf 'open sesame\\nopen barley\\n' | {IN_CONTEXT} user password ada"),
-        &["new password"],
+        &["new password; 2 sessions of the old one ended"],
+    );
+    assert_eq!(who(""), "ada");
+    shell.fails(
+        &format!("{IN_CONTEXT} --token-file stolen.token whoami"),
+        1,
+        &["NOT_LOGGED_IN"],
     );
     shell.ok(&format!("echo 'open barley' | {IN_CONTEXT} login"));
     assert_eq!(

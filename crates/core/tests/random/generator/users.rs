@@ -97,6 +97,7 @@ impl Generator {
             kind: SecretKind(self.number32(5)),
             verifier: self.queue().into(),
             valid_for_ms: self.random.one_in(3).then(|| self.number(5_000)),
+            made_with: self.random.one_in(4).then(|| SecretId(self.number(6))),
         }
     }
 

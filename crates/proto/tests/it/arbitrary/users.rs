@@ -24,13 +24,20 @@ fn permissions() -> BoxedStrategy<Vec<Permission>> {
 
 fn new_secret() -> BoxedStrategy<NewSecret> {
     let kind = prop_oneof![0_u32..5, any::<u32>()];
-    let parts = (any::<(u64, Option<u64>)>(), kind, vec(any::<u8>(), 0..40));
-    let secret = parts.prop_map(|((id, valid_for_ms), kind, verifier)| NewSecret {
-        id: SecretId(id),
-        kind: SecretKind(kind),
-        verifier,
-        valid_for_ms,
-    });
+    let parts = (
+        any::<(u64, Option<u64>, Option<u64>)>(),
+        kind,
+        vec(any::<u8>(), 0..40),
+    );
+    let secret = parts.prop_map(
+        |((id, valid_for_ms, made_with), kind, verifier)| NewSecret {
+            id: SecretId(id),
+            kind: SecretKind(kind),
+            verifier,
+            valid_for_ms,
+            made_with: made_with.map(SecretId),
+        },
+    );
     secret.boxed()
 }
 
@@ -135,6 +142,7 @@ pub(super) fn row() -> impl Strategy<Value = Row> {
         verifier: new.verifier,
         created_at: WallTime(created_at),
         ends_at: new.valid_for_ms.map(WallTime),
+        session_of: new.made_with,
     });
     let numbers = any::<(u64, bool, u32, u128, u64)>();
     let user = (name(), name(), permissions(), vec(secret, 0..3), numbers).prop_map(

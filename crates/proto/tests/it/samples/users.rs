@@ -41,6 +41,7 @@ fn new_secret() -> NewSecret {
         kind: SecretKind::TOKEN,
         verifier: vec![0xab; 32],
         valid_for_ms: Some(86_400_000),
+        made_with: None,
     }
 }
 
@@ -75,6 +76,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         secret: new_secret(),
         end_others_after_ms: Some(0),
     };
+    let mut log_in = add.clone();
+    log_in.secret.made_with = Some(SecretId(9));
     let end = EndSecret {
         user: name(),
         secret: SECRET,
@@ -94,6 +97,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             Command::UpdateUser(narrow),
         ),
         ("add_secret", Command::AddSecret(add)),
+        ("add_secret_with_a_password", Command::AddSecret(log_in)),
         ("end_secret", Command::EndSecret(end)),
         (
             "delete_user",
@@ -143,11 +147,15 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             verifier: b"billing.shop".to_vec(),
             created_at: time,
             ends_at: Some(WallTime(time.0 + 1)),
+            session_of: None,
         }],
         max_connections: 40,
         key: ID,
         created_at: time,
     };
+    let mut logged_in = user.clone();
+    logged_in.secrets[0].kind = SecretKind::TOKEN;
+    logged_in.secrets[0].session_of = Some(SecretId(9));
     let audit = AuditRow {
         number: 1 << 33,
         time,
@@ -175,6 +183,11 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     };
     vec![
         ("user", RowKey::User(BILLING), Row::User(Arc::new(user))),
+        (
+            "user_with_a_session",
+            RowKey::User(BILLING),
+            Row::User(Arc::new(logged_in)),
+        ),
         (
             "audit",
             RowKey::Audit(audit.number),
