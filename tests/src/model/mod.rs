@@ -93,10 +93,10 @@ impl Model {
         (self.shed, self.accepted, self.began_short) = (0, 0, self.has_short_entries());
         self.move_clocks(entry.stamps);
         self.deal_everywhere();
-        let mut outcomes = Vec::new();
+        let (mut outcomes, mut routine) = (Vec::new(), Vec::new());
         for (place, command) in entry.commands.iter().enumerate() {
             let place = u32::try_from(place).expect("entries of tests are small");
-            let answer = self.command(Position { index, place }, command);
+            let answer = self.audited_command(Position { index, place }, command, &mut routine);
             if let Ok(
                 Outcome::Published { accepted, .. }
                 | Outcome::Transacted {
@@ -112,7 +112,7 @@ impl Model {
             self.forget_labels();
             self.deal_everywhere();
         }
-        self.note_acts(entry, &outcomes);
+        self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();
         self.forget_attempts();
         self.forget_labels();

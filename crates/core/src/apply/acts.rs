@@ -1,22 +1,110 @@
 //! The acts of an entry become rows of the audit log. Their tests are in `stories/audit.rs`.
 
-use crate::command::{Command, Entry};
+use alloc::format;
+use alloc::string::String;
+
+use crate::command::{Command, CreateLabelled, Creation, Entry};
 use crate::data::outcome::Outcome;
-use crate::data::version::USERS;
+use crate::data::version::{QUIET_AUDIT, USERS};
 use crate::state::State;
+use crate::{Destination, JobState, Labels, QueueSettings, Quota};
+
+/// The longest `idle_expiry` of a reply queue, 1 hour in ms.
+const REPLY_QUEUE_IDLE_MS_MAX: u64 = 3_600_000;
+
+/// What a command is about, as far as the audit log needs it and the outcome does not tell.
+#[derive(PartialEq)]
+pub(super) enum Subject {
+    Revision(u64),
+    Alternate(Option<String>),
+    Labels(Labels),
+    Quota(Quota),
+    Job(JobState),
+    Permissions(usize),
+    ReplyQueue,
+}
 
 impl State {
-    /// `outcomes` are those of the entry's commands.
-    pub(super) fn record_acts(&mut self, entry: &Entry, outcomes: &[Outcome]) {
+    /// `None` for a command whose outcome alone decides whether it is recorded.
+    pub(super) fn subject_of(&self, command: &Command) -> Option<Subject> {
+        let reply_queue = |settings: &QueueSettings| {
+            let is_brief = settings.idle_expiry_ms? <= REPLY_QUEUE_IDLE_MS_MAX;
+            (is_brief && settings.dead_letter.is_none()).then_some(Subject::ReplyQueue)
+        };
+        let exclusive = |namespace: &str, to: &Destination| match to {
+            Destination::Queue(name) if self.queue(namespace, name)?.exclusive => {
+                Some(Subject::ReplyQueue)
+            }
+            _ => None,
+        };
+        Some(match command {
+            Command::UpdateQueue(c) => {
+                Subject::Revision(self.queue(&c.namespace, &c.queue)?.revision)
+            }
+            Command::UpdateExchange(c) => {
+                let exchange = self.exchange(&c.namespace, &c.exchange)?;
+                Subject::Alternate(exchange.alternate_exchange.map(String::from))
+            }
+            Command::UpdateLabels(c) => {
+                Subject::Labels(self.labels_by_name(&c.namespace, &c.subject).ok()?)
+            }
+            Command::SetQuota(c) => Subject::Quota(self.namespaces.get(&c.namespace)?.row.quota),
+            Command::ChangeJob(c) => Subject::Job(self.job(c.job)?.state),
+            Command::DeleteUser(c) => Subject::Permissions(self.user(&c.name)?.permissions.len()),
+            Command::CreateQueue(c)
+            | Command::CreateLabelled(CreateLabelled {
+                creation: Creation::Queue(c),
+                ..
+            }) => reply_queue(&c.settings)?,
+            Command::DeleteQueue(c) => reply_queue(self.queue(&c.namespace, &c.queue)?.settings)?,
+            Command::CreateBinding(c) => exclusive(&c.namespace, &c.binding.to)?,
+            Command::DeleteBinding(c) => exclusive(&c.namespace, &c.binding.to)?,
+            _ => return None,
+        })
+    }
+
+    /// Whether the command that was just applied is routine, which would push all else out of the audit log.
+    pub(super) fn is_routine(
+        &self,
+        command: &Command,
+        before: &Subject,
+        outcome: &Outcome,
+    ) -> bool {
+        self.has(QUIET_AUDIT)
+            && match command {
+                Command::DeleteQueue(_) => matches!(outcome, Outcome::Deleted { messages: 0, .. }),
+                _ => self.subject_of(command).as_ref() == Some(before),
+            }
+    }
+
+    /// `outcomes` are those of the entry's commands, and `routine` has the ascending places of those that get no row.
+    pub(super) fn record_acts(&mut self, entry: &Entry, outcomes: &[Outcome], routine: &[u32]) {
         if !self.has(USERS) {
             return;
         }
         for (place, act) in &entry.acts {
-            let place = *place as usize;
-            let done = entry.commands.get(place).zip(outcomes.get(place));
-            if done.is_some_and(|(command, outcome)| command.took_effect(outcome)) {
-                self.add_to_audit(act);
+            let done = entry
+                .commands
+                .get(*place as usize)
+                .zip(outcomes.get(*place as usize));
+            let Some((command, outcome)) = done else {
+                continue;
+            };
+            if !command.took_effect(outcome) || routine.binary_search(place).is_ok() {
+                continue;
             }
+            let mut act = act.clone();
+            if let (Command::Publish(publish), Outcome::Published { accepted, .. }) =
+                (command, outcome)
+                && let (Some(_), Some(new)) = (&publish.takes, accepted.first())
+                && self.has(QUIET_AUDIT)
+            {
+                act.detail = format!(
+                    "{}, replaced by message {}",
+                    act.detail, new.first_message_id
+                );
+            }
+            self.add_to_audit(&act);
         }
     }
 }

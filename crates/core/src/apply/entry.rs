@@ -60,8 +60,10 @@ impl State {
         self.cut_by_age();
         self.hand_out();
         let mut outcomes = Vec::with_capacity(entry.commands.len());
+        let mut routine = Vec::new();
         for (place, command) in entry.commands.iter().enumerate() {
             let place = saturating_u32(place as u64);
+            let subject = entry.acts.first().and_then(|_| self.subject_of(command));
             let outcome = self.command(Position { index, place }, command, headers);
             if let Ok(
                 Outcome::Published { accepted, .. }
@@ -73,10 +75,15 @@ impl State {
             {
                 self.shed_more_for(accepted);
             }
+            if let (Some(before), Ok(outcome)) = (&subject, &outcome)
+                && self.is_routine(command, before, outcome)
+            {
+                routine.push(place);
+            }
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
             self.hand_out();
         }
-        self.record_acts(entry, &outcomes);
+        self.record_acts(entry, &outcomes, &routine);
         self.fire_due();
         self.forget_due();
         self.free_cut();

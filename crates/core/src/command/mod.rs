@@ -150,6 +150,12 @@ pub struct Entry {
     /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
     /// * `UserChanged` or `TlsPolicySet` with `changed` false;
     /// * `created` false, to `CreateQueue`, `CreateGroup`, `CreateExchange` or `CreateBinding`.
+    ///
+    /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and these are overlooked, too:
+    ///
+    /// * an `UpdateQueue`, `UpdateExchange`, `UpdateLabels`, `SetQuota`, `ChangeJob` or `DeleteUser` that changes nothing;
+    /// * the creation of a queue with an idle expiry of up to an hour and no dead-letter target, and its deletion without a message;
+    /// * the creation and deletion of a binding to an exclusive queue.
     pub acts: Vec<(u32, Act)>,
 }
 

@@ -56,6 +56,62 @@ fn only_what_took_effect_becomes_a_row_in_the_same_entry() {
 }
 
 #[test]
+fn from_version_4_on_an_update_that_changes_nothing_has_no_row() {
+    let pause = Command::UpdateQueue(command::UpdateQueue {
+        namespace: "default".into(),
+        queue: "q".into(),
+        changes: QueueChanges {
+            paused: Some(true),
+            ..QueueChanges::default()
+        },
+        revision: None,
+    });
+    let limit = Command::SetQuota(command::SetQuota {
+        namespace: "default".into(),
+        max_queues: Some(9),
+        ..Default::default()
+    });
+    for (version, rows) in [(3, 6), (4, 2)] {
+        let mut script = Script::with_queues(&["q"]);
+        script.run(Command::SetVersion(command::SetVersion { version }));
+        script.audited(vec![(pause.clone(), act("PauseQueue")); 3]);
+        script.audited(vec![(limit.clone(), act("SetQuota")); 3]);
+        assert_eq!(script.actions(u64::MAX).len(), rows);
+    }
+}
+
+#[test]
+fn a_reply_queue_has_a_row_only_if_it_is_deleted_with_messages() {
+    let idle = |ms| QueueSettings {
+        idle_expiry_ms: Some(ms),
+        ..QueueSettings::default()
+    };
+    let delete = |queue: &str| {
+        Command::DeleteQueue(command::DeleteQueue {
+            namespace: "default".into(),
+            queue: queue.into(),
+            if_empty: false,
+        })
+    };
+    let mut script = Script::newest();
+    script.audited(vec![
+        (create("empty", idle(60_000)), act("made")),
+        (create("full", idle(60_000)), act("made")),
+        (create("daily", idle(86_400_000)), act("made daily")),
+    ]);
+    script.run(publish("full", 1));
+    script.audited(
+        ["empty", "full", "daily"]
+            .map(|name| (delete(name), act(name)))
+            .into(),
+    );
+    assert_eq!(
+        script.actions(u64::MAX),
+        [(3, "daily"), (2, "full"), (1, "made daily")]
+    );
+}
+
+#[test]
 fn before_version_3_an_act_changes_no_row_and_no_digest() {
     let (mut with, mut without) = (Script::new(), Script::new());
     with.audited(vec![(create("q", impatient()), act("made"))]);
