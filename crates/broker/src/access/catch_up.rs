@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::Access;
 use crate::log::submit::not_proposed;
+use crate::runtime::half_way;
 
 /// How long a refusal waits for this node to catch up.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -51,9 +52,15 @@ impl Access {
 
     /// The same before a refusal. Clients take a refusal for final, so a node that cannot know says that it has no leader.
     pub(crate) async fn catch_up_briefly(&self) -> Result<(), Problem> {
+        self.catch_up_within(Instant::now() + 2 * WAIT_MAX).await
+    }
+
+    /// The same in at most half of the time until a call's deadline, so that the call is still answered when the majority is gone.
+    pub(crate) async fn catch_up_within(&self, deadline: Instant) -> Result<(), Problem> {
         if self.log.leadership.borrow().leader.is_none() {
             return Err(not_proposed());
         }
-        self.catch_up(Instant::now() + WAIT_MAX).await
+        self.catch_up(half_way(deadline).min(Instant::now() + WAIT_MAX))
+            .await
     }
 }

@@ -1,5 +1,6 @@
 //! From what a connection presents to a [`Caller`]: the one way in for all protocols.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
@@ -121,9 +122,9 @@ impl Access {
             Credentials::None => false,
         };
         match presented {
-            Credentials::None => self.by_certificate(source, anonymous).await,
+            Credentials::None => self.by_certificate(source, anonymous, deadline).await,
             // A proxy may pass on a token or a password of its own, and releases without users took no notice of it.
-            _ if is_foreign && self.has_no_users().await => {
+            _ if is_foreign && self.has_no_users(deadline).await => {
                 Ok((Arc::clone(&self.directory.anonymous), anonymous))
             }
             Credentials::Unreadable => Err(Failure::new(
@@ -134,9 +135,9 @@ impl Access {
                 "a secret came without TLS",
                 Problem::login_unencrypted(),
             )),
-            Credentials::Token(token) => self.by_token(token).await,
+            Credentials::Token(token) => self.by_token(token, deadline).await,
             Credentials::Password { password, .. } if TokenHash::of(password).is_some() => {
-                self.by_token(password).await
+                self.by_token(password, deadline).await
             }
             Credentials::Password { user, password } => {
                 self.by_password(user, password, source, deadline).await
@@ -146,15 +147,15 @@ impl Access {
 
     /// It catches up first, since the first user may be new. Without a leader an open node believes what it knows: it still tells
     /// its status then.
-    async fn has_no_users(&self) -> bool {
+    async fn has_no_users(&self, deadline: Instant) -> bool {
         if self.directory.has_users() {
             return false;
         }
-        let is_sure = self.catch_up_briefly().await.is_ok();
+        let is_sure = self.catch_up_within(deadline).await.is_ok();
         !self.directory.has_users() && (is_sure || self.directory.anonymous_row().is_admin())
     }
 
-    async fn by_certificate(&self, source: &Source, anonymous: Proof) -> Found {
+    async fn by_certificate(&self, source: &Source, anonymous: Proof, deadline: Instant) -> Found {
         let nobody = Ok((Arc::clone(&self.directory.anonymous), anonymous));
         let Some(Ok(names)) = &source.certificate else {
             return nobody;
@@ -172,7 +173,7 @@ impl Access {
         if let Some(found @ Ok(_)) = look() {
             return found;
         }
-        match (self.catch_up_briefly().await, look()) {
+        match (self.catch_up_within(deadline).await, look()) {
             (Ok(()), Some(found)) => found,
             (Err(problem), Some(_)) => Err(problem.into()),
             // If its user is still to come, the connection logs in again then.
@@ -180,7 +181,7 @@ impl Access {
         }
     }
 
-    async fn by_token(&self, token: &str) -> Found {
+    async fn by_token(&self, token: &str, deadline: Instant) -> Found {
         let Some(hash) = TokenHash::of(token) else {
             let problem = match is_meant_as_token(token) {
                 true => Problem::token_damaged(token.chars().count(), TOKEN_CHARS),
@@ -191,7 +192,7 @@ impl Access {
         if let found @ Ok(_) = self.with_token(&hash) {
             return found;
         }
-        let Err(problem) = self.catch_up_briefly().await else {
+        let Err(problem) = self.catch_up_within(deadline).await else {
             return self.with_token(&hash);
         };
         let is_first = |first: TokenHash| is_same_secret(&first.sha256, &hash.sha256);
@@ -229,9 +230,11 @@ impl Access {
         source: &Source,
         deadline: Instant,
     ) -> Found {
-        let wrong = |cause| Failure::new(cause, Problem::password_refused());
         if user.len() > USER_NAME_BYTES_MAX {
-            return Err(wrong("the user is not known"));
+            return Err(Failure::new(
+                "the user is not known",
+                Problem::password_refused(),
+            ));
         }
         let host = source.ip().map(host_of);
         let turn = timeout_at(deadline, self.guesses.turn(host, user)).await;
@@ -246,7 +249,34 @@ impl Access {
         }
         // Counted before it is known: who hangs up or finds no place has learned that it is not the remembered one.
         failures.add();
-        let caught_up = self.catch_up_briefly().await;
+        let row = || self.directory.named(user).map(|account| account.row());
+        let judged = row();
+        let mut found = self.with_password(user, password, host, deadline).await?;
+        let mut caught_up = Ok(());
+        // Only a refusal waits for the leader: the right password must work while the majority is gone.
+        if found.is_err() {
+            caught_up = self.catch_up_within(deadline).await;
+            if row() != judged {
+                found = self.with_password(user, password, host, deadline).await?;
+            }
+        }
+        if found.is_ok() {
+            failures.clear();
+        } else {
+            failures.pause_from_now();
+            caught_up?;
+        }
+        found
+    }
+
+    /// Judges a password by what this node knows now. An error means that it could not be hashed.
+    async fn with_password(
+        &self,
+        user: &str,
+        password: &str,
+        host: Option<IpAddr>,
+        deadline: Instant,
+    ) -> Result<Found, Problem> {
         let account = self.directory.named(user);
         let row = account.as_ref().map(|account| account.row());
         let secrets = row.as_ref().map_or(&[][..], |row| &row.secrets);
@@ -271,16 +301,14 @@ impl Access {
                     cause = why;
                     continue;
                 }
-                failures.clear();
                 let keyed = keyed(&account.row(), password);
                 lock(&account.remembered).insert(secret.id, keyed);
                 let proof = Proof::Secret(secret.id, SecretKind::PASSWORD);
-                return Ok((Arc::clone(account), proof));
+                return Ok(Ok((Arc::clone(account), proof)));
             }
         }
-        failures.pause_from_now();
-        caught_up?;
-        Err(wrong(cause).of(account.as_ref()))
+        let failure = Failure::new(cause, Problem::password_refused());
+        Ok(Err(failure.of(account.as_ref())))
     }
 
     fn remembered(&self, user: &str, password: &str) -> Option<(Arc<Account>, Proof)> {

@@ -3,7 +3,7 @@
 use ticketrail_broker::{Caller, On};
 use ticketrail_core::Right;
 use ticketrail_proto::error::{Problem, Reason};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::codegen::http::HeaderMap;
 
 use super::need::Need;
@@ -52,7 +52,17 @@ impl Node {
             Need::Nothing | Need::NoRight => {}
             Need::AdminOrNode if caller.node().is_some() => {}
             Need::Rights if caller.node().is_some() => caller.check(Right::Watch, On::default())?,
-            Need::Status | Need::Rights => caller.require_login().await?,
+            Need::Status | Need::Rights => match timeout(
+                deadline.duration_since(Instant::now()) / 2,
+                caller.require_login(),
+            )
+            .await
+            {
+                Ok(verdict) => verdict?,
+                // The leader is silent, and the client must still learn that it needs a login.
+                Err(_) if self.broker.knows_users() => caller.check_login()?,
+                Err(_) => return Err(Problem::no_leader(crate::limits::RETRY_AFTER)),
+            },
             Need::AdminOrNode => caller.require_admin().await?,
             Need::Here(right) | Need::Cluster(right) => caller.require(right, On::CLUSTER).await?,
         }
