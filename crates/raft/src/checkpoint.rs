@@ -401,6 +401,8 @@ impl Checkpointer {
         let due = last
             || wanted
             || applied.replaced
+            // After a crash, a node without a leader lets in the users of its checkpoint.
+            || applied.state.has_changed_users()
             || elapsed >= self.config.checkpoint_every
             || mark.bytes - self.checkpoint.bytes >= self.config.checkpoint_bytes
             || applied.state.changed_queues() >= self.config.checkpoint_queues;

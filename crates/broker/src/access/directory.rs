@@ -157,7 +157,7 @@ impl Directory {
         self.is_current.load(Ordering::Acquire)
     }
 
-    pub(super) fn has_users(&self) -> bool {
+    pub(crate) fn has_users(&self) -> bool {
         self.has_users.load(Ordering::Relaxed)
     }
 

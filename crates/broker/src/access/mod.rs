@@ -22,6 +22,8 @@ pub(crate) mod token;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use self::activity::Activity;
 pub use self::caller::Caller;
 use self::catch_up::CatchUp;
@@ -40,6 +42,7 @@ pub(crate) struct Access {
     pub(crate) directory: Arc<Directory>,
     pub(crate) activity: Activity,
     pub(crate) hashers: Hashers,
+    pub(crate) started: Instant,
     log: Arc<Log>,
     catch_up: CatchUp,
     guesses: Guesses,
@@ -57,6 +60,7 @@ impl Access {
             directory,
             activity: Activity::new(),
             hashers: Hashers::default(),
+            started: Instant::now(),
             log,
             catch_up: CatchUp::default(),
             guesses: Guesses::default(),

@@ -1,9 +1,10 @@
 //! How a protocol gets a [`Caller`]. `access` does the work.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ticketrail_core::{NodeId, UserRow};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::Broker;
@@ -11,6 +12,12 @@ use crate::access::caller::Caller;
 use crate::access::log_in::Credentials;
 use crate::access::open_to::OpenTo;
 use crate::access::source::Source;
+use crate::cluster::health::Unwell;
+use crate::log::submit::RETRY_AFTER;
+use crate::runtime::half_way;
+
+/// If there is a leader, a node hears of it within this time after its start.
+const FIRST_CONTACT_MAX: Duration = Duration::from_secs(3);
 
 impl Broker {
     /// The node itself, with every right.
@@ -33,7 +40,7 @@ impl Broker {
         self.log_in_for_status(credentials, source, deadline).await
     }
 
-    /// The same by what this node knows already, which may be old after a start. It is for what the node tells of itself, and which
+    /// The same, but a node that cannot catch up goes by the users on its disk. It is for what the node tells of itself, and which
     /// operators need most while there is no leader. Use the caller for nothing else before [`Self::knows_users`].
     ///
     /// # Errors
@@ -44,7 +51,35 @@ impl Broker {
         source: &Arc<Source>,
         deadline: Instant,
     ) -> Result<Caller, Problem> {
+        if !self.knows_users() && self.access().directory.has_users() && !source.is_admin_socket() {
+            self.try_to_learn_users(deadline).await?;
+        }
         self.access().log_in(credentials, source, deadline).await
+    }
+
+    /// Users may have been removed while this node was down, so it lets nobody in while it is about to learn that.
+    async fn try_to_learn_users(&self, deadline: Instant) -> Result<(), Problem> {
+        let access = self.access();
+        let contact_by = access.started + FIRST_CONTACT_MAX;
+        let is_about_to = || {
+            let unwell = self.health().unwell;
+            let advances = matches!(
+                unwell,
+                None | Some(
+                    Unwell::LeaderUntried
+                        | Unwell::Fetches
+                        | Unwell::CatchesUp
+                        | Unwell::Lags { .. }
+                )
+            );
+            !self.knows_users() && (advances || Instant::now() < contact_by)
+        };
+        let until = half_way(deadline).min(Instant::now() + FIRST_CONTACT_MAX);
+        if is_about_to() && access.catch_up(until).await.is_err() && is_about_to() {
+            let message = "this node has restarted, and checks no login until it has caught up; try again, or ask another node";
+            return Err(Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER));
+        }
+        Ok(())
     }
 
     /// The caller for a connection that has shown the certificate of a node. It may ask for the status, and to be added and promoted.

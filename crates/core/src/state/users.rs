@@ -54,6 +54,12 @@ impl State {
         self.users.get(id)
     }
 
+    /// Whether a user has changed since the changes were last drained.
+    #[must_use]
+    pub fn has_changed_users(&self) -> bool {
+        self.users.rows.first_dirty().is_some()
+    }
+
     /// The users after a name, by name; all of them after the empty one. `anonymous` is always one of all.
     pub fn users<'a>(
         &'a self,
