@@ -25,6 +25,7 @@ fn a_closed_cluster_lets_each_user_do_what_was_allowed() {
     a_namespace_has_a_quota(&shell);
     anonymous_is_closed_out_step_by_step(&shell);
     logins::a_token_is_replaced_while_the_old_one_works(&shell);
+    logins::the_new_token_is_in_its_file_before_the_old_ones_end(&shell);
     logins::a_certificate_logs_in(&shell);
     logins::commands_of_consume_get_the_name_of_the_login(&shell);
     logins::a_context_keeps_a_login_for_its_own_nodes(&shell);

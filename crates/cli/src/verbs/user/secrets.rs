@@ -21,6 +21,9 @@ use crate::verbs::secret::{self, TokenFile};
 use crate::verbs::suggest::quoted;
 use crate::verbs::{Context, login};
 
+/// How long the earlier tokens still work if `rotate` fails before the new one is in its file.
+const HANDOVER: Duration = Duration::from_secs(60 * 60);
+
 pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     let file = args
         .write_token
@@ -72,6 +75,9 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
             format!("{done}, with the token above"),
             format!("{done}; its token is in"),
         ];
+        if let Some(file) = &file {
+            file.write(&created.token)?;
+        }
         hand_over(context, &created.token, file.as_ref(), words, object)?;
     }
     if !context.show.is_json() {
@@ -90,13 +96,32 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
         .as_deref()
         .map(TokenFile::replacing)
         .transpose()?;
+    // Programs read the file again when their token is refused, so the new token must be there before the old ones end.
+    let ends_soon = args
+        .end_old
+        .filter(|time| file.is_some() && *time < HANDOVER);
     let request = AddSecretRequest {
         user: args.name,
         secret: Some(new_secret(Kind::Token(true), args.valid_for)),
-        end_others_after: args.end_old.map(wire),
+        end_others_after: ends_soon.and(Some(HANDOVER)).or(args.end_old).map(wire),
     };
     let added = context.client.add_secret(request).await?;
-    let user = added.user.unwrap_or_default();
+    let mut user = added.user.unwrap_or_default();
+    let unfinished = |_: &Failure| {
+        if ends_soon.is_some() {
+            show::remark(
+                "warning: the earlier tokens may work for another hour; repeat the command",
+            );
+        }
+    };
+    if let Some(file) = &file {
+        file.write(&added.token).inspect_err(unfinished)?;
+    }
+    if let Some(after) = ends_soon {
+        user = end_earlier_tokens(context, user, after)
+            .await
+            .inspect_err(unfinished)?;
+    }
     let done = format!("{} has a new token", named(&user.name));
     let words = [format!("{done}, the one above"), format!("{done}, in")];
     let object = with_secret(&user, Some(&added.secret_id));
@@ -127,6 +152,36 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
     Ok(())
 }
 
+/// Brings forward the end of all tokens but the newest. Returns the user with these ends.
+async fn end_earlier_tokens(context: &Context, mut user: User, after: Duration) -> Result<User> {
+    let (own, clock) = (
+        context.client.who_am_i().await?.secret_id,
+        context.clock().await?,
+    );
+    let earlier = user.secrets.iter_mut().rev().skip(1).filter(|one| {
+        one.kind() == SecretKind::Token && one.ends_at.is_none_or(|end| clock.until(&end) > after)
+    });
+    let mut earlier: Vec<_> = earlier.collect();
+    // This command may have logged in with one of them.
+    earlier.sort_by_key(|one| one.id == own);
+    for old in earlier {
+        let request = EndSecretRequest {
+            user: user.name.clone(),
+            secret_id: old.id.clone(),
+            after: Some(wire(after)),
+        };
+        let listed = match context.client.end_secret(request).await {
+            // It has ended meanwhile.
+            Err(error) if error.is(Reason::SecretNotFound) => continue,
+            changed => changed?.secrets,
+        };
+        if let Some(ended) = listed.into_iter().find(|one| one.id == old.id) {
+            *old = ended;
+        }
+    }
+    Ok(user)
+}
+
 /// A token contains its id.
 fn is_in_context(context: &Context, secret_id: &str) -> bool {
     let chosen = &context.global.login;
@@ -134,7 +189,7 @@ fn is_in_context(context: &Context, secret_id: &str) -> bool {
         && matches!(&chosen.login, Some(Login::Token(token)) if token.contains(secret_id))
 }
 
-/// Prints a token, or writes it to its file. `words`: what is said beside a printed one, and before the name of the file.
+/// Prints a token, or names the file that has it. `words`: what is said beside a printed one, and before the name of the file.
 fn hand_over(
     context: &Context,
     token: &str,
@@ -143,7 +198,6 @@ fn hand_over(
     mut object: Value,
 ) -> Result {
     if let Some(file) = file {
-        file.write(token)?;
         object["token_file"] = file.path().display().to_string().into();
         let sentence = format!("{written} {}", quoted_path(file.path()));
         return Ok(context.show.done(&sentence, &object)?);

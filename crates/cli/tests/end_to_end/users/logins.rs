@@ -40,6 +40,27 @@ pub(super) fn a_token_is_replaced_while_the_old_one_works(shell: &Shell) {
     shell.ok("ticketrail --token-file mailer.token whoami");
 }
 
+pub(super) fn the_new_token_is_in_its_file_before_the_old_ones_end(shell: &Shell) {
+    let own = format!("ticketrail --endpoints {} --token-file", shell.nodes[0]);
+    shell.ok(&format!(
+        "{ADMIN} user create ops --write-token ops.token; {ADMIN} user allow ops admin"
+    ));
+    shell.ok(&format!(
+        "cp ops.token first.token; {ADMIN} user rotate ops --write-token second.token"
+    ));
+    // It ends the token with which it has logged in, too.
+    shell.says(
+        &format!("{own} first.token user rotate ops --write-token ops.token --end-old 0s"),
+        &["has ended"],
+    );
+    for old in ["first", "second"] {
+        shell.fails(&format!("{own} {old}.token whoami"), 1, &["NOT_LOGGED_IN"]);
+    }
+    let steps = shell.ok(&format!("{own} ops.token audit --user ops"));
+    assert!(steps.contains("the others end after 1h"), "{steps}");
+    assert_eq!(steps.matches("ends at once").count(), 2, "{steps}");
+}
+
 pub(super) fn a_certificate_logs_in(shell: &Shell) {
     shell.fails("ticketrail certificate client parcels", 1, &["--ca-dir"]);
     shell.ok("ticketrail certificate client parcels --to keys --ca-dir data/ca");
