@@ -45,7 +45,7 @@ Examples:
 const APPLY_EXAMPLE: &str = r#"Example:
   ticketrail user apply users.toml --dry-run
 
-The file has no secrets. Without `namespace`, a permission is for the namespace `default`:
+The file has no secrets. Without `namespace`, a permission is for the namespace of the command or its context:
 
   [users.billing]
   description = "the billing service"

@@ -69,6 +69,15 @@ impl Grant<'_> {
         words
     }
 
+    /// The same for a reader who thinks of the namespace `here`. Beside another one, `default` is named, too.
+    pub(crate) fn in_words_beside(&self, here: &str) -> String {
+        let is_unnamed = self.namespace == "default" && !self.name.is_empty();
+        match is_unnamed && !matches!(here, "" | "default") {
+            true => format!("{} in namespace `default`", self.in_words()),
+            false => self.in_words(),
+        }
+    }
+
     /// `verb`: `allow` or `disallow`. `here`: the namespace that the command would have without the option.
     pub(crate) fn command(&self, verb: &str, user: &str, here: &str) -> String {
         let (user, rights) = (quoted(user), rights(&self.rights, ","));

@@ -23,6 +23,7 @@ fn a_closed_cluster_lets_each_user_do_what_was_allowed() {
     bad_input_is_told_and_does_no_harm(&shell);
     a_file_declares_users(&shell);
     a_namespace_has_a_quota(&shell);
+    a_file_follows_the_namespace_of_the_command(&shell);
     anonymous_is_closed_out_step_by_step(&shell);
     logins::a_token_is_replaced_while_the_old_one_works(&shell);
     logins::the_new_token_is_in_its_file_before_the_old_ones_end(&shell);
@@ -246,6 +247,37 @@ fn a_namespace_has_a_quota(shell: &Shell) {
     shell.says(
         &format!("{ADMIN} namespace quota shop --max-queues none"),
         &["has no quota"],
+    );
+}
+
+fn a_file_follows_the_namespace_of_the_command(shell: &Shell) {
+    let in_shop = format!("{ADMIN} --namespace shop");
+    shell.says(
+        &format!("{in_shop} user apply users.toml"),
+        &["stay in `default`", "nothing to change"],
+    );
+    shell.says(
+        &format!("{in_shop} user explain shipping consume parcels"),
+        &["to consume `parcels*` in namespace `default`"],
+    );
+
+    let user = |name| {
+        format!("[users.{name}]\nallow = [{{ rights = ['publish'], names = ['first', '.*'] }}]\n")
+    };
+    fs::write(shell.path("shop.toml"), user("clerk") + &user("till")).unwrap();
+    let apply = format!("{in_shop} user apply shop.toml");
+    shell.says(
+        &format!("{apply} --dry-run"),
+        &[
+            "+ publish `first` in namespace `shop`",
+            "no regular expression",
+        ],
+    );
+    shell.ok(&format!("{apply} | true"));
+    shell.says(&apply, &["nothing to change"]);
+    shell.says(
+        &format!("{ADMIN} user explain till publish first"),
+        &["may not publish `first` in namespace `default`"],
     );
 }
 

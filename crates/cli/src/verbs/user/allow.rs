@@ -3,7 +3,7 @@
 use serde_json::json;
 use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
 
-use super::patterns::{There, check_not_expanded, is_file};
+use super::patterns::{There, check_not_expanded, doubts, is_file};
 use super::{anonymous, before_any_change, named, remark};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
@@ -23,7 +23,7 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
         .map_err(before_any_change)?;
     let there = match args.patterns.is_empty() {
         true => There::Unknown,
-        false => There::ask(context).await,
+        false => There::ask(context, &global.namespace).await,
     };
     check_not_expanded(&args.patterns, |one| is_file(one) && !there.has(one))?;
     let request = UpdateUserRequest {
@@ -50,7 +50,11 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
     context
         .show
         .done(&lines.collect::<Vec<_>>().join("\n"), &object)?;
-    for text in there.remarks(&global.namespace, &args.patterns) {
+    for text in there
+        .remarks_on_typed(&global.namespace, &args.patterns)
+        .into_iter()
+        .chain(doubts(&new))
+    {
         remark(context, &text);
     }
     if before.disabled {
@@ -166,7 +170,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
         let command = grant.command("disallow", &args.name, &global.namespace);
         format!(
             "{user} may still {}; to end that: {command}",
-            grant.in_words()
+            grant.in_words_beside(&global.namespace)
         )
     });
     let still: Vec<String> = still.collect();
@@ -177,7 +181,12 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
         )));
     }
     let lines = grants(&removed).into_iter();
-    let lines = lines.map(|grant| format!("{user} may no longer {}", grant.in_words()));
+    let lines = lines.map(|grant| {
+        format!(
+            "{user} may no longer {}",
+            grant.in_words_beside(&global.namespace)
+        )
+    });
     let sentence = match removed.is_empty() {
         true => format!(
             "{user} has no such permission; see its rights: ticketrail user show {}",
@@ -294,9 +303,18 @@ pub(super) async fn explain(
         &group.unwrap_or_default(),
     );
     let answer = context.client.explain_access(name, wanted.clone()).await?;
-    let (user, what) = (named(name), shown::permission_in_words(&wanted));
     let nearest = answer.permission.as_ref();
-    let its = nearest.map(shown::permission_in_words);
+    let words = |one: &Permission, beside: &str| -> String {
+        grants([one])
+            .iter()
+            .map(|grant| grant.in_words_beside(beside))
+            .collect()
+    };
+    let there = nearest
+        .filter(|_| !answer.allowed)
+        .map_or(here, |one| &one.namespace);
+    let (user, what) = (named(name), words(&wanted, there));
+    let its = nearest.map(|one| words(one, here));
     let sentence = if answer.allowed {
         format!(
             "yes: {user} may {what}\n  by its permission to {}",

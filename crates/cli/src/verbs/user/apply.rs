@@ -1,5 +1,6 @@
 //! `user export` and `user apply`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::Path;
@@ -9,9 +10,11 @@ use ticketrail_client::proto::{CreateUserRequest, Permission, UpdateUserRequest,
 use ticketrail_client::{Client, Error};
 
 use super::file::{InFile, UsersFile};
+use super::patterns::{There, doubts};
 use super::{before_any_change, named, remark};
 use crate::failure::{Failure, Result};
 use crate::records::read_text;
+use crate::show;
 use crate::show::user::{self as shown, ANONYMOUS, grants};
 use crate::units::plural;
 use crate::verbs::Context;
@@ -23,9 +26,19 @@ pub(super) async fn export(context: &Context) -> Result {
 }
 
 pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Result {
-    let declared = read(path)?;
+    let here = &context.global.namespace;
+    let (mut declared, in_default) = read(path, here)?;
     let users = context.client.users().await.map_err(before_any_change)?;
     let me = context.client.who_am_i().await.map_err(before_any_change)?;
+    for (declared, in_default) in declared.iter_mut().zip(in_default) {
+        if was_applied_in_default(&declared.user, &in_default.user, &users) {
+            let (user, here) = (named(&declared.user.name), show::name(here));
+            show::remark(&format!(
+                "warning: the permissions of {user} without `namespace` stay in `default`, where it has them already; to move them, write namespace = \"{here}\""
+            ));
+            *declared = in_default;
+        }
+    }
     let (declared, still_disabled) = keep_disabled(declared, &users);
     for name in &still_disabled {
         let (user, name) = (named(name), quoted(name));
@@ -35,18 +48,19 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         remark(context, &text);
     }
     let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
-    for (done, change) in changes.iter().enumerate() {
-        if !dry_run {
-            change.make(&context.client).await.map_err(|error| {
-                Failure::from(error).hint(format!(
-                    "that was {}, after {done} of {} changes; the same command does the rest",
-                    named(&change.wanted.name),
-                    changes.len()
-                ))
-            })?;
-        }
-        context.show.done(&change.lines(), &change.json(dry_run))?;
-    }
+    // All changes come before any output, since a reader that has gone ends the command.
+    let (made, result) = match dry_run {
+        true => (&changes[..], Ok(())),
+        false => make_all(&context.client, &changes).await,
+    };
+    let shown = made.iter().try_for_each(|change| {
+        context
+            .show
+            .done(&change.lines(here), &change.json(dry_run))
+    });
+    result?;
+    shown?;
+    remark_on_patterns(context, &changes).await;
     if context.show.is_json() {
         return Ok(());
     }
@@ -68,7 +82,53 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     Ok(())
 }
 
-fn read(path: &Path) -> Result<Vec<InFile>> {
+/// Returns the changes that were made, and why the next one failed.
+async fn make_all<'a>(client: &Client, changes: &'a [Change<'a>]) -> (&'a [Change<'a>], Result) {
+    for (done, change) in changes.iter().enumerate() {
+        if let Err(error) = change.make(client).await {
+            let hint = format!(
+                "that was {}, after {done} of {} changes; the same command does the rest",
+                named(&change.wanted.name),
+                changes.len()
+            );
+            return (&changes[..done], Err(Failure::from(error).hint(hint)));
+        }
+    }
+    (changes, Ok(()))
+}
+
+/// Says which new patterns match nothing, as `user allow` does.
+async fn remark_on_patterns(context: &Context, changes: &[Change<'_>]) {
+    let added = || changes.iter().flat_map(|change| &change.added);
+    let mut patterns: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for one in added() {
+        patterns
+            .entry(&one.namespace)
+            .or_default()
+            .insert(one.name.clone());
+    }
+    let mut remarks = Vec::from_iter(doubts(added()));
+    for (namespace, patterns) in patterns {
+        let there = There::ask(context, namespace).await;
+        remarks.extend(there.remarks(namespace, &Vec::from_iter(patterns)));
+    }
+    for text in remarks {
+        show::remark(&text);
+    }
+}
+
+/// Release 0.3.0 exported the permissions in `default` without a namespace. Such a file must not move them to that of the command.
+fn was_applied_in_default(here: &User, in_default: &User, users: &[User]) -> bool {
+    let has_any_only_in = |one: &User, other: &User| {
+        let now = users.iter().filter(|now| now.name == one.name);
+        now.flat_map(|now| &now.permissions)
+            .any(|own| one.permissions.contains(own) && !other.permissions.contains(own))
+    };
+    has_any_only_in(in_default, here) && !has_any_only_in(here, in_default)
+}
+
+/// The users of the file twice: with `here` for a missing namespace, and with `default`.
+fn read(path: &Path, here: &str) -> Result<(Vec<InFile>, Vec<InFile>)> {
     let (source, text) = match path.as_os_str() == "-" {
         true => (
             "standard input".to_owned(),
@@ -80,7 +140,10 @@ fn read(path: &Path) -> Result<Vec<InFile>> {
         ),
     };
     let text = text.map_err(|error| Failure::local(&source, error))?;
-    UsersFile::read(&text).map_err(|why| Failure::Usage(format!("{source}: {why}")))
+    let read = |namespace| {
+        UsersFile::read(&text, namespace).map_err(|why| Failure::Usage(format!("{source}: {why}")))
+    };
+    Ok((read(here)?, read("default")?))
 }
 
 /// A file that is applied at each commit must not undo an emergency lockout. Returns the users as they are to be, and the names of
@@ -200,7 +263,7 @@ impl Change<'_> {
         client.update_user(request).await.map(drop)
     }
 
-    fn lines(&self) -> String {
+    fn lines(&self, here: &str) -> String {
         let sign = if self.before.is_none() { '+' } else { '~' };
         let mut lines = vec![format!("{sign} {}", named(&self.wanted.name))];
         lines.extend(
@@ -210,7 +273,7 @@ impl Change<'_> {
         );
         for (sign, these) in [('+', &self.added), ('-', &self.removed)] {
             let grants = grants(these).into_iter();
-            lines.extend(grants.map(|grant| format!("    {sign} {}", grant.in_words())));
+            lines.extend(grants.map(|grant| format!("    {sign} {}", grant.in_words_beside(here))));
         }
         lines.join("\n")
     }
@@ -237,7 +300,11 @@ mod tests {
     fn the_caller_gives_up_admin_last_and_users_outside_of_the_file_stay() {
         let admin = "{ allow = [{ rights = ['admin'] }] }";
         let users = |lines: &str| {
-            keep_disabled(UsersFile::read(&format!("[users]\n{lines}")).unwrap(), &[]).0
+            keep_disabled(
+                UsersFile::read(&format!("[users]\n{lines}"), "default").unwrap(),
+                &[],
+            )
+            .0
         };
         let before = users(&format!(
             "ada = {admin}\nanonymous = {admin}\nold = {{}}\nsame = {{}}"
@@ -247,7 +314,7 @@ mod tests {
         ));
         let lines: Vec<String> = plan(&wanted, &before, "ada")
             .iter()
-            .map(Change::lines)
+            .map(|change| change.lines("default"))
             .collect();
         let expected = [
             "+ user `zoe`\n    + administer the cluster",

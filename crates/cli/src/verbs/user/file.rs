@@ -74,7 +74,8 @@ impl UsersFile {
     }
 
     /// The users of a text, or what is wrong with it. The error quotes no line, where somebody may have put a password.
-    pub(super) fn read(text: &str) -> Result<Vec<InFile>, String> {
+    /// `here` is the namespace of the permissions that name none.
+    pub(super) fn read(text: &str, here: &str) -> Result<Vec<InFile>, String> {
         let file: Self = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start));
             let line = before.unwrap_or_default().split('\n').count();
@@ -83,7 +84,7 @@ impl UsersFile {
         let users = file.users.into_iter().map(|(name, declared)| {
             let mut permissions = Vec::new();
             for allow in &declared.allow {
-                let read = allow.permissions();
+                let read = allow.permissions(here);
                 for one in read.map_err(|why| format!("{}: {why}", named(&name)))? {
                     if !permissions.contains(&one) {
                         permissions.push(one);
@@ -109,8 +110,8 @@ impl Allow {
     fn all_of(permissions: &[Permission]) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for grant in grants(permissions) {
-            let unless = |text: &str, usual| {
-                (!grant.is_cluster_wide() && text != usual).then(|| text.to_owned())
+            let given = |text: &str| {
+                (!grant.is_cluster_wide() && !text.is_empty()).then(|| text.to_owned())
             };
             let one = Self {
                 rights: grant
@@ -118,9 +119,9 @@ impl Allow {
                     .iter()
                     .map(|right| right.word().to_owned())
                     .collect(),
-                names: Vec::from_iter(unless(grant.name, "")),
-                namespace: unless(grant.namespace, "default"),
-                group: unless(grant.group, ""),
+                names: Vec::from_iter(given(grant.name)),
+                namespace: given(grant.namespace),
+                group: given(grant.group),
             };
             let is_alike = |other: &&mut Self| {
                 (&other.rights, &other.namespace, &other.group)
@@ -134,7 +135,7 @@ impl Allow {
         all
     }
 
-    fn permissions(&self) -> Result<Vec<Permission>, String> {
+    fn permissions(&self, here: &str) -> Result<Vec<Permission>, String> {
         let rights = self.rights.iter().map(|word| parse_right(word));
         let rights = rights.collect::<Result<Vec<Right>, String>>()?;
         let has_groups = |right: &Right| right.takes_groups();
@@ -156,7 +157,7 @@ impl Allow {
         } else if self.group.is_some() && !rights.iter().all(has_groups) {
             "`group` limits only the rights consume and operate, with redrive and pause: give the others an `allow` of their own"
         } else {
-            let namespace = self.namespace.as_deref().unwrap_or_default();
+            let namespace = self.namespace.as_deref().unwrap_or(here);
             let group = self.group.as_deref().unwrap_or_default();
             let on = |name| {
                 rights
@@ -201,7 +202,7 @@ mod tests {
             text.contains(r#"names = ["invoices", "orders*"]"#),
             "{text}"
         );
-        let read = UsersFile::read(&text).unwrap().into_iter();
+        let read = UsersFile::read(&text, "elsewhere").unwrap().into_iter();
         let read: Vec<User> = read.map(|one| one.user).collect();
         assert_eq!(read, users, "{text}");
     }
@@ -223,7 +224,7 @@ mod tests {
                 "whole cluster",
             ),
         ] {
-            let said = UsersFile::read(&format!("[users.ada]\n{text}")).unwrap_err();
+            let said = UsersFile::read(&format!("[users.ada]\n{text}"), "default").unwrap_err();
             assert!(said.contains(told) && !said.contains("hunter22"), "{said}");
         }
     }

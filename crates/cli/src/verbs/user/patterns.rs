@@ -1,8 +1,10 @@
 //! Patterns as they were typed: those that the shell has replaced by names of files, and those that match nothing yet.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use ticketrail_client::Reason;
+use ticketrail_client::proto::Permission;
 use ticketrail_proto::error::nearest_name;
 
 use crate::failure::{Failure, Result};
@@ -10,7 +12,7 @@ use crate::show::name;
 use crate::verbs::Context;
 use crate::verbs::rights::matches;
 
-/// What the namespace of the command has.
+/// What a namespace has.
 pub(super) enum There {
     /// Its queues and exchanges.
     Names(Vec<String>),
@@ -20,9 +22,9 @@ pub(super) enum There {
 }
 
 impl There {
-    pub(super) async fn ask(context: &Context) -> Self {
-        let client = &context.client;
-        if context.global.namespace.ends_with('*') {
+    pub(super) async fn ask(context: &Context, namespace: &str) -> Self {
+        let client = context.client.with_namespace(namespace);
+        if namespace.ends_with('*') {
             return Self::Unknown;
         }
         match tokio::try_join!(client.list_queues(), client.list_exchanges()) {
@@ -62,24 +64,40 @@ impl There {
                     nearest.unwrap_or_default()
                 ));
             }
-            if !self.has(pattern) {
-                remarks.extend(doubt(pattern, is_file(pattern)));
-            }
+        }
+        remarks
+    }
+
+    /// The same for patterns that came through a shell.
+    pub(super) fn remarks_on_typed(&self, namespace: &str, patterns: &[String]) -> Vec<String> {
+        let mut remarks = self.remarks(namespace, patterns);
+        for file in patterns.iter().filter(|one| !self.has(one) && is_file(one)) {
+            remarks.push(format!("warning: `{}` is a file here; if the shell put it in place of a pattern, take it back and quote the `*`", name(file)));
         }
         remarks
     }
 }
 
-fn doubt(pattern: &str, is_file: bool) -> Option<String> {
-    let shown = name(pattern);
-    if pattern.trim_end_matches('*').contains('*') || pattern.starts_with('^') {
-        return Some(format!(
-            "warning: in `{shown}`, only a `*` at the end stands for other characters; a pattern is no regular expression"
-        ));
-    }
-    is_file.then(|| {
-        format!("warning: `{shown}` is a file here; if the shell put it in place of a pattern, take it back and quote the `*`")
-    })
+/// Warns of the patterns that are written for another broker, in any part of these permissions.
+pub(super) fn doubts<'a>(
+    permissions: impl IntoIterator<Item = &'a Permission>,
+) -> BTreeSet<String> {
+    let is_foreign = |pattern: &&String| {
+        let beginning = pattern.strip_suffix('*').unwrap_or(pattern);
+        beginning.contains(['*', '^', '|', '\\', '?', '['])
+            || beginning.ends_with(['$', '+', '#', '>'])
+            || *pattern == ".*"
+    };
+    let patterns = permissions
+        .into_iter()
+        .flat_map(|one| [&one.namespace, &one.name, &one.group]);
+    let warning = |pattern: &String| {
+        format!(
+            "warning: in `{}`, only a `*` at the end stands for other characters; a pattern is no regular expression, and '*' alone matches all names",
+            name(pattern)
+        )
+    };
+    patterns.filter(is_foreign).map(warning).collect()
 }
 
 pub(super) fn is_file(pattern: &str) -> bool {
@@ -102,7 +120,10 @@ pub(super) fn check_not_expanded(patterns: &[String], is_strange: impl Fn(&str) 
 
 #[cfg(test)]
 mod tests {
+    use ticketrail_client::proto::Right;
+
     use super::*;
+    use crate::verbs::rights::permission;
 
     fn words(line: &str) -> Vec<String> {
         line.split(' ').map(str::to_owned).collect()
@@ -114,11 +135,25 @@ mod tests {
         assert!(check("orders invoices orders.toml").is_ok());
         let told = check("orders.csv orders.toml").unwrap_err().lines();
         assert!(told[0].contains("put the pattern in quotes"), "{told:?}");
-        assert!(
-            doubt("orders.toml", true)
-                .unwrap()
-                .contains("is a file here")
-        );
+        let told = There::Unknown.remarks_on_typed("default", &words("Cargo.toml"));
+        assert!(told[0].contains("is a file here"), "{told:?}");
+    }
+
+    #[test]
+    fn a_pattern_of_another_broker_gets_a_warning_in_each_place() {
+        for (patterns, warnings) in [
+            (".* .+ ^a a$ a|b *.dead a.# a.> a**", 1),
+            ("* a a.* a-*", 0),
+        ] {
+            for pattern in patterns.split(' ') {
+                for [namespace, name, group] in
+                    [[pattern, "a", ""], ["a", pattern, ""], ["a", "a", pattern]]
+                {
+                    let given = permission(Right::Consume, namespace, name, group);
+                    assert_eq!(doubts([&given]).len(), warnings, "{given:?}");
+                }
+            }
+        }
     }
 
     #[test]
@@ -127,7 +162,6 @@ mod tests {
         let told = |line| there.remarks("default", &words(line));
         assert!(told("orders ord* *").is_empty());
         assert!(told("oders")[0].contains("`oders` yet (did you mean `orders`?)"));
-        assert!(told("*.dead")[1].contains("only a `*` at the end"));
         let told = There::NoNamespace.remarks("shop", &words("orders"));
         assert!(told[0].contains("no namespace `shop` yet"), "{told:?}");
     }
