@@ -19,7 +19,9 @@ use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient a
 use ticketrail_proto::v1::user_service_client::UserServiceClient as Users;
 use ticketrail_proto::v1::*;
 
-use super::shop::{Scene, binding_to, dead_letters_to, earliest, fanout, target, token, with};
+use super::shop::{
+    NAMESPACE, Scene, binding_to, dead_letters_to, earliest, fanout, target, token, with,
+};
 use super::{Answer, Failure, Line};
 use crate::support::{item, seconds};
 
@@ -109,7 +111,7 @@ fn operating() -> Vec<Line> {
         call!(Queues.resume_queue, ResumeQueueRequest { queue: "orders" }).needs(&[Pause]),
         call!(Queues.end_leases, EndLeasesRequest { queue: "orders", holder: end_leases_request::Holder::Everybody(true) }).needs(&[Pause]),
         call!(Messages.search_messages, SearchMessagesRequest { queue: "orders", text: "coffee" }).needs(&[Peek]),
-        call!(Messages.search_messages, SearchMessagesRequest { all_namespaces: true, text: "coffee" }).needs(&[Peek]).or_hides("orders"),
+        call!(Messages.search_messages, SearchMessagesRequest { namespace: "", all_namespaces: true, text: "coffee" }).needs(&[Peek]).or_hides("orders"),
         call!(Messages.list_keys, ListKeysRequest { queue: "orders" }).needs(&[Peek]),
         call!(Messages.list_message_events, |s| ListMessageEventsRequest { message_id: s.letter_id }).needs(&[Watch]).or_hides("orders"),
         call!(Messages.delete_messages, |s| DeleteMessagesRequest { queue: "orders", messages: [s.message] }).needs(&[Operate]),
@@ -161,11 +163,11 @@ fn streams() -> Vec<Line> {
 fn topology() -> Vec<Line> {
     vec![
         call!(Names.create_namespace, CreateNamespaceRequest { name: "new" }).needs(&[Admin]),
-        call!(Names.create_namespace, CreateNamespaceRequest { name: "default" }).needs(&[Watch]).somewhere(),
-        call!(Names.get_namespace, GetNamespaceRequest { name: "default" }).needs(&[Watch]).somewhere(),
-        call!(Names.list_namespaces, ListNamespacesRequest {}).needs(&[Watch]).somewhere().or_hides("default"),
+        call!(Names.create_namespace, CreateNamespaceRequest { name: NAMESPACE }).needs(&[Watch]).somewhere(),
+        call!(Names.get_namespace, GetNamespaceRequest { name: NAMESPACE }).needs(&[Watch]).somewhere(),
+        call!(Names.list_namespaces, ListNamespacesRequest {}).needs(&[Watch]).somewhere().or_hides(NAMESPACE),
         call!(Names.delete_namespace, DeleteNamespaceRequest { name: "spare" }).needs(&[Admin]),
-        call!(Names.set_quota, SetQuotaRequest { namespace: "default", max_queues: 1_000_u64 }).needs(&[Admin]),
+        call!(Names.set_quota, SetQuotaRequest { max_queues: 1_000_u64 }).needs(&[Admin]),
         call!(Names.create_queue, CreateQueueRequest { name: "new" }).needs(&[Configure]),
         call!(Names.create_queue, CreateQueueRequest { name: "new", settings: dead_letters_to("dead") })
             .needs(&[Publish, Consume, Configure]).or(&[Publish, Peek, Configure]),
@@ -243,7 +245,7 @@ async fn publish_on_a_stream(scene: Scene) -> Answer {
         first_sequence: 1_u64,
         items: [item("orders", "a tea")]
     });
-    let frames = [Frame::Open(PublishOpen::default()), Frame::Batch(batch)];
+    let frames = [Frame::Open(with!(PublishOpen {})), Frame::Batch(batch)];
     let requests = frames.map(|frame| PublishStreamRequest { frame: Some(frame) });
     let requests = stream::iter(requests).chain(stream::pending());
     let mut client = Publishers::new(scene.connection);

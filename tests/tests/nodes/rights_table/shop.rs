@@ -1,8 +1,11 @@
 //! A closed node with something for each call to work on, and its users.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
+use prost_types::FileDescriptorSet;
+use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
@@ -18,24 +21,46 @@ use tonic::{Request, Status};
 
 use crate::support::{Cluster, PATIENCE, item};
 
-/// A request with these fields, and the others left out.
+/// Not `default`, so that a check which forgets the request's namespace fails.
+pub(super) const NAMESPACE: &str = "bank";
+
+/// A message of this name that is empty but for [`NAMESPACE`], if it has such a field.
+pub(super) fn in_namespace<M: prost::Message + Default>(name: &str) -> M {
+    static FILES: LazyLock<FileDescriptorSet> =
+        LazyLock::new(|| prost::Message::decode(PUBLIC_DESCRIPTORS).unwrap());
+    let messages = FILES.file.iter().flat_map(|file| &file.message_type);
+    let mut fields = messages
+        .filter(|one| one.name() == name)
+        .flat_map(|one| &one.field);
+    let mut bytes = Vec::new();
+    if let Some(field) = fields.find(|field| field.name() == "namespace") {
+        prost::encoding::string::encode(
+            field.number().unsigned_abs(),
+            &NAMESPACE.to_owned(),
+            &mut bytes,
+        );
+    }
+    M::decode(&bytes[..]).unwrap()
+}
+
+/// A request in [`NAMESPACE`] with these fields, and the others left out.
 macro_rules! with {
     ($kind:ident { $($field:ident: $value:expr),* }) => {{
         #[allow(clippy::needless_update, clippy::useless_conversion)]
-        let request = $kind { $($field: $value.into(),)* ..$kind::default() };
+        let request = $kind { $($field: $value.into(),)* ..$crate::rights_table::shop::in_namespace(stringify!($kind)) };
         request
     }};
 }
 pub(super) use with;
 
-/// A caller. All that the calls name is in the namespace `default`.
+/// A caller. All that the calls name is in [`NAMESPACE`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Who {
     /// Has these rights on all names there.
     With(Vec<Right>),
     /// Has all rights there, on names that no call uses.
     OnOtherNames,
-    /// Has all rights on all names of another namespace.
+    /// Has all rights on all names of the namespace `default`.
     InAnotherNamespace,
     /// Has no login, and no right.
     Anonymous,
@@ -87,9 +112,7 @@ impl Shop {
     pub(super) async fn open() -> Self {
         let cluster = Cluster::start(1).await;
         let anonymous = Connection::new(cluster.channel(0), Token(None));
-        let admin = vec![with!(Permission {
-            right: Right::Admin
-        })];
+        let admin = permissions(&Who::With(vec![Right::Admin]));
         let builder = create_user(&cluster, &anonymous, "builder", admin).await;
         let mut users = UserServiceClient::new(builder.clone());
         let close = with!(DeleteUserRequest { name: "anonymous" });
@@ -237,8 +260,10 @@ impl Shop {
     async fn declare(&self) {
         let builder = &self.scene.connection;
         let mut topology = TopologyServiceClient::new(builder.clone());
-        let spare = with!(CreateNamespaceRequest { name: "spare" });
-        topology.create_namespace(spare).await.unwrap();
+        for name in [NAMESPACE, "spare"] {
+            let create = with!(CreateNamespaceRequest { name: name });
+            topology.create_namespace(create).await.unwrap();
+        }
         let stream = with!(QueueSettings {
             kind: QueueKind::Stream,
             keep_forever: true
@@ -314,13 +339,16 @@ pub(super) fn earliest() -> StreamPosition {
 
 fn permissions(who: &Who) -> Vec<Permission> {
     let (rights, namespace, name) = match who {
-        Who::With(rights) => (rights.clone(), "default", "*"),
-        Who::OnOtherNames => (rights_on_names(), "default", "other*"),
-        Who::InAnotherNamespace => (rights_on_names(), "other", "*"),
+        Who::With(rights) => (rights.clone(), NAMESPACE, "*"),
+        Who::OnOtherNames => (rights_on_names(), NAMESPACE, "other*"),
+        Who::InAnotherNamespace => (rights_on_names(), "default", "*"),
         Who::Anonymous => (Vec::new(), "", ""),
     };
     let one = |right: Right| match right {
-        Right::Admin | Right::Backup | Right::Audit => with!(Permission { right: right }),
+        Right::Admin | Right::Backup | Right::Audit => with!(Permission {
+            right: right,
+            namespace: ""
+        }),
         _ => with!(Permission {
             right: right,
             namespace: namespace,
