@@ -4,6 +4,7 @@
 
 mod closed;
 mod passwords;
+mod restarts;
 mod secrets;
 mod taking_away;
 

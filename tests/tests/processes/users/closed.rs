@@ -19,8 +19,13 @@ pub(super) struct Closed {
 
 impl Closed {
     pub(super) async fn start() -> Self {
+        Self::start_with("").await
+    }
+
+    /// `settings` are more sections of each node's file.
+    pub(super) async fn start_with(settings: &str) -> Self {
         let (token, setting) = ticketrail_server::new_token();
-        let users = format!("[users]\nfirst_admin_token_sha256 = \"{setting}\"");
+        let users = format!("{settings}\n[users]\nfirst_admin_token_sha256 = \"{setting}\"");
         let cluster = Cluster::builder().links().config(&users).prepared().await;
         let file = cluster.folder().join("admin.token");
         fs::write(&file, &token).unwrap();
