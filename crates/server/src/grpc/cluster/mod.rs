@@ -187,7 +187,8 @@ impl Cluster {
             why_not_well: words(self.0.health().unwell),
             tls: self.0.tls_report(),
             openness: Some(self.0.openness()),
-            ..Default::default()
+            restart_check: self.0.restart_check.report(),
+            went_on_without_node_ids: view.status.went_on_without.iter().map(|id| id.0).collect(),
         }
     }
 
