@@ -76,11 +76,8 @@ impl UsersFile {
     /// The users of a text, or what is wrong with it. The error quotes no line, where somebody may have put a password.
     /// `here` is the namespace of the permissions that name none.
     pub(super) fn read(text: &str, here: &str) -> Result<Vec<InFile>, String> {
-        let file: Self = toml::from_str(text).map_err(|error| {
-            let before = error.span().and_then(|span| text.get(..span.start));
-            let line = before.unwrap_or_default().split('\n').count();
-            format!("line {line}: {}", error.message())
-        })?;
+        let file: Self =
+            toml::from_str(text).map_err(|error| ticketrail_server::toml_mistake(text, &error))?;
         let users = file.users.into_iter().map(|(name, declared)| {
             let mut permissions = Vec::new();
             for allow in &declared.allow {
