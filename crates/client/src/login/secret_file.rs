@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use ticketrail_tls::text;
+
 use super::invalid;
 use crate::error::Result;
 
@@ -24,13 +26,12 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
             false => format!("{what} cannot be read: {error}; give a path, not the secret itself"),
         }));
     }
-    let wrong = |how| invalid(format!("{what} `{}` {how}", path.display()));
+    let wrong = |how: &str| invalid(format!("{what} `{}` {how}", path.display()));
     if bytes.len() > FILE_BYTES_MAX {
         return Err(wrong("is too large: it must hold the secret alone"));
     }
-    let text = decode(&bytes).ok_or_else(|| wrong("is no text: save it as UTF-8"))?;
-    let line = text.trim_start_matches('\u{feff}');
-    match line.trim_end_matches(['\r', '\n']) {
+    let text = text::decode(&bytes).map_err(|why| wrong(&format!("is no text: {why}")))?;
+    match text.trim_end_matches(['\r', '\n']) {
         "" => Err(wrong("is empty")),
         line if line.contains('\n') => {
             Err(wrong("has several lines: it must hold the secret alone"))
@@ -43,18 +44,4 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
 pub(crate) fn is_a_secret(path: &Path) -> bool {
     let text = path.to_string_lossy();
     text.trim_start().starts_with(TOKEN_PREFIX) || text.contains("-----")
-}
-
-/// PowerShell's `>` writes UTF-16.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        String::from_utf16(&units.collect::<Vec<_>>()).ok()
-    };
-    let text = match bytes {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes.to_vec()).ok(),
-    };
-    text.filter(|text| !text.contains('\0'))
 }

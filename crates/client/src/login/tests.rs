@@ -95,7 +95,7 @@ fn a_file_is_read_as_windows_writes_it() {
     ] {
         assert_eq!(read(bytes).unwrap(), "a ");
     }
-    for bytes in [&b"\n"[..], b"a\nb\n", b"a\0b\0", &[b'a'; 5000]] {
+    for bytes in [&b"\n"[..], b"a\nb\n", b"a\0\0b", &[b'a'; 5000]] {
         assert_eq!(read(bytes).unwrap_err().reason(), INVALID_LOGIN);
     }
 }
