@@ -180,6 +180,11 @@ impl Error {
         self.is_unreachable() || matches!(self.reason(), CONNECTION_BROKEN | TIMED_OUT)
     }
 
+    /// Nothing shows that the node is running.
+    pub(crate) fn is_silence(&self) -> bool {
+        self.is_connection() && self.reason() != TLS_FAILED
+    }
+
     /// There was no connection to send the request on.
     pub(crate) fn is_unreachable(&self) -> bool {
         matches!(self.reason(), CONNECT_FAILED | TLS_FAILED)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::client::Client;
-use crate::error::{CONNECT_FAILED, Error, TIMED_OUT, TLS_FAILED};
+use crate::error::{CONNECT_FAILED, Error, TIMED_OUT};
 
 /// How long opening a stream may take before another node is asked.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -20,7 +20,7 @@ pub(crate) struct FailedStreams {
 impl FailedStreams {
     pub(crate) fn note(&mut self, index: usize, error: &Error) {
         self.has_timed_out |= error.reason() == TIMED_OUT;
-        if !is_silence(error) {
+        if !error.is_silence() {
             self.answer = Some((index, error.clone()));
         } else if error.reason() == CONNECT_FAILED {
             self.answer.take_if(|(node, _)| *node == index);
@@ -30,7 +30,7 @@ impl FailedStreams {
     /// What to report for the last error. One node's answer says more than another's silence.
     pub(crate) fn cause(&self, last: &Error) -> Error {
         match &self.answer {
-            Some((_, answer)) if is_silence(last) => answer.clone(),
+            Some((_, answer)) if last.is_silence() => answer.clone(),
             _ => last.clone(),
         }
     }
@@ -44,13 +44,10 @@ impl FailedStreams {
     }
 }
 
-fn is_silence(error: &Error) -> bool {
-    error.is_connection() && error.reason() != TLS_FAILED
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::TLS_FAILED;
 
     #[test]
     fn a_dead_node_does_not_hide_what_a_running_one_says() {

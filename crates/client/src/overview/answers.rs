@@ -45,9 +45,10 @@ impl Answers {
             .map(|(_, refused)| refused)
     }
 
-    /// Why the first endpoint of those that did not answer did not.
+    /// Why the first endpoint of those that did not answer did not. A node that refuses comes before one that is away.
     pub fn first_error(&self) -> Option<&Error> {
-        self.iter().find_map(|one| one.answer.as_ref().err())
+        let errors = self.iter().filter_map(|one| one.answer.as_ref().err());
+        errors.min_by_key(|error| error.is_silence())
     }
 
     /// What the best informed node answered.
@@ -199,5 +200,11 @@ mod tests {
             nobody.first_error().map(Error::reason),
             Some(CONNECT_FAILED)
         );
+        let no_leader = Error::new(Code::Unavailable, "NO_LEADER", "");
+        let one_runs = Answers(vec![
+            answer("http://n1:7400", Err(refused())),
+            answer("http://n2:7400", Err(no_leader)),
+        ]);
+        assert_eq!(one_runs.first_error().map(Error::reason), Some("NO_LEADER"));
     }
 }
