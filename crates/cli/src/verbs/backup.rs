@@ -255,7 +255,28 @@ pub(super) async fn restore(show: Show, args: Restore) -> Result {
     if show.is_json() && !keep && restored.overdue.messages > 0 {
         show::remark(&expiring(restored.overdue));
     }
-    Ok(show.done(&sentence, &object)?)
+    show.done(&sentence, &object)?;
+    warn_of_offsets(&restored.contents);
+    Ok(())
+}
+
+/// The cluster cannot tell an offset that a reader stored after the backup from the same offset of a new message.
+fn warn_of_offsets(contents: &BackupContents) {
+    if contents.stream_ends.is_empty() {
+        return;
+    }
+    show::remark(
+        "warning: streams continue where the backup ends, so offsets that were given out since are used again",
+    );
+    for ((namespace, stream), end) in &contents.stream_ends {
+        let (namespace, stream) = (show::name(namespace), show::name(stream));
+        show::remark(&format!(
+            "  stream `{stream}` of namespace `{namespace}` ends at offset {end}"
+        ));
+    }
+    show::remark(
+        "a reader that has stored a higher bare offset would skip new messages without an error: set it back to that end before it starts",
+    );
 }
 
 /// Who can log in. `has_first_admin`: the settings are those of a closed cluster, which somebody may take this one for.
@@ -345,6 +366,9 @@ fn in_words(contents: &BackupContents) -> String {
 
 fn as_json(contents: &BackupContents) -> Value {
     let manifest = &contents.manifest;
+    let streams = contents.stream_ends.iter().map(|((namespace, stream), end)| {
+        json!({ "namespace": namespace, "stream": stream, "end_offset": end })
+    });
     let taken_at = UNIX_EPOCH + Duration::from_millis(manifest.taken_at_ms);
     json!({
         "cluster_id": format!("{:032x}", manifest.owner.cluster_id),
@@ -354,6 +378,7 @@ fn as_json(contents: &BackupContents) -> Value {
         "taken_at": show::time_json(Some(&taken_at.into())),
         "taken_at_ms": manifest.taken_at_ms,
         "queues": contents.queues,
+        "streams": streams.collect::<Value>(),
         "users": contents.users,
         "open": contents.is_open,
         "messages": contents.messages,

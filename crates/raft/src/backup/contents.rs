@@ -1,5 +1,6 @@
 //! A backup read as what it is: a state, and the bytes of every message in it.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use crate::rows::Reading;
 const SURVEY_RUNS: usize = 1 << 16;
 
 /// What is in a backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupContents {
     /// What it is of.
     pub manifest: BackupManifest,
@@ -29,6 +30,8 @@ pub struct BackupContents {
     pub users: u64,
     /// `anonymous` has a right.
     pub is_open: bool,
+    /// The offset that the next message of each stream gets, by namespace and name.
+    pub stream_ends: BTreeMap<(String, String), u64>,
 }
 
 /// Reads all of a backup and checks everything that can be: every byte against its checks, that the
@@ -92,6 +95,10 @@ impl Opened {
         }
         let anonymous = state.user_by_id(UserId::ANONYMOUS);
         let named = state.users("").filter(|user| user.id != UserId::ANONYMOUS);
+        let stream_ends = state.queues_in_order(None).filter_map(|queue| {
+            let end = queue.stream?.end_offset.0;
+            Some(((queue.namespace.to_owned(), queue.name.to_owned()), end))
+        });
         let mut contents = BackupContents {
             manifest,
             queues: (state.queue_count() - state.group_count()) as u64,
@@ -99,6 +106,7 @@ impl Opened {
             message_bytes: 0,
             users: named.count() as u64,
             is_open: anonymous.is_some_and(|user| !user.permissions.is_empty()),
+            stream_ends: stream_ends.collect(),
         };
         let wanted = survey(&mut state, &mut contents);
         Ok(Self {

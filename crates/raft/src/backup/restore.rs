@@ -59,7 +59,7 @@ pub fn restore_backup(
     expired: Expired,
 ) -> Result<(BackupContents, Overdue), RestoreError> {
     let mut opened = Opened::read(folder)?;
-    let contents = opened.contents;
+    let contents = opened.contents.clone();
     if contents.manifest.owner.cluster_id == first_member.cluster_id {
         return Err(RestoreError::SameCluster(first_member.cluster_id));
     }
