@@ -118,6 +118,17 @@ fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {
     let id = &dev.json(&publish)[0]["message_id"];
     let told = format!("message {id} had been stored before\n");
     assert_eq!(dev.ok(&publish), told);
+    let again = folder.join("again.jsonl");
+    std::fs::write(&again, "{\"order\": 1}\n").unwrap();
+    let many = format!(
+        "-l --deduplication-id-field order --file {}",
+        again.display()
+    );
+    for input in ["cake --deduplication-id 1", &many] {
+        let text = crate::queues::says(dev, &format!("publish once --delay 1h {input}"));
+        assert_has(&text, "delivery time of a duplicate are not stored");
+        assert!(!text.contains("cancel"), "{text}");
+    }
 
     let file = folder.join("orders.jsonl");
     let lines = (1..=3).map(|order| format!("{}\n", json!({ "order": order, "by": "bob" })));

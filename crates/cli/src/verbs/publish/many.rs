@@ -56,7 +56,8 @@ pub(super) async fn publish(context: &Context, args: &Publish, records: Records)
     let started = Instant::now();
     let (confirms, waiting) = mpsc::channel(CONFIRMS_AHEAD);
     let bar = progress();
-    let counting = tokio::spawn(count(waiting, delayed::is_any(args), bar.clone()));
+    let has_ids = keys::has_ids(&args.keys);
+    let counting = tokio::spawn(count(waiting, delayed::is_any(args), has_ids, bar.clone()));
     let (sent, by, counted) = {
         let mut publishing = pin!(async {
             let (sent, by) = tokio::select! {
@@ -135,6 +136,7 @@ pub(super) struct Tally {
 async fn count(
     mut waiting: mpsc::Receiver<(Place, Confirm)>,
     are_delayed: bool,
+    has_ids: bool,
     bar: Option<ProgressBar>,
 ) -> Tally {
     let mut tally = Tally::default();
@@ -156,7 +158,7 @@ async fn count(
                     tally.dropped += u64::from(published.queues == 0 && !published.duplicate);
                     tally.duplicates += u64::from(published.duplicate);
                     // Beside other publishers hardly two ids are neighbours, and each takes space.
-                    if are_delayed {
+                    if are_delayed && !super::is_deduplicated(has_ids, &published) {
                         tally.ids.add(&published);
                     }
                     tally.last = Some(place);
@@ -239,6 +241,7 @@ fn report(
         sentence.push_str(&format!("; {count} had been stored before"));
     }
     context.show.line(&sentence)?;
+    super::tell_deduplicated(context, args, duplicates);
     delayed::tell(context, args, &tally.ids);
     if dropped > 0 {
         show::remark(&dropped_in_words(dropped, stored));

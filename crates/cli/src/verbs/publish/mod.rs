@@ -22,8 +22,8 @@ use super::suggest::quoted;
 use crate::args::Publish;
 use crate::failure::{Failure, Result};
 use crate::records::{Records, Split};
-use crate::signals;
 use crate::units::{plural, show_count};
+use crate::{show, signals};
 
 /// What helps the next time: a name that is given only now knows nothing of what was sent without it.
 const SAFE_WITH_NAME: &str =
@@ -113,18 +113,42 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
         |position| json!({ "index": position.index, "place": position.place }),
     );
     context.show.done(&stored(args, &published), &object)?;
+    if is_deduplicated(keys::has_ids(&args.keys), &published) {
+        tell_deduplicated(context, args, 1);
+        return Ok(());
+    }
     let mut ids = delayed::Waiting::default();
     ids.add(&published);
     delayed::tell(context, args, &ids);
     Ok(())
 }
 
+/// Whether the answer is about an earlier message with the same deduplication id. Other duplicates were stored by an attempt of this command.
+fn is_deduplicated(has_ids: bool, published: &Published) -> bool {
+    has_ids && published.duplicate && published.queues == 0
+}
+
+/// Whoever publishes an id again may take that for a change of the earlier message.
+fn tell_deduplicated(context: &Context, args: &Publish, count: u64) {
+    if count == 0 || context.show.is_json() {
+        return;
+    }
+    let time = if delayed::is_any(args) {
+        " and delivery time"
+    } else {
+        ""
+    };
+    show::remark(&format!(
+        "the new body{time} of a duplicate {} not stored: a new message needs another deduplication id",
+        if time.is_empty() { "is" } else { "are" }
+    ));
+}
+
 fn stored(args: &Publish, published: &Published) -> String {
     let (id, queues) = (published.message_id, published.queues);
     let ready = delayed::in_words(args);
     match &args.exchange {
-        // Otherwise it was an attempt of this command that stored it.
-        _ if published.duplicate && queues == 0 && keys::has_ids(&args.keys) => {
+        _ if is_deduplicated(keys::has_ids(&args.keys), published) => {
             format!("message {id} had been stored before")
         }
         None => format!("message {id} stored in `{}`{ready}", args.key),
