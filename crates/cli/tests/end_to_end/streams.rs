@@ -22,7 +22,7 @@ pub(crate) fn all(dev: &Dev) {
     retention_and_a_purge_are_told(dev);
 }
 
-fn words(line: &str) -> Vec<&str> {
+pub(crate) fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
@@ -31,7 +31,7 @@ fn group(dev: &Dev, name: &str) -> Value {
 }
 
 #[track_caller]
-fn has(text: &str, part: &str) {
+pub(crate) fn has(text: &str, part: &str) {
     assert!(text.contains(part), "no `{part}` in:\n{text}");
 }
 
@@ -117,7 +117,7 @@ fn a_group_goes_back_to_a_time_of_the_terminal(dev: &Dev) {
         format!(
             "group `billing` goes on at offset 0 of {time} CET: 3 messages come again\n\
              --to means 2020-12-01 00:00:00 CET\n\
-             to undo it: ticketrail group seek events billing --to 3\n"
+             a seek cannot be undone; see what going back would repeat and skip: ticketrail group seek events billing --to 3 --dry-run\n"
         )
     );
     assert_eq!(
@@ -393,7 +393,7 @@ fn retention_and_a_purge_are_told(dev: &Dev) {
         &dev.refused(&words("group seek events billing --to 0")).1,
         "offsets 3 to 5",
     );
-    let text = says(dev, "queue purge events");
+    let text = dev.ok(&words("queue purge events"));
     assert_eq!(text, "3 messages removed from `events`, for its 2 groups\n");
     has(
         &says(dev, "group delete events mail"),

@@ -1,6 +1,7 @@
 //! `ticketrail group seek`: says what comes again and what is skipped, before and afterwards.
 
-use ticketrail_client::proto::SeekGroupResponse;
+use ticketrail_client::Reason;
+use ticketrail_client::proto::{Group, SeekGroupResponse};
 
 use super::{before_anything, remark};
 use crate::args::{Position, Seek};
@@ -18,10 +19,16 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     if let (Position::Time(_), Some(time)) = (args.to, position::time_shown(to)) {
         remark(context, &format!("--to means {time}"));
     }
-    // A script is not asked: a seek can be taken back.
-    if args.dry_run || (!args.yes && consent::can_ask()) {
+    let before = match calls.get().await {
+        // The seek is refused, too, and names the right that it needs.
+        Err(error) if error.is(Reason::NotAllowed) => Group::default(),
+        found => found.map_err(before_anything)?,
+    };
+    let is_previewed = args.dry_run || (!args.yes && consent::can_ask());
+    if is_previewed {
         let planned = calls.preview_seek(to).await.map_err(before_anything)?;
         let sentence = in_words(&source.group, &planned, time(&planned), false);
+        warn(&before, &planned);
         if args.dry_run {
             return Ok(context
                 .show
@@ -44,11 +51,39 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     context
         .show
         .done(&sentence, &show::group::seek_json(&moved))?;
+    if !is_previewed {
+        warn(&before, &moved);
+    }
     if moved.previous_offset != moved.offset {
+        // The group has forgotten what it had finished and which keys waited, so a seek back is no undo.
         let (seek, before) = (source.command("seek"), moved.previous_offset);
-        remark(context, &format!("to undo it: {seek} --to {before}"));
+        remark(
+            context,
+            &format!(
+                "a seek cannot be undone; see what going back would repeat and skip: {seek} --to {before} --dry-run"
+            ),
+        );
     }
     Ok(())
+}
+
+/// Names the effects that one does not expect of a move from the group's position.
+fn warn(group: &Group, seek: &SeekGroupResponse) {
+    if seek.skipped > 0 && seek.previous_offset < group.next_offset {
+        let oldest = seek.previous_offset;
+        show::remark(&format!(
+            "warning: this seek skips older messages that are leased, or wait for a retry or for their key; the first has offset {oldest}"
+        ));
+    }
+    let held = group.stats.map_or(0, |stats| stats.held_keys);
+    if held > 0 {
+        show::remark(&format!(
+            "warning: this seek frees {} held key{}: a parked message before offset {} stays parked, and the later messages of its key are delivered without it",
+            show_count(held),
+            plural(held),
+            show_count(seek.offset)
+        ));
+    }
 }
 
 /// The time of the message at which the group goes on; none at the end of the stream.
