@@ -55,6 +55,9 @@ pub(crate) enum Dead {
         /// Do not ask for confirmation. Required if there is no terminal
         #[arg(long)]
         yes: bool,
+        /// Show what would be deleted, and change nothing
+        #[arg(long)]
+        dry_run: bool,
         /// Start the job, and do not wait for its end
         #[arg(long)]
         detach: bool,

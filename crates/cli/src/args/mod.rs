@@ -7,6 +7,7 @@ mod binding;
 mod cancel;
 mod certificate;
 mod cluster;
+mod consent;
 mod console;
 mod context;
 mod dead;
@@ -54,6 +55,7 @@ pub(crate) use certificate::{
     CaStep, Certificate, ClientCertificate, CreateCertificates, NodeFiles, Validity,
 };
 pub(crate) use cluster::{Cluster, TlsChange};
+pub(crate) use consent::Consent;
 pub(crate) use console::Console;
 pub(crate) use context::Contexts;
 pub(crate) use dead::{Dead, Edit, FailedBy, LetterFilter, OneLetter, Reason, Redrive};

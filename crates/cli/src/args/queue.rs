@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{InGroup, Keys, LabelChanges, LabelOptions, QueueChanges, QueueOptions};
+use super::{Consent, InGroup, Keys, LabelChanges, LabelOptions, QueueChanges, QueueOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
@@ -37,6 +37,8 @@ pub(crate) enum Queue {
         /// The name
         name: String,
         #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
         changes: QueueChanges,
     },
     /// Set, remove or show the labels of a queue
@@ -57,6 +59,8 @@ pub(crate) enum Queue {
         /// Delete the queue even if it contains messages, and delete those too, including parked ones
         #[arg(long)]
         force: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete the ready messages of a queue. Messages in flight stay, and so do parked ones: see `ticketrail dead`
     ///
@@ -67,9 +71,8 @@ pub(crate) enum Queue {
         /// Delete delayed messages, too
         #[arg(long)]
         include_delayed: bool,
-        /// Has no effect: a purge never asks for confirmation, so that no script waits
-        #[arg(long)]
-        yes: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
     Peek(Peek),
     Keys(Keys),

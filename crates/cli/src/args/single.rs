@@ -29,6 +29,9 @@ pub(crate) enum Message {
         /// Do not ask for confirmation. Required if there is no terminal
         #[arg(long)]
         yes: bool,
+        /// Show what would be deleted, and change nothing
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Move messages that are ready, delayed or parked to the end of another queue
     ///

@@ -4,7 +4,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, Args, Subcommand};
 
 use super::position::{Position, parse_position};
-use super::{QueueChanges, QueueOptions};
+use super::{Consent, QueueChanges, QueueOptions};
 
 /// Options of a queue that a group does not have. The cluster refuses them by name.
 const NOT_OF_A_GROUP: [&str; 11] = [
@@ -52,6 +52,8 @@ pub(crate) enum Group {
         #[command(flatten)]
         group: GroupName,
         #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
         changes: QueueChanges,
     },
     Seek(Seek),
@@ -61,7 +63,12 @@ pub(crate) enum Group {
     Resume(GroupName),
     /// Delete a group, with its position and its parked messages. The stream keeps its messages
     #[command(alias = "rm")]
-    Delete(GroupName),
+    Delete {
+        #[command(flatten)]
+        group: GroupName,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 /// Move a group back for a replay, or forward to skip messages

@@ -39,13 +39,13 @@ The file declares queues (with the settings of `queue create`), exchanges and bi
 pub(crate) struct ApplyFile {
     /// The file, in TOML. `-` is standard input
     pub(crate) file: PathBuf,
-    /// Show the changes without making them
+    /// Show the changes and the messages that they would delete, without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Delete the queues, exchanges and bindings that the file does not name. Refused if such a queue contains messages
     #[arg(long)]
     pub(crate) delete_others: bool,
-    /// Do not ask for confirmation before deleting. Required if there is no terminal
+    /// Do not ask for confirmation before deleting. Without a terminal, --delete-others requires it
     #[arg(long)]
     pub(crate) yes: bool,
 }

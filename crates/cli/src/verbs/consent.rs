@@ -22,6 +22,44 @@ pub(super) fn can_ask() -> bool {
     io::stdin().is_terminal() && show::stderr_is_terminal()
 }
 
+/// Whether a person typed this command in a shell, as far as can be told. Commands that older scripts run without `--yes` ask only then.
+///
+/// A shell makes a typed command the leader of the foreground process group. A script's commands stay in the script's group, and a
+/// command that `ssh -t` or `docker exec -t` starts leads its session. `docs/deleting.md` lists where this guess is wrong.
+pub(super) fn is_typed() -> bool {
+    let Some(own) = Process::read("self").filter(|own| can_ask() && own.is_foreground_job) else {
+        return false;
+    };
+    // sudo may give its command a terminal of its own, even in a script. So sudo itself must have been typed, too.
+    let sudo = |child: &Process| Process::read(&child.parent).filter(|parent| parent.is_sudo);
+    let outermost = std::iter::successors(sudo(&own), sudo).last();
+    outermost.is_none_or(|sudo| sudo.is_foreground_job)
+}
+
+struct Process {
+    parent: String,
+    is_sudo: bool,
+    /// It leads the foreground process group of its terminal, but not its session.
+    is_foreground_job: bool,
+}
+
+impl Process {
+    fn read(pid: &str) -> Option<Self> {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        let (pid, rest) = stat.split_once(" (")?;
+        let (name, rest) = rest.rsplit_once(") ")?;
+        let fields: Vec<&str> = rest.split(' ').collect();
+        let [_state, parent, group, session, _terminal, foreground, ..] = fields[..] else {
+            return None;
+        };
+        Some(Self {
+            parent: parent.to_owned(),
+            is_sudo: matches!(name, "sudo" | "sudo-rs"),
+            is_foreground_job: pid == group && pid == foreground && pid != session,
+        })
+    }
+}
+
 /// Asks a question that is answered with yes or no.
 pub(super) async fn ask(context: &Context, question: String) -> Result<bool> {
     let question = place(context) + &question;

@@ -26,6 +26,7 @@ mod init;
 mod labels;
 mod lease;
 mod login;
+mod loss;
 mod man;
 mod message;
 mod namespace;
@@ -188,7 +189,7 @@ fn removes(verb: &Verb) -> bool {
     matches!(
         verb,
         Verb::Queue(Queue::Delete { .. } | Queue::Purge { .. })
-            | Verb::Group(Group::Delete(_))
+            | Verb::Group(Group::Delete { .. })
             | Verb::Cancel(_)
             | Verb::Message(Message::Delete { .. })
             | Verb::Dead(Dead::Delete { .. })
@@ -211,7 +212,7 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
         Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
-        Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete(_)),
+        Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete { .. }),
         // What came since would be sent or deleted, too, or taken from whoever works on it.
         Verb::Dead(verb) => !matches!(verb, Dead::Redrive(_) | Dead::Delete { .. }),
         Verb::Lease(verb) => !matches!(verb, Lease::End { .. }),

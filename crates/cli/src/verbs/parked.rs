@@ -9,16 +9,8 @@ use super::queue::keys;
 use super::source::Source;
 use super::suggest::{in_same_place, quoted};
 use super::target::{Target, obstacle};
-use crate::failure::{Effect, Failure, Result};
 use crate::show;
 use crate::units::{plural, show_count};
-
-/// How many messages are parked in a queue. Nothing is done yet where this fails.
-pub(super) async fn count(context: &Context, queue: &str) -> Result<u64> {
-    let stats = context.client.queue_stats(queue).await;
-    let stats = stats.map_err(|error| Failure::from(error).with_effect(Effect::Nothing))?;
-    Ok(stats.parked)
-}
 
 /// Says of a queue that messages are parked in it, if there are any, and what they wait for.
 pub(super) async fn tell(context: &Context, source: &Source, queue: &Queue, stats: &QueueStats) {

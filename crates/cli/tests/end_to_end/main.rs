@@ -11,6 +11,7 @@ mod console;
 mod consume;
 mod contexts;
 mod dead_letters;
+mod deleting;
 mod dev;
 mod growing;
 mod keys;

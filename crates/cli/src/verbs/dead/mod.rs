@@ -11,7 +11,7 @@ mod work;
 use super::source::Source;
 use super::suggest::in_same_place;
 use super::{Context, consent};
-use crate::args::Dead;
+use crate::args::{Consent, Dead};
 use crate::failure::Result;
 use crate::show::{self, spinner};
 
@@ -34,13 +34,14 @@ pub(super) async fn run(context: &Context, verb: Dead) -> Result {
             in_group,
             filter,
             yes,
+            dry_run,
             detach,
         } => {
             work::delete(
                 context,
                 &Source::given(&queue, &in_group),
                 &filter,
-                yes,
+                Consent { dry_run, yes },
                 detach,
             )
             .await

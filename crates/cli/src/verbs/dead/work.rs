@@ -8,10 +8,11 @@ use ticketrail_client::{
 
 use super::list::{counted, tell, tell_none};
 use super::{Context, choice, consent, filter, follow, remark};
-use crate::args::{LetterFilter, Redrive};
+use crate::args::{Consent, LetterFilter, Redrive};
 use crate::failure::{Effect, Failure, Result};
 use crate::show::dead_letter::letters;
 use crate::show::job;
+use crate::verbs::loss::{self, Loss};
 use crate::verbs::rights::may_here;
 use crate::verbs::route::leads_nowhere;
 use crate::verbs::source::Source;
@@ -132,11 +133,22 @@ pub(super) async fn delete(
     context: &Context,
     source: &Source,
     filter: &LetterFilter,
-    yes: bool,
+    Consent { dry_run, yes }: Consent,
     detach: bool,
 ) -> Result {
     let (mut wanted, summary) = chosen(context, source, filter).await?;
     let count = summary.as_ref().map(DeadLetterSummary::count);
+    if dry_run {
+        let summary = match summary {
+            Some(summary) => summary,
+            // The refusal names the right that counting needs.
+            None => counted(context, source, wanted).await?,
+        };
+        if summary.count() > 0 && !context.show.is_json() {
+            tell(context, source, &summary);
+        }
+        return loss::dry_run(context, &[Loss::chosen(source, summary.count())]);
+    }
     if count == Some(0) {
         return nothing(context, source, filter).await;
     }

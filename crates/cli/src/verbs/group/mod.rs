@@ -6,12 +6,13 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::Group as GroupInfo;
 use ticketrail_client::{Error, Reason};
 
+use super::loss::{self, Change, Contents};
 use super::queue::{self, Workers, settings};
 use super::source::Source;
 use super::suggest::{in_same_place, quoted};
 use super::target::Target;
 use super::{Context, parked, position};
-use crate::args::{Group, Position, QueueChanges, QueueOptions};
+use crate::args::{Consent, Group, Position, QueueChanges, QueueOptions};
 use crate::failure::{Effect, Failure, Result};
 use crate::show;
 use crate::units::{plural, show_count};
@@ -25,11 +26,15 @@ pub(super) async fn run(context: &Context, verb: Group) -> Result {
         } => create(context, &group.into(), *from, settings).await,
         Group::List { stream } => list(context, stream.as_deref()).await,
         Group::Show(group) => show(context, &group.into()).await,
-        Group::Update { group, changes } => update(context, &group.into(), changes).await,
+        Group::Update {
+            group,
+            changes,
+            consent,
+        } => update(context, &group.into(), changes, *consent).await,
         Group::Seek(args) => seek::run(context, args).await,
         Group::Pause(group) => set_paused(context, &group.into(), true).await,
         Group::Resume(group) => set_paused(context, &group.into(), false).await,
-        Group::Delete(group) => delete(context, &group.into()).await,
+        Group::Delete { group, consent } => delete(context, &group.into(), *consent).await,
     }
 }
 
@@ -173,10 +178,19 @@ fn object(group: &GroupInfo, workers: &Workers) -> Value {
     object
 }
 
-async fn update(context: &Context, source: &Source, changes: &QueueChanges) -> Result {
+async fn update(
+    context: &Context,
+    source: &Source,
+    changes: &QueueChanges,
+    consent: Consent,
+) -> Result {
     refuse_retention(source, &changes.settings)?;
     let settings::Update { settings, fields } =
         queue::planned_update(context, source, changes).await?;
+    let change = Change::to(context, &[(source.clone(), &settings)], consent).await?;
+    if !change.confirm(context).await? {
+        return Ok(());
+    }
     let has_new_target = Target::of(&settings).is_some();
     let sentence = format!("{source} changed: {}", fields.join(", "));
     let updated = source.calls(&context.client).update(settings, fields).await;
@@ -184,7 +198,11 @@ async fn update(context: &Context, source: &Source, changes: &QueueChanges) -> R
         .map_err(queue::not_updated)?
         .group
         .unwrap_or_default();
-    context.show.done(&sentence, &show::group::json(&group))?;
+    let losses = change.outcome(context).await;
+    let mut object = show::group::json(&group);
+    object["losses"] = loss::json(&losses);
+    context.show.done(&sentence, &object)?;
+    loss::tell(context, &losses);
     if has_new_target {
         look_at_target(context, &group).await;
     }
@@ -205,10 +223,14 @@ async fn set_paused(context: &Context, source: &Source, paused: bool) -> Result 
     Ok(context.show.done(&sentence, &object)?)
 }
 
-async fn delete(context: &Context, source: &Source) -> Result {
+async fn delete(context: &Context, source: &Source, consent: Consent) -> Result {
     let calls = source.calls(&context.client);
     // Before: afterwards nobody knows.
     let group = calls.get().await.map_err(before_anything)?;
+    let losses = [Contents::from(&group).deleted()];
+    if !loss::confirm(context, consent, &losses).await? {
+        return Ok(());
+    }
     calls.delete().await?;
     let (offset, parked) = (
         group.oldest_pending_offset,
@@ -228,15 +250,20 @@ async fn delete(context: &Context, source: &Source) -> Result {
         "deleted": true,
         "deleted_parked": parked,
         "oldest_pending_offset": offset,
+        "losses": loss::json(&losses),
     });
     context
         .show
         .done(&format!("{source} deleted{with}"), &object)?;
-    let create = source.command("create");
-    remark(
-        context,
-        &format!("to go on where it was: {create} --from {offset}"),
-    );
+    loss::tell(context, &losses);
+    let create = format!("{} --from {offset}", source.command("create"));
+    let advice = match offset == group.next_offset && parked == 0 {
+        true => format!("to go on where it was, add its settings to: {create}"),
+        false => format!(
+            "a new group would get every message from offset {offset} on, also those that this one had finished, and no earlier one: {create}"
+        ),
+    };
+    remark(context, &advice);
     Ok(())
 }
 

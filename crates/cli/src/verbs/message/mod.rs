@@ -14,7 +14,12 @@ pub(super) async fn run(context: &Context, verb: Message) -> Result {
     match verb {
         Message::Search(args) => search::run(context, &args).await,
         Message::Events { id } => events(context, id).await,
-        Message::Delete { which, yes } => remove::run(context, &which, None, yes).await,
+        Message::Delete {
+            which,
+            dry_run: true,
+            ..
+        } => remove::dry_run(context, &which).await,
+        Message::Delete { which, yes, .. } => remove::run(context, &which, None, yes).await,
         Message::Move { which, to, yes } => remove::run(context, &which, Some(&to), yes).await,
     }
 }

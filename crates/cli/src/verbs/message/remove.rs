@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use ticketrail_client::MessageFilter;
 use ticketrail_client::proto::{
     DeleteMessagesRequest, MessageReference, MoveMessagesRequest, PeekRequest, RemovalOutcome,
 };
+use ticketrail_client::{MessageFilter, MessageState};
 use ticketrail_console::json::message::removal;
 
 use super::{Context, messages};
@@ -16,6 +16,7 @@ use crate::show::{self, message, name};
 use crate::units::show_count;
 use crate::verbs::cancel::listed;
 use crate::verbs::consent;
+use crate::verbs::loss::{self, Loss};
 use crate::verbs::queue::each_message;
 use crate::verbs::suggest::quoted;
 
@@ -32,6 +33,8 @@ struct Chosen {
     rows: Vec<[String; 7]>,
     /// The ids that no message of the queue has.
     missing: Vec<u64>,
+    /// How many of those found are ready, delayed or parked.
+    removable: u64,
 }
 
 /// Moves the messages to the queue `to`, or deletes them if there is none.
@@ -80,6 +83,16 @@ pub(super) async fn run(
     }
 }
 
+/// Shows what `message delete` would delete.
+pub(super) async fn dry_run(context: &Context, which: &WhichMessages) -> Result {
+    let chosen = choose(context, which, None).await?;
+    show_chosen(context, &chosen);
+    loss::dry_run(
+        context,
+        &[Loss::chosen(&which.queue.as_str().into(), chosen.removable)],
+    )
+}
+
 async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> Result<Chosen> {
     let too_many = || {
         let most = show_count(MESSAGES_MAX.into());
@@ -112,6 +125,8 @@ async fn choose(context: &Context, which: &WhichMessages, to: Option<&str>) -> R
     let bar = show::spinner().inspect(|bar| bar.set_message("looking for the messages"));
     let looked = each_message(context, request, MESSAGES_MAX + 1, |peeked| {
         let (offset, message_id) = (peeked.offset, peeked.message_id);
+        let stays = matches!(peeked.state(), MessageState::InFlight | MessageState::Kept);
+        chosen.removable += u64::from(!stays);
         missing.remove(&message_id);
         chosen.found.push(MessageReference { offset, message_id });
         if chosen.rows.len() < SHOWN_MAX {
@@ -136,14 +151,7 @@ async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) 
     if to.is_some() && !consent::can_ask() {
         return Ok(());
     }
-    if !context.show.is_json() {
-        let mut table = show::table(&message::PEEKED_TITLES);
-        table.add_rows(chosen.rows.clone());
-        show::remark(&show::lines(&table));
-        if let more @ 1.. = chosen.found.len() - chosen.rows.len() {
-            show::remark(&format!("and {} more", show_count(more as u64)));
-        }
-    }
+    show_chosen(context, chosen);
     let count = messages(chosen.found.len() as u64);
     let what = format!("{count} in `{}`", name(queue));
     let agrees = match to {
@@ -153,6 +161,18 @@ async fn ask(context: &Context, chosen: &Chosen, queue: &str, to: Option<&str>) 
     match agrees {
         true => Ok(()),
         false => Err(Failure::Refused(format!("nothing was {}", done_word(to)))),
+    }
+}
+
+fn show_chosen(context: &Context, chosen: &Chosen) {
+    if context.show.is_json() || chosen.rows.is_empty() {
+        return;
+    }
+    let mut table = show::table(&message::PEEKED_TITLES);
+    table.add_rows(chosen.rows.clone());
+    show::remark(&show::lines(&table));
+    if let more @ 1.. = chosen.found.len() - chosen.rows.len() {
+        show::remark(&format!("and {} more", show_count(more as u64)));
     }
 }
 

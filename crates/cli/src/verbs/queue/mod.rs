@@ -17,11 +17,12 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::Queue as QueueInfo;
 use ticketrail_client::{Error, Labelled, Labels, QueueStats};
 
+use super::loss::{self, Change, Contents};
 use super::source::Source;
 use super::suggest::quoted;
 use super::target::Target;
 use super::{Context, labels, parked};
-use crate::args::{Kind, Queue, QueueChanges, QueueOptions};
+use crate::args::{Consent, Kind, Queue, QueueChanges, QueueOptions};
 use crate::failure::{Failure, Result};
 use crate::show;
 use crate::units::{plural, show_count};
@@ -44,16 +45,24 @@ pub(super) async fn run(context: &Context, verb: Queue) -> Result {
         } => create(context, name, settings, labels::given(&labels.labels)?).await,
         Queue::List => list(context).await,
         Queue::Show { name } => show(context, name).await,
-        Queue::Update { name, changes } => update(context, name, changes).await,
+        Queue::Update {
+            name,
+            changes,
+            consent,
+        } => update(context, name, changes, consent).await,
         Queue::Label { name, changes } => {
             labels::run(context, &context.client, Labelled::Queue(name), &changes).await
         }
-        Queue::Delete { name, force } => delete(context, name, force).await,
+        Queue::Delete {
+            name,
+            force,
+            consent,
+        } => delete(context, name, force, consent).await,
         Queue::Purge {
             name,
             include_delayed,
-            yes: _,
-        } => purge(context, name, include_delayed).await,
+            consent,
+        } => purge(context, name, include_delayed, consent).await,
         Queue::Peek(args) => peek::run(context, args).await,
         Queue::Keys(args) => keys::run(context, args).await,
         Queue::Pause { name } => pause(context, name).await,
@@ -238,18 +247,29 @@ pub(super) fn not_updated(error: Error) -> Failure {
     }
 }
 
-async fn update(context: &Context, name: String, changes: QueueChanges) -> Result {
+async fn update(
+    context: &Context,
+    name: String,
+    changes: QueueChanges,
+    consent: Consent,
+) -> Result {
     let source = Source::from(name.as_str());
     let Update { settings, fields } = planned_update(context, &source, &changes).await?;
+    let change = Change::to(context, &[(source.clone(), &settings)], consent).await?;
+    if !change.confirm(context).await? {
+        return Ok(());
+    }
     let has_new_target = settings.dead_letter.is_some();
     let sentence = format!("queue `{name}` changed: {}", fields.join(", "));
     let updated = context.client.update_queue(&name, settings, fields).await;
     let is_stream = changes.settings.retention.first_given().is_some();
     let response = updated.map_err(|error| not_updated(error).for_stream(is_stream))?;
     let queue = response.queue.unwrap_or_default();
-    context
-        .show
-        .done(&sentence, &show::queue::json(&queue, None))?;
+    let losses = change.outcome(context).await;
+    let mut object = show::queue::json(&queue, None);
+    object["losses"] = loss::json(&losses);
+    context.show.done(&sentence, &object)?;
+    loss::tell(context, &losses);
     if let (Some(kept), Some(settings)) = (queue.stream, &queue.settings) {
         forecast::tell(context, settings, kept.bytes).await;
     }
@@ -266,9 +286,17 @@ async fn update(context: &Context, name: String, changes: QueueChanges) -> Resul
     Ok(())
 }
 
-async fn delete(context: &Context, name: String, force: bool) -> Result {
-    // Before: afterwards nobody knows.
-    let parked = parked::count(context, &name).await?;
+async fn delete(context: &Context, name: String, force: bool, consent: Consent) -> Result {
+    let contents = Contents::before(context, &name.as_str().into(), consent).await?;
+    let parked = contents.as_ref().map_or(0, |before| before.stats.parked);
+    let planned = contents.as_ref().map(Contents::deleted);
+    // Without --force the cluster refuses to delete any message.
+    if (force || consent.dry_run) && !loss::confirm(context, consent, planned.as_slice()).await? {
+        if !force && loss::forecast(planned.as_slice()).is_some() {
+            show::remark("a queue that has messages is deleted only with --force");
+        }
+        return Ok(());
+    }
     let exchanges = match context.show.is_json() {
         true => BTreeSet::new(),
         false => needed::exchanges_to(context, &name).await,
@@ -288,6 +316,7 @@ async fn delete(context: &Context, name: String, force: bool) -> Result {
         _ => Failure::from(error),
     })?;
     let (messages, bindings) = (response.deleted_messages, response.deleted_bindings);
+    let lost = contents.map(|before| before.with_all_kept(messages));
     let mut with = gone_with_it(messages, bindings, response.deleted_groups.into());
     if parked > 0 {
         with.push_str(&format!(" (parked: {})", show_count(parked)));
@@ -299,10 +328,12 @@ async fn delete(context: &Context, name: String, force: bool) -> Result {
         "deleted_parked": parked,
         "deleted_bindings": bindings,
         "deleted_groups": response.deleted_groups,
+        "losses": loss::json(lost.as_slice()),
     });
     context
         .show
         .done(&format!("queue `{name}` deleted{with}"), &object)?;
+    loss::tell_groups(context, lost.as_slice());
     if !context.show.is_json() {
         needed::look_at(context, &name, &exchanges).await;
     }
@@ -324,7 +355,14 @@ fn gone_with_it(messages: u64, bindings: u64, groups: u64) -> String {
     }
 }
 
-async fn purge(context: &Context, name: String, include_delayed: bool) -> Result {
+async fn purge(context: &Context, name: String, include_delayed: bool, consent: Consent) -> Result {
+    let contents = Contents::before(context, &name.as_str().into(), consent).await?;
+    let planned = contents
+        .as_ref()
+        .map(|before| before.purged(include_delayed));
+    if !loss::confirm(context, consent, planned.as_slice()).await? {
+        return Ok(());
+    }
     let response = context.client.purge_queue(&name, include_delayed).await?;
     let count = response.purged;
     let sentence = format!(
@@ -336,9 +374,16 @@ async fn purge(context: &Context, name: String, include_delayed: bool) -> Result
     // What was asked for is done, whatever comes of this.
     let stats = context.client.queue_stats(&name).await.ok();
     let parked = stats.map(|stats| stats.parked);
-    let object =
-        json!({ "queue": name, "purged": count, "parked": parked, "groups": response.groups });
+    let lost = contents.map(|before| before.with_all_kept(count));
+    let object = json!({
+        "queue": name,
+        "purged": count,
+        "parked": parked,
+        "groups": response.groups,
+        "losses": loss::json(lost.as_slice()),
+    });
     context.show.done(&sentence, &object)?;
+    loss::tell_groups(context, lost.as_slice());
     if let Some(stats) = stats.filter(|stats| stats.parked > 0 && !context.show.is_json())
         && let Ok(queue) = context.client.get_queue(&name).await
     {

@@ -18,16 +18,17 @@ use std::io::{self, BufReader};
 use std::path::Path;
 
 use serde_json::json;
-use ticketrail_client::Error;
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ApplyTopologyRequest, ChangeKind, TopologyChange};
+use ticketrail_client::{Error, QueueSettings};
 use ticketrail_console::plan;
 
+use super::loss::{self, Change, Loss};
 use super::queue::look_at_declared;
 use super::source::Source;
 use super::suggest::quoted;
 use super::{Context, consent};
-use crate::args::{ApplyFile, Topology};
+use crate::args::{ApplyFile, Consent, Topology};
 use crate::failure::{Failure, Result};
 use crate::records::read_text;
 use crate::show::{self, change};
@@ -86,9 +87,24 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             context.show.line(&change::line(change))?;
         }
     }
+    let deleted = change::counted(&planned, ChangeKind::Delete);
+    let consent = Consent {
+        dry_run: args.dry_run,
+        yes: args.yes,
+    };
+    let asks_to_delete = !deleted.is_empty() && !args.yes;
+    let new_settings = Change::to(context, &updated(&planned, declared), consent).await?;
+    let losses = match asks_to_delete || loss::needs_forecast(consent) {
+        true => new_settings.forecast(context).await?,
+        false => Vec::new(),
+    };
+    let forecast = loss::forecast(&losses);
     let obstacles = obstacles(&planned);
     if args.dry_run || planned.is_empty() || !obstacles.is_empty() {
-        told(context, &planned, false)?;
+        if let Some(text) = forecast.filter(|_| !context.show.is_json()) {
+            context.show.line(&text)?;
+        }
+        told(context, &planned, &losses, false)?;
         return match obstacles.is_empty() {
             true => Ok(()),
             false => Err(Failure::Refused(format!(
@@ -97,9 +113,15 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             ))),
         };
     }
-    let deleted = change::counted(&planned, ChangeKind::Delete);
-    if !deleted.is_empty() && !args.yes {
-        if !consent::to_delete(context, deleted).await? {
+    if asks_to_delete || forecast.is_some() {
+        if let Some(text) = &forecast {
+            show::remark(text);
+        }
+        let agrees = match asks_to_delete {
+            true => consent::to_delete(context, deleted).await?,
+            false => consent::ask(context, "continue?".to_owned()).await?,
+        };
+        if !agrees {
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
         // People take their time, and others work meanwhile: what these made was not agreed to.
@@ -114,7 +136,10 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             ));
         }
     }
-    if let Err((error, left)) = plan::carry_out(&context.client, &request, planned.len()).await {
+    let carried_out = plan::carry_out(&context.client, &request, planned.len()).await;
+    let losses = new_settings.outcome(context).await;
+    loss::tell(context, &losses);
+    if let Err((error, left)) = carried_out {
         let done = planned.len().saturating_sub(left);
         let failure = explained(error);
         return Err(match done {
@@ -126,7 +151,31 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             )),
         });
     }
-    told(context, &planned, true)
+    told(context, &planned, &losses, true)
+}
+
+/// The queues and groups that a plan changes, with their new settings.
+fn updated<'a>(
+    planned: &[TopologyChange],
+    declared: &'a Declared,
+) -> Vec<(Source, &'a QueueSettings)> {
+    let updates = planned
+        .iter()
+        .filter(|change| change.kind() == ChangeKind::Update);
+    let updates = updates.filter_map(|change| {
+        let Some(Subject::Queue(name)) = &change.subject else {
+            return None;
+        };
+        let queue = declared
+            .topology
+            .queues
+            .iter()
+            .find(|queue| queue.name == *name)?;
+        let group = queue.groups.iter().find(|group| group.name == change.group);
+        let settings = group.map_or(&queue.settings, |group| &group.settings);
+        Some((Source::new(name, &change.group), settings.as_ref()?))
+    });
+    updates.collect()
 }
 
 /// The commands that remove what keeps a plan from being carried out: queues that are not declared and have messages.
@@ -145,7 +194,7 @@ fn obstacles(planned: &[TopologyChange]) -> Vec<String> {
 }
 
 /// What was changed, or would be.
-fn told(context: &Context, changes: &[TopologyChange], is_done: bool) -> Result {
+fn told(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_done: bool) -> Result {
     let namespace = &context.global.namespace;
     let sentence = match (changes.is_empty(), is_done) {
         (true, _) => format!("nothing to change: namespace `{namespace}` is as declared"),
@@ -153,7 +202,7 @@ fn told(context: &Context, changes: &[TopologyChange], is_done: bool) -> Result 
         (false, false) => format!("nothing was changed; would be {}", change::summary(changes)),
     };
     let changes = changes.iter().map(change::json);
-    let object = json!({ "changes": changes.collect::<Vec<_>>(), "applied": is_done });
+    let object = json!({ "changes": changes.collect::<Vec<_>>(), "applied": is_done, "losses": loss::json(losses) });
     Ok(context.show.done(&sentence, &object)?)
 }
 
