@@ -30,6 +30,7 @@ mod loss;
 mod man;
 mod message;
 mod namespace;
+mod own_namespace;
 mod parked;
 mod position;
 mod producer;
@@ -121,8 +122,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result {
     };
     // The login that it tries is the one that was typed.
     let has_own_login = matches!(arguments.verb, Verb::Login(_));
-    let global = arguments.global.clone();
-    let Err(failure) = dispatch(arguments).await else {
+    let mut global = arguments.global.clone();
+    let Err(failure) = dispatch(arguments, &mut global.namespace).await else {
         return Ok(());
     };
     let (failure, global) = match Context::new(global.clone()) {
@@ -229,29 +230,35 @@ fn is_repeatable(verb: &Verb) -> bool {
     }
 }
 
-async fn dispatch(arguments: Arguments) -> Result {
+/// `namespace` is set to the one in which a verb on queues works, for the advice after a failure.
+async fn dispatch(arguments: Arguments, namespace: &mut String) -> Result {
     let context = || Context::new(arguments.global.clone());
+    let mut in_namespace = async || {
+        let context = context()?.in_own_namespace().await?;
+        namespace.clone_from(&context.global.namespace);
+        Ok::<_, Failure>(context)
+    };
     match arguments.verb {
         Verb::Serve(args) => serve::run(args).await,
         Verb::Dev(args) => dev::run(args).await,
         Verb::Completions { shell } => completions::run(shell),
-        Verb::Publish(args) => publish::run(&context()?, args).await,
-        Verb::Cancel(args) => cancel::run(&context()?, args).await,
-        Verb::Receive(args) => receive::receive(&context()?, args).await,
-        Verb::Settle(args) => receive::settle(&context()?, args).await,
-        Verb::Transact(args) => transact::run(&context()?, args).await,
-        Verb::Consume(args) => consume::run(&context()?, args).await,
-        Verb::Queue(verb) => queue::run(&context()?, verb).await,
-        Verb::Group(verb) => group::run(&context()?, verb).await,
-        Verb::Stream(verb) => stream::run(&context()?, verb).await,
-        Verb::Message(verb) => message::run(&context()?, verb).await,
-        Verb::Dead(verb) => dead::run(&context()?, verb).await,
-        Verb::Lease(verb) => lease::run(&context()?, verb).await,
-        Verb::Exchange(verb) => exchange::run(&context()?, verb).await,
-        Verb::Binding(verb) => binding::run(&context()?, verb).await,
-        Verb::Producer(verb) => producer::run(&context()?, verb).await,
-        Verb::Route(verb) => route::run(&context()?, verb).await,
-        Verb::Topology(verb) => topology::run(&context()?, verb).await,
+        Verb::Publish(args) => publish::run(&in_namespace().await?, args).await,
+        Verb::Cancel(args) => cancel::run(&in_namespace().await?, args).await,
+        Verb::Receive(args) => receive::receive(&in_namespace().await?, args).await,
+        Verb::Settle(args) => receive::settle(&in_namespace().await?, args).await,
+        Verb::Transact(args) => transact::run(&in_namespace().await?, args).await,
+        Verb::Consume(args) => consume::run(&in_namespace().await?, args).await,
+        Verb::Queue(verb) => queue::run(&in_namespace().await?, verb).await,
+        Verb::Group(verb) => group::run(&in_namespace().await?, verb).await,
+        Verb::Stream(verb) => stream::run(&in_namespace().await?, verb).await,
+        Verb::Message(verb) => message::run(&in_namespace().await?, verb).await,
+        Verb::Dead(verb) => dead::run(&in_namespace().await?, verb).await,
+        Verb::Lease(verb) => lease::run(&in_namespace().await?, verb).await,
+        Verb::Exchange(verb) => exchange::run(&in_namespace().await?, verb).await,
+        Verb::Binding(verb) => binding::run(&in_namespace().await?, verb).await,
+        Verb::Producer(verb) => producer::run(&in_namespace().await?, verb).await,
+        Verb::Route(verb) => route::run(&in_namespace().await?, verb).await,
+        Verb::Topology(verb) => topology::run(&in_namespace().await?, verb).await,
         Verb::Namespace(verb) => namespace::run(&context()?, verb).await,
         Verb::User(verb) => user::run(&context()?, verb).await,
         Verb::Login(args) => login::log_in(&context()?, args).await,
@@ -263,7 +270,7 @@ async fn dispatch(arguments: Arguments) -> Result {
         Verb::Health(args) => health::run(&context()?, args).await,
         Verb::Backup(args) => backup::run(&context()?, args).await,
         Verb::Bench(verb) => bench::run(&context()?, verb).await,
-        Verb::Top(args) => top::run(&context()?, args).await,
+        Verb::Top(args) => top::run(&in_namespace().await?, args).await,
         Verb::Console(args) => console::run(&context()?, &args).await,
         Verb::Init(args) if args.join => init::run(&context()?, &args).await,
         Verb::Init(args) => {
