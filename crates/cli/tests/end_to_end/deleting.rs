@@ -169,7 +169,8 @@ fn a_lower_retention_deletes_what_its_dry_run_says(dev: &Dev, folder: &Path) {
 fn a_seek_names_what_it_skips_and_offers_no_undo(dev: &Dev) {
     for line in ["--to 5 --dry-run", "--to latest"] {
         let text = says(dev, &format!("group seek log fast {line}"));
-        has(&text, "for their key; the first has offset 4");
+        has(&text, "for their key; --to 4 includes them");
+        has(&text, "wait for a skipped one of their key");
         has(&text, "frees 1 held key");
         assert!(!text.contains("to undo"), "{text}");
     }

@@ -72,8 +72,14 @@ fn warn(group: &Group, seek: &SeekGroupResponse) {
     if seek.skipped > 0 && seek.previous_offset < group.next_offset {
         let oldest = seek.previous_offset;
         show::remark(&format!(
-            "warning: this seek skips older messages that are leased, or wait for a retry or for their key; the first has offset {oldest}"
+            "warning: this seek skips older messages that are leased, or wait for a retry or for their key; --to {oldest} includes them"
         ));
+    }
+    let waiting = group.stats.map_or(0, |stats| stats.waiting_for_key);
+    if seek.skipped > 0 && waiting > 0 {
+        show::remark(
+            "warning: messages that wait for a skipped one of their key are delivered without it",
+        );
     }
     let held = group.stats.map_or(0, |stats| stats.held_keys);
     if held > 0 {
