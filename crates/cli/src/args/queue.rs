@@ -6,7 +6,7 @@ use super::{Consent, InGroup, Keys, LabelChanges, LabelOptions, QueueChanges, Qu
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
-    /// Create a queue, unless it exists with the same settings
+    /// Create a queue, unless it exists with the same settings. An operator's later changes stay
     ///
     /// A message that a consumer rejects moves to the dead-letter queue. Without a dead-letter queue it is dropped, unless
     /// --on-reject park keeps it.

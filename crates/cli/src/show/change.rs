@@ -39,7 +39,7 @@ pub(crate) fn line(change: &TopologyChange) -> String {
     }
 }
 
-fn setting(change: &SettingChange) -> String {
+pub(crate) fn setting(change: &SettingChange) -> String {
     let (before, after) = (name(&change.before), name(&change.after));
     format!("{} {before} → {after}", written_name(&change.name))
 }

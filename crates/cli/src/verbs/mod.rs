@@ -47,6 +47,7 @@ mod target;
 mod top;
 pub(crate) mod topology;
 mod transact;
+mod tuned;
 mod user;
 
 use std::time::Duration;

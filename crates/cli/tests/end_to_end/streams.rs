@@ -20,6 +20,7 @@ pub(crate) fn all(dev: &Dev) {
     mistakes_are_refused_by_name_with_the_next_command(dev);
     a_file_declares_streams_and_groups(dev);
     retention_and_a_purge_are_told(dev);
+    a_declaration_keeps_what_an_operator_has_changed(dev);
 }
 
 pub(crate) fn words(line: &str) -> Vec<&str> {
@@ -403,4 +404,20 @@ fn retention_and_a_purge_are_told(dev: &Dev) {
         &says(dev, "queue delete events --force"),
         "deleted, and 1 group with it",
     );
+}
+
+fn a_declaration_keeps_what_an_operator_has_changed(dev: &Dev) {
+    says(dev, "queue create tuned --kind stream --keep forever");
+    for (noun, name, options) in [
+        ("queue", "throttled", ""),
+        ("group", "tuned slow", " --from 0"),
+    ] {
+        let create = format!("{noun} create {name}{options}");
+        says(dev, &create);
+        says(dev, &format!("{noun} update {name} --lease 1m"));
+        let text = says(dev, &create);
+        has(&text, "an operator's changes (lease 30s → 1m)");
+        has(&text, &format!("ticketrail {noun} update {name}"));
+        assert_eq!(dev.json(&words(&create))[0]["tuned"][0]["current"], "1m");
+    }
 }

@@ -11,7 +11,7 @@ use super::queue::{self, Workers, settings};
 use super::source::Source;
 use super::suggest::{in_same_place, quoted};
 use super::target::Target;
-use super::{Context, parked, position};
+use super::{Context, parked, position, tuned};
 use crate::args::{Consent, Group, Position, QueueChanges, QueueOptions};
 use crate::failure::{Effect, Failure, Result};
 use crate::show;
@@ -63,7 +63,10 @@ async fn create(
     let offset = show_count(group.next_offset);
     let sentence = match (response.already_existed, position::time_shown(start)) {
         (true, _) => {
-            format!("{source} exists already, with these settings; it stays at offset {offset}")
+            format!(
+                "{source} exists already, with {}; it stays at offset {offset}",
+                tuned::in_words(&response.tuned)
+            )
         }
         (false, Some(time)) => {
             format!("{source} created, at offset {offset}, for the messages since {time}")
@@ -72,7 +75,9 @@ async fn create(
     };
     let mut object = show::group::json(&group);
     object["already_existed"] = response.already_existed.into();
+    object["tuned"] = tuned::json(&response.tuned);
     context.show.done(&sentence, &object)?;
+    tuned::advise(context, source, &response.tuned);
     look_at_target(context, &group).await;
     queue::keys::explain_hold(context, options, group.settings.as_ref());
     Ok(())

@@ -21,7 +21,7 @@ use super::loss::{self, Change, Contents};
 use super::source::Source;
 use super::suggest::quoted;
 use super::target::Target;
-use super::{Context, labels, parked};
+use super::{Context, labels, parked, tuned};
 use crate::args::{Consent, Kind, Queue, QueueChanges, QueueOptions};
 use crate::failure::{Failure, Result};
 use crate::show;
@@ -95,12 +95,17 @@ async fn create(context: &Context, name: String, options: QueueOptions, labels: 
     };
     let queue = response.queue.unwrap_or_default();
     let sentence = match response.already_existed {
-        true => format!("queue `{name}` exists already, with these settings{also}"),
+        true => format!(
+            "queue `{name}` exists already, with {}{also}",
+            tuned::in_words(&response.tuned)
+        ),
         false => format!("queue `{name}` created"),
     };
     let mut object = show::queue::json(&queue, None);
     object["already_existed"] = response.already_existed.into();
+    object["tuned"] = tuned::json(&response.tuned);
     context.show.done(&sentence, &object)?;
+    tuned::advise(context, &name.as_str().into(), &response.tuned);
     if is_stream {
         if !response.already_existed {
             forecast::tell(context, &queue.settings.unwrap_or_default(), 0).await;
